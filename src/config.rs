@@ -11,8 +11,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::keyspace::EventClasses;
 use crate::paxos::NodeId;
-use crate::store::keyspace::EventClasses;
 
 mod reader;
 #[cfg(test)]

@@ -7,6 +7,7 @@ pub mod command;
 pub mod config;
 pub mod disk;
 pub mod head;
+pub mod keyspace;
 pub mod lua;
 pub mod node;
 pub mod paxos;

@@ -7,18 +7,25 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 900;
 
 /// What each module may import of ours. The program's own modules (`cli`, `server`) stand above.
-const IMPORTS: [(&str, &[&str]); 12] = [
+const IMPORTS: [(&str, &[&str]); 13] = [
     ("paxos", &[]),
     ("head", &[]),
     ("store", &[]),
     ("disk", &[]),
     ("rdb", &[]),
     ("lua", &[]),
-    ("command", &["store", "rdb", "lua"]),
+    ("keyspace", &["store"]),
+    ("command", &["keyspace", "store", "rdb", "lua"]),
     ("peers", &["paxos", "disk"]),
     ("transaction_log", &["paxos", "disk"]),
-    ("node", &["command", "peers", "transaction_log", "head", "store", "paxos", "disk"]),
-    ("server", &["node", "command", "peers", "store", "paxos", "config", "disk", "lua"]),
+    (
+        "node",
+        &["command", "peers", "transaction_log", "head", "keyspace", "store", "paxos", "disk"],
+    ),
+    (
+        "server",
+        &["node", "command", "peers", "keyspace", "store", "paxos", "config", "disk", "lua"],
+    ),
     (
         "cli",
         &[
@@ -28,6 +35,7 @@ const IMPORTS: [(&str, &[&str]); 12] = [
             "peers",
             "transaction_log",
             "head",
+            "keyspace",
             "store",
             "paxos",
             "config",

@@ -19,13 +19,13 @@ use super::serve::{self, Belonging, ServeOptions};
 use super::{RecoverArgs, print};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
 use crate::node::applier::forget_members;
 use crate::node::environment::ApplyJob;
 use crate::node::heads::HeadDirectory;
 use crate::node::recovery::OpenedNode;
 use crate::node::{Frozen, clock};
 use crate::paxos::{Ballot, DurableState, Entry, Incarnation, Index, Position, Save, Value};
-use crate::store::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
 use crate::transaction_log::{self, Identity as LogIdentity, TransactionLog};
 
 /// What another node may take to say whether the cluster lives.

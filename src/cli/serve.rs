@@ -32,6 +32,7 @@ use self::stop_signals::{EndsEarly, StopSignals, end_early};
 use super::{ServeArgs, logging, open_files};
 use crate::config::{Config, EngineKind, NodeConfig};
 use crate::disk::{Disk, RealDisk};
+use crate::keyspace::Identity;
 use crate::node::recovery::{self, NodeSettings, OpenedNode, StartError};
 use crate::node::runtime::Fatal;
 use crate::node::{EarlyStop, Ended, Node, PeerOutbox, Surroundings, clock};
@@ -47,7 +48,6 @@ use crate::server::outcomes::Outcomes;
 use crate::server::registry::ClientRegistry;
 use crate::server::session_handler::SessionHandler;
 use crate::server::ticker;
-use crate::store::keyspace::Identity;
 use crate::store::{
     EngineChoice, RealFile, StoreOptions, StorePlace, boot_clock_ms, boot_id,
     distrust_engines_of_this_thread, engine_panic_is_caught,

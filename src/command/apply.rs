@@ -17,7 +17,7 @@ use super::charge::{
 use super::outcome::{ASSERT_FAILED, run_read};
 use super::spec::{Kind, Spec};
 use super::table;
-use crate::store::keyspace::{
+use crate::keyspace::{
     Allowance, Changed, ClusterRecord, EventClasses, Filled, Keyspace, Published, ReadError,
     Version,
 };
@@ -70,7 +70,7 @@ pub struct Effects {
     pub changed: Changed,
 }
 
-/// A reply is null until a removal has ended, see `store::keyspace::Removal`; then it is the removal's count.
+/// A reply is null until a removal has ended, see `keyspace::Removal`; then it is the removal's count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CountedLater {
     /// Whose reply: the item's place in the entry.

@@ -26,7 +26,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use crate::store::keyspace::{CLUSTER_VERSION, ClusterRecord, DATABASES, Version};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, DATABASES, Version};
 
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 1 + 8 + 8 + 4;
@@ -47,7 +47,7 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 /// see [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
 /// From this level on results are bounded ([`super::charge::RESULTS_MAX`]), large removals as well
-/// (`store::keyspace::removals`), each call of a transaction has a place of its own among
+/// (`keyspace::removals`), each call of a transaction has a place of its own among
 /// versions, and any error of an assertion undoes its transaction.
 pub const LEVEL_BOUNDED: u8 = 3;
 
@@ -396,7 +396,7 @@ const OVERLONG: BatchError = BatchError::Damaged("a number of more than 32 bits"
 
 #[cfg(test)]
 mod tests {
-    use crate::store::keyspace::Identity;
+    use crate::keyspace::Identity;
     use proptest::collection::vec;
     use proptest::prelude::*;
 

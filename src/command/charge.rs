@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use super::parse::PAIR_BYTES_LIMIT;
 use super::spec::{Spec, Values};
-use crate::store::keyspace::{ReadError, View};
+use crate::keyspace::{ReadError, View};
 
 /// No more is gathered into a submission or an entry when the charges reach this many bytes.
 pub const ENTRY_CHARGE_MAX: usize = 64 << 20;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::store::keyspace::ChannelMessage;
+use crate::keyspace::ChannelMessage;
 
 /// A command of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -112,7 +112,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::store::keyspace::after_prefix;
+    use crate::keyspace::after_prefix;
 
     #[test]
     fn a_pattern_for_names_is_short() {

@@ -2,7 +2,7 @@
 //! through the log.
 //!
 //! A command is a row ([`Spec`]) and a function, both in the file of its kind. The row says all that
-//! the rest of the program has to know of it. Reads get a [`crate::store::keyspace::View`]; writes are
+//! the rest of the program has to know of it. Reads get a [`crate::keyspace::View`]; writes are
 //! checked before they enter the log and applied from it, on every node, by [`apply_batch`]. Check and
 //! application use one parser, so an entry never holds what applying would refuse as malformed.
 

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::keyspace::{Exceeded, Keyspace, ReadError, View};
 use crate::store::StoreError;
-use crate::store::keyspace::{Exceeded, Keyspace, ReadError, View};
 
 /// Runs a read.
 pub type Read = fn(&View, &[Bytes]) -> Result<Reply, StoreError>;

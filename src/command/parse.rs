@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::store::keyspace::{DATABASES, LogClock};
+use crate::keyspace::{DATABASES, LogClock};
 
 /// A key and its value together must stay below this many bytes.
 pub const PAIR_BYTES_LIMIT: usize = 16 << 20;

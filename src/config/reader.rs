@@ -16,7 +16,7 @@ use super::{
     HEAD_EVERY_BYTES_DEFAULT, LEASE_DEFAULT, LEASE_MAX, LEASE_MIN, LOG_KEEP_BYTES_DEFAULT,
     LOG_SEGMENT_BYTES_DEFAULT, NODES_MAX, NodeConfig,
 };
-use crate::store::keyspace::EventClasses;
+use crate::keyspace::EventClasses;
 
 const TOP_KEYS: &[&str] = &["cluster", "node"];
 const CLUSTER_KEYS: &[&str] = &[

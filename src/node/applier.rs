@@ -14,9 +14,9 @@ use super::heads::{HeadDirectory, HeadFileError};
 use super::keepers::Keepers;
 use super::message::HeadName;
 use crate::command::apply::{ApplyError, CountedLater, Effects, Mode, Replies, apply_batch_as};
+use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published};
 use crate::paxos::{Entry, Index, Value};
 use crate::planted::{Bug, plants};
-use crate::store::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published};
 use crate::store::{FrozenView, Rows, RowsMut, Store, StoreError};
 use resp::Reply;
 
@@ -397,8 +397,8 @@ mod tests {
 
     use super::*;
     use crate::command::batch::{encode_command, seal};
+    use crate::keyspace::View;
     use crate::paxos::Ballot;
-    use crate::store::keyspace::View;
     use crate::store::{StoreOptions, StorePlace};
 
     /// It would end every node, at each start again.

@@ -15,8 +15,8 @@ use super::message::{HeadChunk, HeadName, NodeMessage};
 use super::refusal::Refusal;
 use super::status::Status;
 use crate::command::apply::CountedLater;
+use crate::keyspace::{Changed, Filled, Identity, Published};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
-use crate::store::keyspace::{Changed, Filled, Identity, Published};
 
 /// What a submission is answered that was applied.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -272,7 +272,7 @@ pub trait Environment {
     fn admits_updates(&self) -> bool;
     /// An entry with updates was proposed.
     fn updates_proposed(&self);
-    /// The least that any other node understands of the log, see `store::keyspace::CLUSTER_VERSION`; 0
+    /// The least that any other node understands of the log, see `keyspace::CLUSTER_VERSION`; 0
     /// while that of one is not known.
     fn least_version(&self) -> u16;
     /// Wall time in milliseconds since the epoch.

@@ -17,9 +17,9 @@ use super::head_plan::HeadSize;
 use super::message::{HeadChunk, HeadName};
 use crate::disk::{Disk, DiskFile, Open};
 use crate::head::{HeadBallot, HeadError, HeadMeta, HeadReader, HeadWriter, ReadAt};
+use crate::keyspace::Meta;
 use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
-use crate::store::keyspace::Meta;
 use crate::store::{Store, StoreError};
 
 /// Bytes of a head in one message.

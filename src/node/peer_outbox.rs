@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 
 use super::message::NodeMessage;
 use super::runtime::Outbox;
+use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::paxos::{Message, NodeId};
 use crate::peers::{Channel, Peers};
-use crate::store::keyspace::{CLUSTER_VERSION, Identity};
 
 /// The connections to the other nodes, once they are there; a node alone has none.
 #[derive(Default)]

@@ -16,9 +16,9 @@ use super::early_stop::EarlyStop;
 use super::environment::Applied;
 use super::heads::{HeadDirectory, HeadFileError, HeadInfo};
 use crate::disk::Disk;
+use crate::keyspace::{ClusterRecord, Meta};
 use crate::paxos::{DurableState, Incarnation, Index, Recovered, Save, Settings, Value};
 use crate::planted::{Bug, plants};
-use crate::store::keyspace::{ClusterRecord, Meta};
 use crate::store::{Distrust, Opened, Store, StoreError, StoreOptions, StorePlace};
 use crate::transaction_log::{self, Identity, LogError, TransactionLog};
 

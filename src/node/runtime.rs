@@ -46,9 +46,9 @@ use super::standstill::{DisruptionMarker, Standstill};
 use super::world::World;
 use super::{clock, drain};
 use crate::disk::Disk;
+use crate::keyspace::EventClasses;
 use crate::paxos::{Incarnation, NodeId};
 use crate::store::Store;
-use crate::store::keyspace::EventClasses;
 use crate::transaction_log::{LogError, Reader};
 
 /// Bytes of entries that one read of the log returns, roughly.

@@ -3,8 +3,8 @@
 use super::handover::HandOverState;
 use super::message::HeadName;
 use super::refusal::Refusal;
+use crate::keyspace::Identity;
 use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId};
-use crate::store::keyspace::Identity;
 
 /// The part a node plays, in the words of `docs/paxos.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

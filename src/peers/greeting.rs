@@ -17,7 +17,7 @@ const GREETS_ANEW_AFTER: Duration = Duration::from_secs(10);
 /// What a node says of its cluster. Nodes of version 0.1.0 say nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Greeting {
-    /// What it understands of the log, `store::keyspace::CLUSTER_VERSION`.
+    /// What it understands of the log, `keyspace::CLUSTER_VERSION`.
     pub version: u16,
     /// Which cluster, by the identity made at its founding; `None`: it has not heard yet.
     pub identity: Option<u128>,

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use super::Refusal;
 use super::handover::{HandOver, HandOverRefused};
 use crate::config::Allowed;
+use crate::keyspace::{EventClasses, ScriptLimits};
 use crate::node::Keepers;
-use crate::store::keyspace::{EventClasses, ScriptLimits};
 use crate::store::{Rows, StoreError};
 
 /// The node as its sessions see it. All calls but [`Backend::with_rows_for_long`]

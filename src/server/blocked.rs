@@ -23,9 +23,9 @@ use super::{Refusal, Submission};
 use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::Sharing;
 use crate::command::{batch, table};
+use crate::keyspace::Filled;
 use crate::node::{Answers, Keeper, Keepers, Then};
 use crate::planted::{Bug, plants};
-use crate::store::keyspace::Filled;
 
 /// Gets the outcome of a submission, once.
 pub type Respond = Box<dyn FnOnce(Result<Answers, Refusal>) + Send>;

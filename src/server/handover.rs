@@ -6,7 +6,7 @@ pub enum Target {
     /// The replica that is furthest.
     #[default]
     Any,
-    /// The replica with this id, see [`super::topology::node_id`].
+    /// The replica with this id, see [`crate::server::discovery::topology::node_id`].
     Node(String),
     /// The node that was asked.
     Own,

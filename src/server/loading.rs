@@ -9,13 +9,14 @@ use bytes::{Bytes, BytesMut};
 use resp::{Protocol, Reply, Request};
 
 use super::connection::{ConnectionHandler, Step};
-use super::process::with_process;
 use super::refusal::Refusal;
-use super::{NodeInfo, Shared, report};
 use crate::command::parse::is;
 use crate::config::Config;
 use crate::node::clock;
 use crate::paxos::NodeId;
+use crate::server::statistics::process::with_process;
+use crate::server::statistics::report;
+use crate::server::{NodeInfo, Shared};
 
 /// What a node tells that is not open yet.
 pub struct Loading {

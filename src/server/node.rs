@@ -11,19 +11,19 @@ use super::backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
 use super::blocked::Respond;
 use super::handover::{HandOver, HandOverRefused, Target};
 use super::long_reads::LongReads;
-use super::masters::Masters;
 use super::outcomes::Outcomes;
-use super::process::with_process;
 use super::refusal::Refusal;
-use super::sentinel_events::{Event, Observer};
-use super::topology::node_id;
 use super::trouble::{Refusals, is_leaderless, trouble};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
+use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::heads::HeadDirectory;
 use crate::node::{self, HandOverOrder, Handle, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
-use crate::store::keyspace::{Meta, ScriptLimits};
+use crate::server::discovery::masters::Masters;
+use crate::server::discovery::sentinel_events::{Event, Observer};
+use crate::server::discovery::topology::node_id;
+use crate::server::statistics::process::with_process;
 use crate::store::{Rows, StoreError};
 
 /// Disk use is summed at most this often.

@@ -9,12 +9,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-use super::mailbox::WAITING_BYTES_MAX;
 use super::registry::ClientRegistry;
-use super::{NodeInfo, info, tracking};
 use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
-use crate::store::keyspace::DATABASES;
+use crate::keyspace::DATABASES;
+use crate::server::messages::mailbox::WAITING_BYTES_MAX;
+use crate::server::messages::tracking;
+use crate::server::{NodeInfo, info};
 
 /// As Redis: below what load balancers and NAT usually allow a silent connection.
 const KEEPALIVE_DEFAULT_S: i64 = 300;

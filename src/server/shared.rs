@@ -7,26 +7,26 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use super::Backend;
-use super::acl_log::{AclLog, Denied};
 use super::blocked::Blocked;
-use super::counters::Counters;
 use super::cursors::Cursors;
-use super::latency::LatencyMonitor;
-use super::mailbox::Mailbox;
-use super::monitors::Monitors;
 use super::parameters::Parameters;
 use super::pause::Pause;
-use super::publishing::Publishing;
-use super::rates::{Rates, Totals};
 use super::registry::{Client, ClientRegistry};
-use super::sentinel_events::Event;
 use super::session::scripts::SeenScripts;
-use super::slowlog::Slowlog;
-use super::tracking::Tracking;
 use super::waiters::{Awaited, Waiters};
 use crate::command::table;
+use crate::keyspace::{ChannelMessage, ClusterRecord};
 use crate::node::News;
-use crate::store::keyspace::{ChannelMessage, ClusterRecord};
+use crate::server::discovery::sentinel_events::Event;
+use crate::server::messages::mailbox::Mailbox;
+use crate::server::messages::publishing::Publishing;
+use crate::server::messages::tracking::Tracking;
+use crate::server::statistics::acl_log::{AclLog, Denied};
+use crate::server::statistics::counters::Counters;
+use crate::server::statistics::latency::LatencyMonitor;
+use crate::server::statistics::monitors::Monitors;
+use crate::server::statistics::rates::{Rates, Totals};
+use crate::server::statistics::slowlog::Slowlog;
 
 /// A clock that sessions measure with; nothing that they answer of data depends on it.
 type Clock = Box<dyn Fn() -> u64 + Send + Sync>;

@@ -1,4 +1,4 @@
-//! Which rows are many. Behind its space each row has a tag, see [`super::keyspace`], and those with one
+//! Which rows are many. Behind its space each row has a tag, see `keyspace`, and those with one
 //! certain tag are the keys themselves. Hardly ever must somebody who holds up others scan these, so they
 //! are in no order until somebody does. Entries scan all other rows again and again, such as the index by
 //! deadline, and mostly there are few of them: they are in order from the start.
@@ -7,15 +7,15 @@
 pub const BULK_TAG: u8 = b'K';
 
 /// Behind it: that of the collections' nodes, which are as many, and are never scanned.
-const NEXT_TAG: u8 = super::collection::NODE_TAG;
-const _: () = assert!(BULK_TAG + 1 == NEXT_TAG, "rows that are many are beside each other");
+pub const UNSCANNED_TAG: u8 = b'L';
+const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "rows that are many are beside each other");
 
 /// Where the tag is.
 const TAG_AT: usize = 4;
 
 /// Whether it is one of many.
 pub(super) fn is_bulk(row: &[u8]) -> bool {
-    matches!(row.get(TAG_AT), Some(&(BULK_TAG | NEXT_TAG)))
+    matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }
 
 /// Whether one of many may be a row with `first <= row < end`.
@@ -27,7 +27,7 @@ pub(super) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
     let mut space = [0; TAG_AT];
     space[..kept].copy_from_slice(&first[..kept]);
     let space = u32::from_be_bytes(space);
-    let behind = first.get(TAG_AT).is_some_and(|tag| *tag > NEXT_TAG);
+    let behind = first.get(TAG_AT).is_some_and(|tag| *tag > UNSCANNED_TAG);
     let Some(space) = space.checked_add(u32::from(behind)) else { return false };
     let [a, b, c, d] = space.to_be_bytes();
     end.is_none_or(|end| [a, b, c, d, BULK_TAG][..] < *end)

@@ -26,7 +26,7 @@ use super::engine::Change;
 use super::short_row::Row;
 
 /// Values up to this size are copied to where the old one was; the processor's caches get all of them.
-pub(super) const COPIED_BYTES_MAX: usize = 512;
+pub const COPIED_BYTES_MAX: usize = 512;
 /// So many rows are brought into the processor's caches beside each other.
 pub(super) const FETCHED_AT_ONCE: usize = 32;
 /// What the processor's caches take at once.

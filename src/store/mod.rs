@@ -1,4 +1,4 @@
-//! The keyspace on disk: rows, the write-behind layer, and the engine below it.
+//! Rows on disk: the write-behind layer and the engine below it.
 //!
 //! Truth is the transaction log and the head; this is an index over them that can be rebuilt at any
 //! time. One entry at a time changes it ([`EntryRows`]); the changes of a whole entry become
@@ -22,7 +22,6 @@
 mod belief;
 mod bulk;
 mod changes;
-pub mod collection;
 mod drain;
 mod empty_ranges;
 mod engine;
@@ -34,7 +33,6 @@ mod engine_watch;
 mod entry;
 mod entry_changes;
 mod journal;
-pub mod keyspace;
 mod layers;
 mod local_rows;
 mod merge;
@@ -52,7 +50,8 @@ mod trust;
 mod undrained;
 mod view;
 
-pub use bulk::BULK_TAG;
+pub use bulk::{BULK_TAG, UNSCANNED_TAG};
+pub use changes::COPIED_BYTES_MAX;
 pub use drain::{DrainLimits, DrainProgress};
 pub use engine::{Change, Engine, EngineChoice, Ingest};
 pub use engine_fence::engine_panic_is_caught;

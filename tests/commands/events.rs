@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use arakoon::store::keyspace::Published;
+use arakoon::keyspace::Published;
 use bytes::Bytes;
 use resp::Reply;
 

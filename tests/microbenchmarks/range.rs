@@ -6,7 +6,7 @@ use resp::Reply;
 
 use arakoon::command::outcome::run_read;
 use arakoon::command::{Kind, find};
-use arakoon::store::keyspace::View;
+use arakoon::keyspace::View;
 use arakoon::store::{EngineChoice, MemoryEngine, Store};
 
 use super::{KEYS, filled_store, key_name};

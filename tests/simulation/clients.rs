@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
+use arakoon::keyspace::ClusterRecord;
 use arakoon::node::Outcome;
-use arakoon::store::keyspace::ClusterRecord;
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 

@@ -1,6 +1,6 @@
 //! What a node has in the end, which every history must fit.
 
-use arakoon::store::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
+use arakoon::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
 use bytes::Bytes;
 
 use crate::checker::Violation;

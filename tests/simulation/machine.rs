@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arakoon::disk::{Disk, SimulatedDisk};
+use arakoon::keyspace::CLUSTER_VERSION;
 use arakoon::node::clock::Reading;
 use arakoon::node::environment::{ApplyJob, HeadJob, ReadPurpose};
 use arakoon::node::heads::HeadDirectory;
@@ -18,7 +19,6 @@ use arakoon::node::{
 use arakoon::paxos::{
     Ballot, DurableState, Incarnation, Index, NodeId, Position, Save, SaveId, Settings,
 };
-use arakoon::store::keyspace::CLUSTER_VERSION;
 use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreOptions, StorePlace};
 use arakoon::transaction_log::{Options, TransactionLog};
 

@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use arakoon::keyspace::verify;
 use arakoon::node::environment::{ApplyJob, HeadJob, ReadPurpose};
 use arakoon::node::heads::HeadFileError;
 use arakoon::node::{HeadName, Input, NodeMessage};
 use arakoon::paxos::{Entry, Index, Message, Save};
 use arakoon::store::StoreError;
-use arakoon::store::keyspace::verify;
 use arakoon::transaction_log::LogError;
 
 use crate::machine::{ApplyWork, HeadWork, PendingSave};

@@ -1,5 +1,5 @@
 //! Which cluster a node's directory belongs to: a small file in it, which is there before the node opens
-//! anything else. The state says the same (`store::keyspace::ClusterRecord`), and more surely: a lost
+//! anything else. The state says the same (`keyspace::ClusterRecord`), and more surely: a lost
 //! file is written again.
 
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use anyhow::bail;
 use serde::{Deserialize, Serialize};
 
 use super::ServeOptions;
-use crate::store::keyspace::{ClusterRecord, Identity};
+use crate::keyspace::{ClusterRecord, Identity};
 use crate::store::{RealFile, SmallFile};
 
 const FILE: &str = "cluster";

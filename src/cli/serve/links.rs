@@ -6,11 +6,11 @@ use bytes::Bytes;
 
 use super::addresses;
 use crate::config::Config;
+use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::{Inbox, Input, NodeMessage};
 use crate::paxos::{Incarnation, NodeId};
 use crate::peers::{OnOtherOrder, PeerAddress, Peers, PeersConfig};
 use crate::server::Shared;
-use crate::store::keyspace::{CLUSTER_VERSION, Identity};
 
 /// Bytes that may wait for one other node.
 const PEER_QUEUE_BYTES: usize = 64 << 20;

@@ -11,8 +11,8 @@ use crate::command::batch::{
 };
 use crate::command::spec::access::OVERWRITE;
 use crate::command::spec::{Cost, Group, KeySpec, More};
+use crate::keyspace::Version;
 use crate::store::Rows;
-use crate::store::keyspace::Version;
 
 /// A command with a fault: it sets its key and refuses.
 pub(crate) static HALF_DONE: Spec = Spec {
@@ -253,7 +253,7 @@ fn any_line() -> impl Strategy<Value = String> {
 
 /// The counts in the meta row against the rows themselves.
 fn check_counts(rows: &Map) {
-    let meta = crate::store::keyspace::Meta::read(rows).unwrap();
+    let meta = crate::keyspace::Meta::read(rows).unwrap();
     for database in meta.databases {
         let in_space = |tag: u8| {
             let start = [&database.space.to_be_bytes()[..], &[tag]].concat();
@@ -386,7 +386,7 @@ fn results_that_are_too_large_undo_their_transaction() {
     let mut rows = Map::default();
     let reply = run(&mut rows, 3, &[&[args("incr x")], &calls], Replies::Unwanted);
     assert!(is_error(&reply, "ERR the results of the transaction"), "{reply:?}");
-    assert_eq!(crate::store::keyspace::Meta::read(&rows).unwrap().databases[0].keys, 1);
+    assert_eq!(crate::keyspace::Meta::read(&rows).unwrap().databases[0].keys, 1);
 }
 
 /// Written by a version before that level: it must become what it became there.
@@ -395,6 +395,6 @@ fn an_assertion_that_is_malformed_undoes_from_its_level_on() {
     for (level, keys) in [(1, 1), (3, 0)] {
         let mut rows = Map::default();
         run(&mut rows, level, &[&[args("set a 1"), args("ak.assert a NOSUCH")]], Replies::Wanted);
-        assert_eq!(crate::store::keyspace::Meta::read(&rows).unwrap().databases[0].keys, keys);
+        assert_eq!(crate::keyspace::Meta::read(&rows).unwrap().databases[0].keys, keys);
     }
 }

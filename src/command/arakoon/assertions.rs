@@ -15,7 +15,7 @@ use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
 use crate::command::string::values::string_of;
-use crate::store::keyspace::{EventClass, KeyRange, Keyspace, Stored, Type, Version, View};
+use crate::keyspace::{EventClass, KeyRange, Keyspace, Stored, Type, Version, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

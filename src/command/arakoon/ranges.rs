@@ -9,7 +9,7 @@ use resp::Reply;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, read_kind, write_kind};
-use crate::store::keyspace::{
+use crate::keyspace::{
     BOUND_BYTES_MAX, KeyRange, Keyspace, REMOVALS_MAX, Removed, Type, View, next_key,
 };
 

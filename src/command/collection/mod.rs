@@ -9,7 +9,7 @@ use resp::Reply;
 use super::double;
 use super::outcome::Failure;
 use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE};
-use crate::store::keyspace::{Allowance, Collection, Elements, Keyspace, Type, View};
+use crate::keyspace::{Allowance, Collection, Elements, Keyspace, Type, View};
 
 /// The elements at a key, if there are any; an error for another type.
 pub fn elements<'v, 'a>(

@@ -1,6 +1,6 @@
 //! HSCAN, SSCAN and ZSCAN: a page of elements, and a cursor to go on from.
 //!
-//! A cursor is a place in the order of the names' hashes (`store::collection`), so it is good on every node and
+//! A cursor is a place in the order of the names' hashes (`keyspace::tree`), so it is good on every node and
 //! after every change: what is there all the time comes exactly once, and every scan ends. Collections that fit in
 //! their key's row are one page.
 
@@ -11,8 +11,8 @@ use super::elements;
 use crate::command::glob;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
-use crate::store::collection::Found;
-use crate::store::keyspace::{Type, View};
+use crate::keyspace::tree::Found;
+use crate::keyspace::{Type, View};
 
 /// Runs one of them. `put` adds what is answered of an element; `values` is false when only names are wanted.
 pub fn page(

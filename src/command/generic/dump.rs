@@ -11,9 +11,9 @@ use crate::command::spec::{
     Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
 use crate::command::stream;
+use crate::keyspace::tree::Found;
+use crate::keyspace::{Keyspace, LogClock, ReadError, Stored, Type, View};
 use crate::rdb::{self, Checksum, Dump, Field, Value};
-use crate::store::collection::Found;
-use crate::store::keyspace::{Keyspace, LogClock, ReadError, Stored, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

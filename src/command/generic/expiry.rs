@@ -8,7 +8,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{Time, TimeForm, is};
 use crate::command::spec::access::{CHANGE_UNSEEN, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::store::keyspace::{Keyspace, View};
+use crate::keyspace::{Keyspace, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -9,7 +9,7 @@ use crate::command::spec::access::{LOOK, REMOVE};
 use crate::command::spec::{
     Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
-use crate::store::keyspace::{KeyRange, Keyspace, ReadError, View};
+use crate::keyspace::{KeyRange, Keyspace, ReadError, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -9,7 +9,7 @@ use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE, READ, TAKE};
 use crate::command::spec::{
     Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, write_kind,
 };
-use crate::store::keyspace::{EventClass, Keyspace, Stored};
+use crate::keyspace::{EventClass, Keyspace, Stored};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

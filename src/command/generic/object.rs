@@ -10,7 +10,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::LOOK;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
-use crate::store::keyspace::{HEADER_BYTES, ReadError, Stored, Type, View};
+use crate::keyspace::{HEADER_BYTES, ReadError, Stored, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[Spec {

@@ -16,7 +16,7 @@
 //! keeps which is which (`server::cursors`). The function here takes and answers `Place`s, so that it
 //! depends on the arguments and the keyspace alone and may stand in a transaction.
 //!
-//! [`Header::born`]: crate::store::keyspace::Header::born
+//! [`Header::born`]: crate::keyspace::Header::born
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use resp::Reply;
@@ -25,8 +25,8 @@ use crate::command::glob;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, Tip, read_kind};
+use crate::keyspace::{KeyRange, Version, View, after_prefix, next_key};
 use crate::planted::{Bug, plants};
-use crate::store::keyspace::{KeyRange, Version, View, after_prefix, next_key};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -14,7 +14,7 @@ use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
     Begin, Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::store::keyspace::{Elements, Keyspace, ReadError, Type, View};
+use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
 
 const DERIVED: KeySpec = KeySpec { begin: Begin::Derived, ..KeySpec::at(0, READ) };
 const DESTINATION: KeySpec = KeySpec {

@@ -12,7 +12,7 @@ use crate::command::parse::{SYNTAX, is};
 use crate::command::sorted_set::members::{Add, zadd};
 use crate::command::spec::access::{CHANGE_UNSEEN, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::store::keyspace::{Type, View};
+use crate::keyspace::{Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -14,7 +14,7 @@ use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
     Begin, Cost, Deprecated, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::store::keyspace::{Elements, Keyspace, ReadError, Type, View};
+use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -10,7 +10,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{TimeForm, check_pair, integer, is, wrong_arity};
 use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::store::keyspace::{Keyspace, Type, View};
+use crate::keyspace::{Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::parse::{TimeForm, integer_argument, invalid_expire_time};
-use crate::store::keyspace::LogClock;
+use crate::keyspace::LogClock;
 
 /// No field may expire later, in ms since the epoch.
 const DEADLINE_MS_MAX: i64 = (1 << 46) - 1;

@@ -10,7 +10,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{TimeForm, is};
 use crate::command::spec::access::{CHANGE_UNSEEN, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::store::keyspace::{Keyspace, Type, View};
+use crate::keyspace::{Keyspace, Type, View};
 
 /// What the setting commands have in common.
 const SETS: Spec = Spec {

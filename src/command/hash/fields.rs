@@ -14,8 +14,8 @@ use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
 use crate::command::string::long_double::LongDouble;
-use crate::store::collection::Found;
-use crate::store::keyspace::{Keyspace, ReadError, Type, View};
+use crate::keyspace::tree::Found;
+use crate::keyspace::{Keyspace, ReadError, Type, View};
 
 const RANDOM_ORDER: More = More { tips: &[Tip::NondeterministicOutputOrder], ..More::NONE };
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::command::collection::random::Wanted;
-use crate::store::collection::Found;
-use crate::store::keyspace::{Elements, ReadError};
+use crate::keyspace::tree::Found;
+use crate::keyspace::{Elements, ReadError};
 
 /// Calls `visit` with as many fields of a hash as are wanted.
 pub fn random_fields(

@@ -9,7 +9,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{integer, wrong_arity};
 use crate::command::spec::access::{ADD, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::store::keyspace::{Collection, Keyspace, Type, View};
+use crate::keyspace::{Collection, Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

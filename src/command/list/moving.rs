@@ -15,7 +15,7 @@ use crate::command::spec::access::{ADD, TAKE};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Sharing, Spec, Waits, write_kind,
 };
-use crate::store::keyspace::{Keyspace, Type, View};
+use crate::keyspace::{Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -10,7 +10,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::{ADD, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::store::keyspace::{EventClass, Keyspace, Type, View};
+use crate::keyspace::{EventClass, Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -6,8 +6,8 @@ use resp::Reply;
 use super::run::{Job, run_from_log, run_read_only, run_unless_it_writes, with_engine};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, integer};
+use crate::keyspace::{Keyspace, View};
 use crate::lua::{Name, Program, name_of};
-use crate::store::keyspace::{Keyspace, View};
 
 /// Refuses a script that cannot be compiled.
 pub(super) fn check(script: &Bytes) -> Result<(), Reply> {

@@ -9,9 +9,9 @@ use crate::command::outcome::{Failure, Read, run_read};
 use crate::command::parse::{command_bytes, parse_db};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table;
+use crate::keyspace::{Keyspace, LogClock, View};
 use crate::lua::{Host, Stopped};
 use crate::store::StoreError;
-use crate::store::keyspace::{Keyspace, LogClock, View};
 
 /// The row of a command that a script may call.
 fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {

@@ -17,8 +17,8 @@ use super::outcome::Outcome;
 use super::parse::{SYNTAX, is};
 use super::spec::access::{CHANGE, READ};
 use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::keyspace::{Keyspace, View};
 use crate::lua;
-use crate::store::keyspace::{Keyspace, View};
 
 const BY_TEXT: More =
     More { idle: Some(writes_nothing), behaviours: &[Behaviour::RunsScript], ..More::NONE };

@@ -9,9 +9,9 @@ use resp::Reply;
 
 use super::host::{FromLog, OnView, Why};
 use crate::command::outcome::{Failure, Outcome};
+use crate::keyspace::{Keyspace, ScriptLimits, View};
 use crate::lua::{Engine, Limits, Name, Program, Stop};
 use crate::store::StoreError;
-use crate::store::keyspace::{Keyspace, ScriptLimits, View};
 
 /// Of the memory that a script may use, the part that it may use in a state that others have used before. The whole
 /// decides; the part only has to be reached by whatever reaches the whole, although the state has garbage of others in it

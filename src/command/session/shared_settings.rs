@@ -9,7 +9,7 @@ use super::ADMIN;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{is, memory_bytes};
 use crate::command::spec::{Behaviour, Cost, Group, More, Spec, write_kind};
-use crate::store::keyspace::{EventClasses, Keyspace, ScriptLimits};
+use crate::keyspace::{EventClasses, Keyspace, ScriptLimits};
 
 /// What a setting is changed to.
 enum Change {

@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::store::keyspace::{Elements, Keyspace, Type, View};
+use crate::keyspace::{Elements, Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

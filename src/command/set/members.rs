@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
 use crate::command::spec::access::{ADD, DROP, LOOK, READ, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::store::keyspace::{Keyspace, ReadError, Type, View};
+use crate::keyspace::{Keyspace, ReadError, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

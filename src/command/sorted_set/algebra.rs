@@ -15,7 +15,7 @@ use crate::command::parse::{SYNTAX, WRONG_TYPE, integer_argument, is};
 use crate::command::set::algebra::limit_of;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::store::keyspace::{Elements, Keyspace, ReadError, Type, View};
+use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

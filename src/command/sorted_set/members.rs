@@ -12,7 +12,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
 use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::store::keyspace::{Keyspace, ReadError, Type, View, score_of};
+use crate::keyspace::{Keyspace, ReadError, Type, View, score_of};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

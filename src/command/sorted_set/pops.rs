@@ -17,7 +17,7 @@ use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::TAKE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::command::table;
-use crate::store::keyspace::{Collection, Keyspace, Type, View};
+use crate::keyspace::{Collection, Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -18,7 +18,7 @@ use crate::command::spec::access::{DROP, OVERWRITE, READ};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::store::keyspace::{Elements, EventClass, Keyspace, ReadError, Type, View};
+use crate::keyspace::{Elements, EventClass, Keyspace, ReadError, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -9,9 +9,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::CHANGE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
-use crate::store::keyspace::{
-    Collection, Consumer, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
-};
+use crate::keyspace::{Collection, Consumer, Keyspace, Pending, ReadStream, StreamGroup, StreamId};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -10,7 +10,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::{DROP, EDIT};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::store::keyspace::{Collection, Keyspace, ReadStream, Readers, StreamId, StreamState};
+use crate::keyspace::{Collection, Keyspace, ReadStream, Readers, StreamId, StreamState};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

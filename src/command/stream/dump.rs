@@ -4,11 +4,11 @@ use bytes::Bytes;
 
 use crate::command::collection::{Work, check_elements};
 use crate::command::outcome::Failure;
-use crate::rdb;
-use crate::store::keyspace::{
+use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Pending, ReadError, ReadStream, StreamGroup,
     StreamId, StreamState, Type, View,
 };
+use crate::rdb;
 
 /// All that there is to know of a stream.
 pub fn value_of(view: &View, stream: &Elements) -> Result<rdb::Stream, Failure> {

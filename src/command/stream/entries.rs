@@ -12,7 +12,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is, wrong_arity};
 use crate::command::spec::access::{ADD, CHANGE_UNSEEN, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::store::keyspace::{Collection, Keyspace, ReadStream, StreamId, StreamState, Type, View};
+use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, StreamState, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

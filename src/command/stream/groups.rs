@@ -12,7 +12,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::{CHANGE_UNSEEN, DROP, INSERT, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::store::keyspace::{
+use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId, Type,
     View,
 };

@@ -10,7 +10,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{integer_argument, is};
 use crate::command::spec::access::LOOK;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
-use crate::store::keyspace::{
+use crate::keyspace::{
     Elements, Pending, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
 };
 

@@ -15,9 +15,7 @@ use resp::Reply;
 
 use crate::command::collection::collection;
 use crate::command::outcome::Failure;
-use crate::store::keyspace::{
-    Collection, Entry, Keyspace, ReadStream, StreamGroup, StreamId, Type, View,
-};
+use crate::keyspace::{Collection, Entry, Keyspace, ReadStream, StreamGroup, StreamId, Type, View};
 
 const INVALID_ID: Reply = Reply::Error(std::borrow::Cow::Borrowed(
     "ERR Invalid stream ID specified as stream command argument",

@@ -11,11 +11,11 @@ use crate::command::spec::access::READ;
 use crate::command::spec::{
     Begin, Cost, Find, Flag, Group, KeySpec, More, Sharing, Spec, Waits, read_kind, write_kind,
 };
-use crate::planted::{Bug, plants};
-use crate::store::keyspace::{
+use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
     StreamState, Type, View,
 };
+use crate::planted::{Bug, plants};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -9,8 +9,8 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::DROP;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, write_kind};
+use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId};
 use crate::store::StoreError;
-use crate::store::keyspace::{Collection, Keyspace, ReadStream, StreamId};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[Spec {

@@ -11,7 +11,7 @@ use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{
     Cost, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::store::keyspace::{EventClass, Keyspace, View};
+use crate::keyspace::{EventClass, Keyspace, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

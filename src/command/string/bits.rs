@@ -8,7 +8,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, check_pair, clamped_places, integer, integer_argument, is};
 use crate::command::spec::access::{CHANGE, OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Values, read_kind, write_kind};
-use crate::store::keyspace::{EventClass, Keyspace, View};
+use crate::keyspace::{EventClass, Keyspace, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

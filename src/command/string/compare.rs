@@ -12,7 +12,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{is, wrong_arity};
 use crate::command::spec::access::{READ, REMOVE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::store::keyspace::{Keyspace, Type, View};
+use crate::keyspace::{Keyspace, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

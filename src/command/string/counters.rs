@@ -9,7 +9,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{NOT_AN_INTEGER, check_pair, integer, integer_argument};
 use crate::command::spec::access::CHANGE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::store::keyspace::{EventClass, Keyspace};
+use crate::keyspace::{EventClass, Keyspace};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

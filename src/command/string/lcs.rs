@@ -8,7 +8,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, read_kind};
-use crate::store::keyspace::{ReadError, Type, View};
+use crate::keyspace::{ReadError, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[Spec {

@@ -7,7 +7,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{DeadlineOptions, SYNTAX, Time, check_pair, integer, is, wrong_arity};
 use crate::command::spec::access::{INSERT, OVERWRITE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
-use crate::store::keyspace::{EventClass, Keyspace};
+use crate::keyspace::{EventClass, Keyspace};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -11,8 +11,8 @@ use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Spec, Values, write_kind,
 };
+use crate::keyspace::{Header, Keyspace};
 use crate::store::StoreError;
-use crate::store::keyspace::{Header, Keyspace};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -13,7 +13,7 @@ use crate::command::spec::access::{ADD, CHANGE, CHANGE_UNSEEN, LOOK, READ, TAKE}
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, Values, read_kind, write_kind,
 };
-use crate::store::keyspace::{EventClass, Keyspace, Stored, Type, View};
+use crate::keyspace::{EventClass, Keyspace, Stored, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -6,8 +6,8 @@ use super::super::environment::Environment;
 use super::super::proposals::LARGE_BATCH_BYTES;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
 use crate::paxos::Value;
-use crate::store::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
 
 /// Entries proposed and not on this node's own disk; what comes meanwhile makes the next one. So a batch
 /// is as large as the load makes it, and the network between the nodes costs its delay only once.

@@ -13,7 +13,7 @@ use resp::{Reply, Request};
 use crate::command::outcome::Read;
 use crate::command::spec::{Flag, Kind, Spec};
 use crate::command::table;
-use crate::store::keyspace::View;
+use crate::keyspace::View;
 use crate::store::{Rows, StoreError};
 
 /// The view is held no longer than so many short reads take: it holds the next entry up.

@@ -11,8 +11,8 @@ use super::help::{self, help};
 use super::{Session, Taken};
 use crate::command::generic::object::encoding;
 use crate::command::parse::{integer, is, shown};
+use crate::keyspace::{ReadError, View};
 use crate::server::Backend;
-use crate::store::keyspace::{ReadError, View};
 
 impl Session {
     pub(super) fn debug(

@@ -10,10 +10,11 @@ use super::read::LONG;
 use crate::command::connection::Connection;
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::{Kind, Spec};
-use crate::server::cluster::{self, SLOTS};
-use crate::server::topology::Topology;
-use crate::server::{Backend, HandOver, HandOverRefused, NodeRole, Refusal, Target, sentinel};
-use crate::store::keyspace::{Exceeded, KeyRange, ReadError, View};
+use crate::keyspace::{Exceeded, KeyRange, ReadError, View};
+use crate::server::discovery::cluster::{self, SLOTS};
+use crate::server::discovery::sentinel;
+use crate::server::discovery::topology::Topology;
+use crate::server::{Backend, HandOver, HandOverRefused, NodeRole, Refusal, Target};
 use crate::store::{Rows, StoreError};
 
 impl Session {

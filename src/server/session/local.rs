@@ -10,8 +10,9 @@ use super::{Session, Taken, arakoon, discovery};
 use crate::command::connection::{Connection, Server};
 use crate::command::describe;
 use crate::command::parse::{integer, is, parse_db, wrong_arity};
-use crate::server::report::{self, Databases};
-use crate::server::{Backend, NodeInfo, Refusal, info, replication};
+use crate::server::discovery::replication;
+use crate::server::statistics::report::{self, Databases};
+use crate::server::{Backend, NodeInfo, Refusal, info};
 
 impl Session {
     pub(super) fn local(

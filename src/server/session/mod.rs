@@ -50,7 +50,6 @@ use self::replies::Replies;
 use self::transaction::Transaction;
 use self::watches::Watches;
 use super::limits::OUTPUT_TURN_BYTES;
-use super::monitors::Monitor;
 use super::registry::Client;
 use super::shared::{ClientInfo, Signals};
 use super::waiters::Awaited;
@@ -59,6 +58,7 @@ use crate::command::charge::ENTRY_CHARGE_MAX;
 use crate::command::connection::{Connection, Server};
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
+use crate::server::statistics::monitors::Monitor;
 
 /// A submission is handed out when it has this many bytes; one command may make it larger.
 const SUBMISSION_BYTES_MAX: usize = 1 << 20;

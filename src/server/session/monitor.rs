@@ -15,7 +15,7 @@ use crate::command::describe;
 use crate::command::parse::{is, parse_db};
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
-use crate::server::monitors;
+use crate::server::statistics::monitors;
 
 /// A command to be shown if it is run: the database, and the words.
 pub(super) type Shown = (u8, Vec<Bytes>);

@@ -14,9 +14,9 @@ use crate::command::connection::Connection;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
-use crate::server::publishing::{ANSWER_WITHIN_US, Received};
+use crate::keyspace::ChannelMessage;
+use crate::server::messages::publishing::{ANSWER_WITHIN_US, Received};
 use crate::server::{Backend, Refusal};
-use crate::store::keyspace::ChannelMessage;
 
 /// Messages of one client that may leave together.
 const RUN_MAX: usize = 1000;
@@ -24,7 +24,7 @@ const RUN_MAX: usize = 1000;
 /// Messages that have left and are not answered yet: those of the first requests in the queue, in order.
 #[derive(Default)]
 pub(super) struct Published {
-    /// As `server/publishing.rs` knows them.
+    /// As `server/messages/publishing.rs` knows them.
     numbers: VecDeque<u64>,
     /// By the sessions' clock.
     until_us: u64,

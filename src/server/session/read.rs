@@ -20,9 +20,9 @@ use crate::command::batch;
 use crate::command::outcome::Read;
 use crate::command::parse::integer;
 use crate::command::spec::{Behaviour, Group, Spec};
+use crate::keyspace::{Allowance, Exceeded, ReadError, View};
 use crate::planted::{Bug, plants};
 use crate::server::{Backend, Refusal};
-use crate::store::keyspace::{Allowance, Exceeded, ReadError, View};
 use crate::store::{Rows, StoreError};
 
 /// How often a read has the log's clock advanced before it gives up. Once is enough unless a new

@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 
 use super::Session;
 use crate::command::spec::{Behaviour, Spec};
+use crate::keyspace::View;
 use crate::lua::{Name, name_of};
 use crate::server::Backend;
-use crate::store::keyspace::View;
 
 /// Bytes of scripts that are remembered; then all are forgotten.
 const REMEMBERED_BYTES_MAX: usize = 16 << 20;

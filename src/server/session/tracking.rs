@@ -9,9 +9,9 @@ use super::Session;
 use super::read::BRIEF;
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::Spec;
+use crate::keyspace::{Allowance, View};
 use crate::node::{Keeper, Keepers};
 use crate::server::Shared;
-use crate::store::keyspace::{Allowance, View};
 
 /// Which of the keys that the client reads are tracked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

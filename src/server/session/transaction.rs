@@ -26,9 +26,9 @@ use crate::command::connection::Connection;
 use crate::command::outcome::run_read;
 use crate::command::parse::{check_command, command_bytes, parse_db};
 use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::keyspace::{Allowance, Exceeded, ReadError, View};
 use crate::planted::{Bug, plants};
 use crate::server::{Backend, Refusal};
-use crate::store::keyspace::{Allowance, Exceeded, ReadError, View};
 use crate::store::{Rows, StoreError};
 
 /// An open MULTI.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::parse::PAIR_BYTES_LIMIT;
-use crate::store::keyspace::Version;
+use crate::keyspace::Version;
 
 /// Keys that a connection may watch. All are looked at when EXEC comes, and that many of the largest
 /// are less than a long read may look at.

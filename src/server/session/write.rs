@@ -9,8 +9,8 @@ use crate::command::charge;
 use crate::command::outcome::Check;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::{Behaviour, Spec};
+use crate::keyspace::View;
 use crate::server::Backend;
-use crate::store::keyspace::View;
 
 impl Session {
     pub(super) fn write(

@@ -3,14 +3,14 @@
 use arakoon::command::apply::{Mode, apply_batch_as};
 use arakoon::command::{Replies, batch};
 use arakoon::config::Allowed;
+use arakoon::keyspace::{
+    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Filled, Identity, Published,
+    ScriptLimits,
+};
 use arakoon::node::{Answers, Keepers};
 use arakoon::server::{
     Backend, HandOver, HandOverRefused, NodeInfo, NodeRole, PeerInfo, Refusal, Submission, Synced,
     Target,
-};
-use arakoon::store::keyspace::{
-    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Filled, Identity, Published,
-    ScriptLimits,
 };
 use arakoon::store::{Rows, StoreError};
 use bytes::BytesMut;

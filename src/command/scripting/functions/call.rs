@@ -7,8 +7,8 @@ use super::library::body_of;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::integer;
 use crate::command::scripting::run::{Job, run_from_log, run_read_only, run_unless_it_writes};
+use crate::keyspace::{Keyspace, View};
 use crate::lua::{Program, name_of};
-use crate::store::keyspace::{Keyspace, View};
 
 /// The flag `no-writes`.
 const NO_WRITES: u8 = 1;

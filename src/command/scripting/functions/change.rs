@@ -6,8 +6,8 @@ use resp::Reply;
 use super::library::Library;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, shown};
+use crate::keyspace::Keyspace;
 use crate::rdb;
-use crate::store::keyspace::Keyspace;
 
 /// A call of FUNCTION LOAD.
 pub(super) struct Load {

@@ -5,8 +5,8 @@ use resp::Reply;
 
 use crate::command::parse::{check_pair, shown};
 use crate::command::scripting::run::with_engine;
+use crate::keyspace::Function;
 use crate::lua::{Engine, Limits, Registered, Stop};
-use crate::store::keyspace::Function;
 
 /// What a library's code may use to register its functions, and the same in a state that others have used before, see
 /// [`crate::command::scripting::run`]. All nodes must have the same numbers. The code runs again before each call.

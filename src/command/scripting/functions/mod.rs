@@ -18,8 +18,8 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{is, shown};
 use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::keyspace::{Function, View};
 use crate::rdb;
-use crate::store::keyspace::{Function, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

@@ -21,8 +21,8 @@ use crate::command::parse::{check_pair, is, shown};
 use crate::command::spec::KeyFlag::{Access, Insert, ReadWrite};
 use crate::command::spec::access::{ADD, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::keyspace::{EventClass, Keyspace, Stored, View};
 use crate::store::StoreError;
-use crate::store::keyspace::{EventClass, Keyspace, Stored, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[

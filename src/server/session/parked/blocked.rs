@@ -14,10 +14,10 @@ use super::Parked;
 use crate::command::outcome::{Failure, Read};
 use crate::command::spec::{Kind, Spec};
 use crate::command::stream::reading::with_last_ids;
+use crate::keyspace::View;
 use crate::server::blocked::Found;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
 use crate::server::{Backend, Refusal};
-use crate::store::keyspace::View;
 
 /// When there was something, but maybe for somebody else.
 const LOOKS_AGAIN_AFTER: Duration = Duration::from_millis(1);

@@ -13,10 +13,10 @@ use super::super::transaction::Layout;
 use super::super::{Session, Taken};
 use super::Parked;
 use crate::command::apply::CountedLater;
+use crate::keyspace::Removal;
 use crate::server::waiters::Awaited;
 use crate::server::{Backend, Refusal};
 use crate::store::StoreError;
-use crate::store::keyspace::Removal;
 
 /// How long nothing may be removed before the client is told that the count is not known: the log's
 /// clock stands still, for example while the store's disk cannot take more.

@@ -8,8 +8,8 @@ use super::super::{Session, subscribing};
 use super::{Queued, Transaction};
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind};
+use crate::keyspace::ChannelMessage;
 use crate::server::Backend;
-use crate::store::keyspace::ChannelMessage;
 
 /// Where each reply of an EXEC comes from.
 pub(in super::super) struct Layout {

@@ -1,0 +1,186 @@
+//! Nodes of collections that are gone: deleted, expired, overwritten.
+//!
+//! To delete a million elements in one entry would hold up everyone behind it. The key's row goes at once, and
+//! with it the only way to the nodes. If they are more than a few, the entry puts the topmost of them in a queue,
+//! and clock entries delete the rest from there, a bounded number each. All of it is rows and entries, so it is the
+//! same on every node. The nodes of an emptied database go with its space.
+//!
+//! ```text
+//! row:    space 0, tag `G`                the queue, while there is one
+//! value:  first u64, next u64, stepped_ms u64
+//!
+//! row:    space 0, tag `G`, number u64    one collection, first <= number < next
+//! value:  space u32, id: index u64, number u32, then nodes: level u8, node u48
+//! ```
+
+use std::collections::BTreeSet;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+
+use super::removals::STEP_EVERY_MS;
+use super::{Keyspace, key_row};
+use crate::keyspace::Stored;
+use crate::keyspace::tree::{Content, Id, NodeList, Place};
+use crate::planted::{Bug, plants};
+use crate::store::{Rows, StoreError};
+
+const ROW: [u8; 5] = [0, 0, 0, 0, b'G'];
+const QUEUE_BYTES: usize = 24;
+const PLACE_BYTES: usize = 4 + 8 + 4;
+
+/// So many nodes are deleted with their key. All nodes must have the same number.
+const AT_ONCE_MAX: usize = 32;
+/// Nodes that one clock item deletes at most: about a millisecond's work. All nodes must have the same number.
+const DELETED_PER_CLOCK_MAX: usize = 1000;
+
+/// The queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Dead {
+    first: u64,
+    next: u64,
+    /// The log's clock when nodes were last deleted.
+    stepped_ms: u64,
+}
+
+impl Dead {
+    pub(super) fn read(rows: &(impl Rows + ?Sized)) -> Result<Dead, StoreError> {
+        let Some(row) = rows.get(&ROW)? else { return Ok(Dead::default()) };
+        if row.len() != QUEUE_BYTES {
+            return Err(damaged());
+        }
+        let mut row = &row[..];
+        Ok(Dead { first: row.get_u64(), next: row.get_u64(), stepped_ms: row.get_u64() })
+    }
+
+    /// The rows of all nodes that are to be deleted.
+    pub(super) fn nodes(&self, rows: &dyn Rows) -> Result<BTreeSet<Bytes>, StoreError> {
+        let mut all = BTreeSet::new();
+        for number in self.first..self.next {
+            let (place, mut nodes) = Dead::entry(rows, number)?;
+            while let Some((level, node)) = nodes.0.pop() {
+                let row = place.row(node);
+                if level > 0
+                    && let Some(branch) = rows.get(&row)?
+                {
+                    nodes.add_children(level, &branch)?;
+                }
+                all.insert(Bytes::copy_from_slice(&row));
+            }
+        }
+        Ok(all)
+    }
+
+    fn entry(rows: &dyn Rows, number: u64) -> Result<(Place, NodeList), StoreError> {
+        let mut value = rows.get(&row_of(number))?.ok_or_else(damaged)?;
+        if value.len() < PLACE_BYTES {
+            return Err(damaged());
+        }
+        let space = value.get_u32();
+        let id = Id { index: value.get_u64(), number: value.get_u32() };
+        Ok((Place { space, id }, NodeList::decode(&value)?))
+    }
+
+    /// When a clock entry has to do something.
+    pub(super) fn due_ms(&self) -> Option<u64> {
+        (self.first < self.next).then(|| self.stepped_ms.saturating_add(STEP_EVERY_MS))
+    }
+}
+
+fn damaged() -> StoreError {
+    StoreError::Damaged("the queue of dead collections".into())
+}
+
+fn row_of(number: u64) -> [u8; 13] {
+    let mut row = [0; 13];
+    row[..5].copy_from_slice(&ROW);
+    row[5..].copy_from_slice(&number.to_be_bytes());
+    row
+}
+
+impl Keyspace<'_> {
+    /// Deletes the nodes of a collection whose key's row is about to go, now or later.
+    pub(super) fn bury(&mut self, database: usize, key: &[u8]) -> Result<(), StoreError> {
+        let space = self.meta.databases[database].space;
+        let Some(row) = self.rows.get(&key_row(space, key))? else { return Ok(()) };
+        self.bury_nodes(space, &Content::decode(&Stored::decode(row)?.content())?)
+    }
+
+    /// The same for a collection that has no row.
+    pub(super) fn bury_nodes(&mut self, space: u32, content: &Content) -> Result<(), StoreError> {
+        let Some(rooted) = content.rooted else { return Ok(()) };
+        self.bury_below(Place { space, id: rooted.id }, &content.topmost()?);
+        Ok(())
+    }
+
+    /// Deletes these nodes with all that is below them, now or later.
+    pub(super) fn bury_below(&mut self, place: Place, nodes: &NodeList) {
+        if nodes.0.len() <= AT_ONCE_MAX && nodes.0.iter().all(|(level, _)| *level == 0) {
+            nodes.0.iter().for_each(|(_, node)| self.rows.delete(&place.row(*node)));
+        } else if !plants(Bug::DeadCollectionStays) {
+            self.put_dead(self.meta.dead.next, place, nodes);
+            self.meta.dead.next += 1;
+        }
+    }
+
+    fn put_dead(&mut self, number: u64, place: Place, nodes: &NodeList) {
+        let mut value = BytesMut::with_capacity(PLACE_BYTES + nodes.0.len() * 7);
+        value.put_u32(place.space);
+        value.put_u64(place.id.index);
+        value.put_u32(place.id.number);
+        nodes.encode(&mut value);
+        self.rows.put(&row_of(number), value.freeze());
+    }
+
+    /// Deletes some more nodes of dead collections, the oldest first.
+    pub fn go_on_burying(&mut self) -> Result<(), StoreError> {
+        let clock_ms = self.meta.clock_ms;
+        if self.meta.dead.due_ms().is_none_or(|due_ms| clock_ms < due_ms) {
+            return Ok(());
+        }
+        self.meta.dead.stepped_ms = clock_ms;
+        let mut left = DELETED_PER_CLOCK_MAX;
+        while left > 0 && self.meta.dead.first < self.meta.dead.next {
+            let number = self.meta.dead.first;
+            let (place, mut nodes) = Dead::entry(self.rows, number)?;
+            // Otherwise the nodes have gone with the space.
+            let mut databases = self.meta.databases.iter();
+            let is_there = databases.any(|database| database.space == place.space);
+            while let Some((level, node)) = nodes.0.pop_if(|_| is_there && left > 0) {
+                let row = place.row(node);
+                if level > 0 {
+                    let branch = self.rows.get(&row)?.ok_or_else(damaged)?;
+                    nodes.add_children(level, &branch)?;
+                }
+                self.rows.delete(&row);
+                left -= 1;
+            }
+            if nodes.0.is_empty() || !is_there {
+                self.rows.delete(&row_of(number));
+                self.meta.dead.first += 1;
+            } else {
+                self.put_dead(number, place, &nodes);
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the queue, if it is another one than before the entry.
+    pub(super) fn finish_burying(&mut self, before: Dead) {
+        let Dead { first, next, stepped_ms } = self.meta.dead;
+        if self.meta.dead == before {
+            return;
+        }
+        if first == next {
+            self.meta.dead = Dead::default();
+            if before != Dead::default() {
+                self.rows.delete(&ROW);
+            }
+            return;
+        }
+        let mut value = BytesMut::with_capacity(QUEUE_BYTES);
+        value.put_u64(first);
+        value.put_u64(next);
+        value.put_u64(stepped_ms);
+        self.rows.put(&ROW, Bytes::from(value));
+    }
+}

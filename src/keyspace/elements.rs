@@ -1,0 +1,277 @@
+//! Reading a collection.
+
+use bytes::Bytes;
+
+use super::allowance::{ReadError, steps_of};
+use super::fields::Expired;
+use super::header::is_past;
+use super::{Header, Stored, Type, View};
+use crate::keyspace::tree::{Content, Form, Found, Node, Nodes, Order, Place, Reader};
+use crate::store::StoreError;
+
+/// Strings in a list.
+pub(super) const PLACES: Form = Form { order: Order::Place, pairs: false };
+/// Members of a set.
+pub(super) const NAMES: Form = Form { order: Order::Hash, pairs: false };
+/// Fields of a hash; members of a large sorted set, with their scores.
+pub(super) const FIELDS: Form = Form { order: Order::Hash, pairs: true };
+/// Members of a sorted set behind their scores.
+pub(super) const SCORES: Form = Form { order: Order::Bytes, pairs: false };
+
+/// Entries of a stream, and what belongs to it, see `streams.rs`.
+pub(super) const ENTRIES: Form = Form { order: Order::Bytes, pairs: true };
+
+/// So many elements are looked at in one step of an allowance.
+pub(super) const ELEMENTS_OF_STEP: u64 = 8;
+
+/// Bytes of a score.
+pub(super) const SCORE_BYTES: usize = 8;
+
+/// What the first tree of a collection holds.
+pub(super) fn form_of(kind: Type) -> Form {
+    match kind {
+        Type::List => PLACES,
+        Type::Hash => FIELDS,
+        Type::Set => NAMES,
+        Type::SortedSet => SCORES,
+        Type::Stream => ENTRIES,
+        Type::String => panic!("a string is no collection"),
+    }
+}
+
+/// What each of so many trees of a collection holds.
+pub(super) fn forms_of(kind: Type, trees: usize) -> Vec<Form> {
+    let more = if kind == Type::Stream { [ENTRIES, ENTRIES] } else { [FIELDS, SCORES] };
+    let more = more.into_iter().take(trees - 1);
+    std::iter::once(form_of(kind)).chain(more).collect()
+}
+
+/// A score as bytes whose order is that of the scores. Zero has one form, since both are equal.
+pub fn score_bytes(score: f64) -> [u8; SCORE_BYTES] {
+    let bits = if score == 0.0 { 0 } else { score.to_bits() };
+    let ordered = if bits >> 63 == 0 { bits | 1 << 63 } else { !bits };
+    ordered.to_be_bytes()
+}
+
+/// The score that has these bytes.
+pub fn score_of(bytes: &[u8]) -> Option<f64> {
+    let ordered = u64::from_be_bytes(*bytes.first_chunk()?);
+    Some(f64::from_bits(if ordered >> 63 == 1 { ordered & !(1 << 63) } else { !ordered }))
+}
+
+/// A member of a sorted set behind its score.
+pub(super) fn scored(score: f64, member: &[u8]) -> Vec<u8> {
+    [&score_bytes(score), member].concat()
+}
+
+/// Score and member of an element of a sorted set.
+pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> {
+    let score = score_of(element);
+    let score = score.ok_or_else(|| StoreError::Damaged("an element without a score".into()))?;
+    Ok((score, element.slice(SCORE_BYTES..)))
+}
+
+/// A collection as a view shows it. What reading it costs is taken off what the view allows.
+pub struct Elements<'v, 'a> {
+    nodes: ViewNodes<'v, 'a>,
+    kind: Type,
+    count: u64,
+    content: Content,
+    pub(super) expired: Expired,
+}
+
+pub(super) struct ViewNodes<'v, 'a> {
+    view: &'v View<'a>,
+    place: Place,
+}
+
+impl Nodes for ViewNodes<'_, '_> {
+    type Error = ReadError;
+
+    fn node(&self, node: u64) -> Result<Node<'_>, ReadError> {
+        let found = self.view.rows.get(&self.place.row(node))?;
+        let bytes =
+            found.ok_or_else(|| StoreError::Damaged("a collection's node is missing".into()))?;
+        self.view.spend(steps_of(&bytes))?;
+        Ok(Node::Shared(bytes))
+    }
+}
+
+impl<'a> View<'a> {
+    /// The elements of a key that holds a collection.
+    pub fn elements<'v>(&'v self, stored: &Stored) -> Result<Elements<'v, 'a>, ReadError> {
+        let content = Content::decode(&stored.content())?;
+        let id = content.rooted.map(|rooted| rooted.id).unwrap_or_default();
+        let nodes = ViewNodes { view: self, place: Place { space: self.database.space, id } };
+        let Header { kind, size, fields, .. } = stored.header;
+        let expired = Expired::default();
+        let mut elements = Elements { nodes, kind, count: size, content, expired };
+        if is_past(fields.first_ms, self.now_ms()) {
+            elements.expired = elements.count_expired()?;
+        }
+        Ok(elements)
+    }
+}
+
+/// Gets an element; whether to go on.
+pub type Visit<'f> = dyn FnMut(Found) -> Result<bool, ReadError> + 'f;
+
+impl<'v, 'a> Elements<'v, 'a> {
+    /// How many there are.
+    pub fn count(&self) -> u64 {
+        self.count - self.gone()
+    }
+
+    /// What they are.
+    pub fn kind(&self) -> Type {
+        self.kind
+    }
+
+    /// Bytes of all elements.
+    pub fn bytes(&self) -> u64 {
+        self.content.bytes
+    }
+
+    /// The view that shows them.
+    pub fn view(&self) -> &'v View<'a> {
+        self.nodes.view
+    }
+
+    pub(super) fn trees(&self) -> usize {
+        self.content.trees.len()
+    }
+
+    pub(super) fn tree(&self, tree: usize, form: Form) -> Reader<'_, ViewNodes<'v, 'a>> {
+        let root = &self.content.trees[tree];
+        Reader { nodes: &self.nodes, form, level: root.level, root: root.node.look() }
+    }
+
+    pub(super) fn first(&self) -> Reader<'_, ViewNodes<'v, 'a>> {
+        self.tree(0, form_of(self.kind))
+    }
+
+    /// The value of a field. A member of a set has an empty one.
+    pub fn get(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
+        match self.first().find(name)? {
+            Some(found) if self.shows(name)? => Ok(Some(found.value)),
+            _ => Ok(None),
+        }
+    }
+
+    /// The score of a member of a sorted set.
+    pub fn score(&self, member: &[u8]) -> Result<Option<f64>, ReadError> {
+        if self.content.trees.len() > 1 {
+            let found = self.tree(1, FIELDS).find(member)?;
+            return Ok(found.and_then(|found| score_of(&found.value)));
+        }
+        let mut score = None;
+        self.first().scan(0, false, &mut |found| {
+            if found.name.get(SCORE_BYTES..) == Some(member) {
+                score = score_of(&found.name);
+            }
+            Ok(score.is_none())
+        })?;
+        Ok(score)
+    }
+
+    /// How many members of a sorted set come before this one, or before the place where it would be.
+    pub fn rank(&self, score: f64, member: &[u8]) -> Result<u64, ReadError> {
+        self.first().rank(&scored(score, member))
+    }
+
+    /// How many members of a sorted set have a lower score; `or_equal`: or this one.
+    pub fn below(&self, score: f64, or_equal: bool) -> Result<u64, ReadError> {
+        let mut bytes = score_bytes(score);
+        if or_equal {
+            // Only "not a number" has all bits set.
+            bytes = (u64::from_be_bytes(bytes) + 1).to_be_bytes();
+        }
+        self.first().rank(&bytes)
+    }
+
+    /// Visits elements in their order, the one that has `skip` before it first; or backwards, the one that has
+    /// `skip` behind it first. For sorted sets see [`Elements::scan_scored`].
+    pub fn scan(&self, skip: u64, reverse: bool, visit: &mut Visit) -> Result<(), ReadError> {
+        self.view().spend(1)?;
+        let gone = self.gone_names()?;
+        // Places of absent fields do not count, and only a look at each tells which they are.
+        let (skip, mut skip_seen) = if gone.is_empty() { (skip, 0) } else { (0, skip) };
+        let mut visited = 0;
+        self.first().scan(skip, reverse, &mut |found| {
+            visited += 1;
+            if visited % ELEMENTS_OF_STEP == 0 {
+                self.view().spend(1)?;
+            }
+            if gone.contains(&found.name) {
+                return Ok(true);
+            }
+            if skip_seen > 0 {
+                skip_seen -= 1;
+                return Ok(true);
+            }
+            visit(found)
+        })
+    }
+
+    /// The same for sorted sets.
+    pub fn scan_scored(
+        &self,
+        skip: u64,
+        reverse: bool,
+        visit: &mut dyn FnMut(Bytes, f64) -> Result<bool, ReadError>,
+    ) -> Result<(), ReadError> {
+        self.scan(skip, reverse, &mut |found| {
+            let (score, member) = split_scored(&found.name)?;
+            visit(member, score)
+        })
+    }
+
+    /// The element that has so many before it.
+    pub fn at(&self, rank: u64) -> Result<Option<Found>, ReadError> {
+        let mut at = None;
+        self.scan(rank, false, &mut |found| {
+            at = Some(found);
+            Ok(false)
+        })?;
+        Ok(at)
+    }
+
+    /// Visits a page of fields or members, with a score's bytes ([`score_of`]) as the value in sorted sets; answers
+    /// the next cursor, or 0 at the end. Small collections are one page.
+    pub fn page(&self, cursor: u64, count: u64, visit: &mut Visit) -> Result<u64, ReadError> {
+        match (self.kind, self.content.trees.len()) {
+            (Type::SortedSet, 1) => {
+                self.first().scan(0, false, &mut |Found { name, .. }| {
+                    let value = name.slice(..SCORE_BYTES.min(name.len()));
+                    visit(Found { name: name.slice(value.len()..), value })
+                })?;
+                Ok(0)
+            }
+            (Type::SortedSet, _) => self.tree(1, FIELDS).page(cursor, count, visit),
+            _ => self.first().page(cursor, count, &mut |found| match self.shows(&found.name)? {
+                true => visit(found),
+                false => Ok(true),
+            }),
+        }
+    }
+}
+
+#[test]
+fn scores_are_in_the_order_of_their_bytes() {
+    let scores = [
+        f64::NEG_INFINITY,
+        f64::MIN,
+        -1.5,
+        -1.0,
+        -f64::MIN_POSITIVE,
+        0.0,
+        5e-324,
+        1.0,
+        1.5,
+        f64::MAX,
+        f64::INFINITY,
+    ];
+    assert!(scores.is_sorted_by(|one, other| score_bytes(*one) < score_bytes(*other)));
+    assert!(scores.iter().all(|score| score_of(&score_bytes(*score)) == Some(*score)));
+    assert_eq!(score_bytes(-0.0), score_bytes(0.0));
+}

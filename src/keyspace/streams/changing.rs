@@ -1,0 +1,125 @@
+//! Changing a stream.
+
+use bytes::Bytes;
+
+use super::records::{CONSUMER, GROUP, PENDING, PENDING_OF, after_all};
+use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
+use crate::keyspace::collection::Collection;
+use crate::keyspace::elements::ENTRIES;
+use crate::keyspace::tree::{Action, Root, Seek, put_string};
+use crate::planted::{Bug, plants};
+use crate::store::StoreError;
+
+impl Collection<'_, '_> {
+    /// Whether it was not there.
+    fn put_element(&mut self, tree: usize, name: &[u8], value: &[u8]) -> Result<bool, StoreError> {
+        while self.trees.len() <= tree {
+            self.trees.push(Root::default());
+        }
+        let old = self.change(tree, ENTRIES, Seek::Name(name), Action::Set(value))?;
+        let is_new = old.is_none();
+        if old.is_none_or(|old| old.value != value) {
+            self.touch();
+        }
+        Ok(is_new)
+    }
+
+    fn remove_element(&mut self, name: &[u8]) -> Result<bool, StoreError> {
+        if self.trees.len() <= GROUPS {
+            return Ok(false);
+        }
+        Ok(self.change(GROUPS, ENTRIES, Seek::Name(name), Action::Remove)?.is_some())
+    }
+
+    fn remove_all(&mut self, prefix: &[u8]) -> Result<(), StoreError> {
+        let places = self.rank(GROUPS, prefix)?..self.rank(GROUPS, &after_all(prefix))?;
+        self.remove_range(GROUPS, ENTRIES, places)
+    }
+
+    /// From now on it remembers this. To be called for a new stream as well.
+    pub fn put_state(&mut self, state: StreamState) -> Result<(), StoreError> {
+        self.touch();
+        self.put_element(STATE, b"", &state.encode()).map(drop)
+    }
+
+    /// Adds an entry behind all others, with fields and values in turn.
+    pub fn append(&mut self, id: StreamId, fields: &[Bytes]) -> Result<(), StoreError> {
+        let mut value = Vec::with_capacity(fields.iter().map(|field| field.len() + 2).sum());
+        fields.iter().for_each(|field| put_string(&mut value, field));
+        self.news = self.news.saturating_add(1);
+        self.put_element(0, &id.bytes(), &value).map(drop)
+    }
+
+    /// Whether there was such an entry.
+    pub fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
+        Ok(self.change(0, ENTRIES, Seek::Name(&id.bytes()), Action::Remove)?.is_some())
+    }
+
+    /// Removes the first entries, however many.
+    pub fn trim(&mut self, count: u64) -> Result<(), StoreError> {
+        self.remove_range(0, ENTRIES, 0..count)
+    }
+
+    /// Makes a group, or changes it.
+    pub fn put_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
+        self.put_element(GROUPS, &[&[GROUP], name].concat(), &group.encode()).map(drop)
+    }
+
+    /// Deletes a group with its consumers and all that they have.
+    pub fn delete_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
+        self.remove_element(&[&[GROUP], name].concat())?;
+        for tag in [CONSUMER, PENDING, PENDING_OF] {
+            self.remove_all(&group.prefix(tag))?;
+        }
+        Ok(())
+    }
+
+    /// Whoever waits for entries of a group shall look again, whatever there is.
+    pub fn tell_groups(&mut self) {
+        self.news = u64::MAX;
+    }
+
+    /// Makes a consumer, or changes it.
+    pub fn put_consumer(
+        &mut self,
+        group: StreamGroup,
+        name: &[u8],
+        consumer: Consumer,
+    ) -> Result<(), StoreError> {
+        if self.put_element(GROUPS, &group.consumer_name(name), &consumer.encode())? {
+            self.note("xgroup-createconsumer");
+        }
+        Ok(())
+    }
+
+    /// Deletes a consumer, whose entries were seen to.
+    pub fn delete_consumer(&mut self, group: StreamGroup, name: &[u8]) -> Result<(), StoreError> {
+        self.remove_element(&group.consumer_name(name)).map(drop)
+    }
+
+    /// An entry waits for an acknowledgement by this consumer; `before`: who had it.
+    pub fn put_pending(
+        &mut self,
+        group: StreamGroup,
+        pending: &Pending,
+        before: Option<&Pending>,
+    ) -> Result<(), StoreError> {
+        let Pending { id, consumer, .. } = pending;
+        let is_other = |before: &&Pending| before.consumer != consumer;
+        if let Some(before) = before.filter(is_other).filter(|_| !plants(Bug::TakenOverStays)) {
+            self.remove_element(&group.pending_of_name(&before.consumer, *id))?;
+        }
+        self.put_element(GROUPS, &group.pending_of_name(consumer, *id), &[])?;
+        self.put_element(GROUPS, &group.pending_name(*id), &pending.encode()).map(drop)
+    }
+
+    /// An entry waits no longer.
+    pub fn delete_pending(
+        &mut self,
+        group: StreamGroup,
+        pending: &Pending,
+    ) -> Result<(), StoreError> {
+        self.remove_element(&group.pending_of_name(&pending.consumer, pending.id))?;
+        self.remove_element(&group.pending_name(pending.id)).map(drop)
+    }
+}

@@ -1,0 +1,340 @@
+//! Reading a stream.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+
+use super::records::{CONSUMER, GROUP, PENDING, after_all, damaged, strings_of};
+use super::{Consumer, GROUPS, Pending, STATE, StreamGroup, StreamId, StreamState};
+use crate::keyspace::allowance::ReadError;
+use crate::keyspace::collection::Collection;
+use crate::keyspace::elements::{ELEMENTS_OF_STEP, ENTRIES, Elements};
+use crate::keyspace::tree::Found;
+use crate::store::StoreError;
+
+/// An entry as it is read: its id, fields and values in turn.
+pub type Entry = (StreamId, Vec<Bytes>);
+
+/// Whether to go on.
+type Go<E> = Result<bool, E>;
+
+/// Gets what stands behind a prefix, and the value.
+type VisitRest<'f, E> = dyn FnMut(&[u8], Bytes) -> Go<E> + 'f;
+
+/// Reads a stream, as a view shows it or while an entry of the log changes it.
+pub trait ReadStream {
+    /// Why there is no answer.
+    type Error: From<StoreError>;
+
+    /// The value of an element of one of the trees.
+    fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, Self::Error>;
+
+    /// How many elements come before this name.
+    fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, Self::Error>;
+
+    /// Visits elements from the one on that has `skip` before it, or behind it.
+    fn walk(
+        &self,
+        tree: usize,
+        skip: u64,
+        reverse: bool,
+        visit: &mut dyn FnMut(Found) -> Go<Self::Error>,
+    ) -> Result<(), Self::Error>;
+
+    /// How many entries there are.
+    fn entries(&self) -> u64;
+
+    /// What it remembers.
+    fn state(&self) -> Result<StreamState, Self::Error> {
+        match self.element(STATE, b"")? {
+            Some(state) => Ok(StreamState::decode(&state)?),
+            None => Ok(StreamState::default()),
+        }
+    }
+
+    /// The fields of an entry.
+    fn entry(&self, id: StreamId) -> Result<Option<Vec<Bytes>>, Self::Error> {
+        let value = self.element(0, &id.bytes())?;
+        Ok(value.as_ref().map(strings_of).transpose()?)
+    }
+
+    /// How many entries come before this id.
+    fn entries_before(&self, id: StreamId) -> Result<u64, Self::Error> {
+        self.rank(0, &id.bytes())
+    }
+
+    /// Visits the entries between two ids, both included; backwards from the last.
+    fn range(
+        &self,
+        ids: RangeInclusive<StreamId>,
+        reverse: bool,
+        visit: &mut dyn FnMut(Entry) -> Go<Self::Error>,
+    ) -> Result<(), Self::Error> {
+        let skip = match (reverse, ids.end().next()) {
+            (false, _) => self.entries_before(*ids.start())?,
+            (true, Some(behind)) => self.entries() - self.entries_before(behind)?,
+            (true, None) => 0,
+        };
+        self.walk(0, skip, reverse, &mut |found| {
+            let id = StreamId::of(&found.name)?;
+            if !ids.contains(&id) {
+                return Ok(false);
+            }
+            visit((id, strings_of(&found.value)?))
+        })
+    }
+
+    /// The first entry, or the last.
+    fn edge(&self, last: bool) -> Result<Option<Entry>, Self::Error> {
+        let mut edge = None;
+        self.range(StreamId::MIN..=StreamId::MAX, last, &mut |entry| {
+            edge = Some(entry);
+            Ok(false)
+        })?;
+        Ok(edge)
+    }
+
+    /// Visits all elements with a prefix, in order, from a name on.
+    fn walk_from(
+        &self,
+        prefix: &[u8],
+        from: &[u8],
+        visit: &mut VisitRest<Self::Error>,
+    ) -> Result<(), Self::Error> {
+        let skip = self.rank(GROUPS, from)?;
+        self.walk(GROUPS, skip, false, &mut |Found { name, value }| match name.strip_prefix(prefix)
+        {
+            Some(rest) => visit(rest, value),
+            None => Ok(false),
+        })
+    }
+
+    /// How many elements begin so.
+    fn count_of(&self, prefix: &[u8]) -> Result<u64, Self::Error> {
+        Ok(self.rank(GROUPS, &after_all(prefix))? - self.rank(GROUPS, prefix)?)
+    }
+
+    /// A group.
+    fn group(&self, name: &[u8]) -> Result<Option<StreamGroup>, Self::Error> {
+        let group = self.element(GROUPS, &[&[GROUP], name].concat())?;
+        Ok(group.map(|group| StreamGroup::decode(&group)).transpose()?)
+    }
+
+    /// All of them, by their names.
+    fn groups(&self) -> Result<Vec<(Bytes, StreamGroup)>, Self::Error> {
+        let mut groups = Vec::new();
+        self.walk_from(&[GROUP], &[GROUP], &mut |name, group| {
+            groups.push((Bytes::copy_from_slice(name), StreamGroup::decode(&group)?));
+            Ok(true)
+        })?;
+        Ok(groups)
+    }
+
+    /// How many there are.
+    fn group_count(&self) -> Result<u64, Self::Error> {
+        self.count_of(&[GROUP])
+    }
+
+    /// A consumer of a group.
+    fn consumer(&self, group: StreamGroup, name: &[u8]) -> Result<Option<Consumer>, Self::Error> {
+        let consumer = self.element(GROUPS, &group.consumer_name(name))?;
+        Ok(consumer.map(|consumer| Consumer::decode(&consumer)).transpose()?)
+    }
+
+    /// All of a group, by their names.
+    fn consumers(&self, group: StreamGroup) -> Result<Vec<(Bytes, Consumer)>, Self::Error> {
+        let (mut consumers, prefix) = (Vec::new(), group.prefix(CONSUMER));
+        self.walk_from(&prefix, &prefix, &mut |name, consumer| {
+            consumers.push((Bytes::copy_from_slice(name), Consumer::decode(&consumer)?));
+            Ok(true)
+        })?;
+        Ok(consumers)
+    }
+
+    /// How many there are.
+    fn consumer_count(&self, group: StreamGroup) -> Result<u64, Self::Error> {
+        self.count_of(&group.prefix(CONSUMER))
+    }
+
+    /// What was delivered of an entry and is not acknowledged.
+    fn pending(&self, group: StreamGroup, id: StreamId) -> Result<Option<Pending>, Self::Error> {
+        let pending = self.element(GROUPS, &group.pending_name(id))?;
+        Ok(pending.map(|pending| Pending::decode(id, pending)).transpose()?)
+    }
+
+    /// How many wait for an acknowledgement, of one consumer or of all.
+    fn pending_count(
+        &self,
+        group: StreamGroup,
+        consumer: Option<&[u8]>,
+    ) -> Result<u64, Self::Error> {
+        match consumer {
+            None => self.count_of(&group.prefix(PENDING)),
+            Some(name) => self.count_of(&group.prefix_of(name)),
+        }
+    }
+
+    /// Visits them from an id on.
+    fn all_pending(
+        &self,
+        group: StreamGroup,
+        consumer: Option<&[u8]>,
+        from: StreamId,
+        visit: &mut dyn FnMut(Pending) -> Go<Self::Error>,
+    ) -> Result<(), Self::Error> {
+        let Some(name) = consumer else {
+            let prefix = group.prefix(PENDING);
+            return self.walk_from(&prefix, &group.pending_name(from), &mut |id, pending| {
+                visit(Pending::decode(StreamId::of(id)?, pending)?)
+            });
+        };
+        let prefix = group.prefix_of(name);
+        self.walk_from(&prefix, &group.pending_of_name(name, from), &mut |id, _| {
+            visit(self.pending(group, StreamId::of(id)?)?.ok_or_else(damaged)?)
+        })
+    }
+
+    /// The first and the last id of those that wait, of which there are some.
+    fn pending_ends(&self, group: StreamGroup) -> Result<(StreamId, StreamId), Self::Error> {
+        let prefix = group.prefix(PENDING);
+        let last = self.rank(GROUPS, &after_all(&prefix))? - 1;
+        let mut ends = [StreamId::MIN; 2];
+        for (end, place) in ends.iter_mut().zip([self.rank(GROUPS, &prefix)?, last]) {
+            self.walk(GROUPS, place, false, &mut |found| {
+                *end = StreamId::of(found.name.get(prefix.len()..).unwrap_or(&[]))?;
+                Ok(false)
+            })?;
+        }
+        Ok((ends[0], ends[1]))
+    }
+
+    /// How many entries the group has not been given yet, if that is known: not where some of them were deleted, and
+    /// it is not known how many had been read.
+    fn lag(&self, state: &StreamState, group: StreamGroup) -> Result<Option<u64>, Self::Error> {
+        if state.added == 0 {
+            return Ok(Some(0));
+        }
+        let read = match group.read {
+            Some(read) if !self.has_gap(state, group.last)? => Some(read),
+            _ => self.read_up_to(state, group.last)?,
+        };
+        Ok(read.map(|read| state.added.saturating_sub(read)))
+    }
+
+    /// How many entries the group will have been given with this one, the next.
+    fn read_with(
+        &self,
+        state: &StreamState,
+        group: StreamGroup,
+        id: StreamId,
+    ) -> Result<Option<u64>, Self::Error> {
+        match group.read {
+            Some(read) if !self.has_gap(state, id)? => Ok(Some(read + 1)),
+            _ => self.read_up_to(state, id),
+        }
+    }
+
+    /// Whether this entry or one behind it was deleted while others before it are there.
+    fn has_gap(&self, state: &StreamState, after: StreamId) -> Result<bool, Self::Error> {
+        if state.deleted == StreamId::MIN || after > state.deleted {
+            return Ok(false);
+        }
+        Ok(self.edge(false)?.is_some_and(|(first, _)| state.deleted >= first))
+    }
+
+    /// How many entries there ever were up to this id, if it can be known.
+    fn read_up_to(&self, state: &StreamState, id: StreamId) -> Result<Option<u64>, Self::Error> {
+        if state.added == 0 {
+            return Ok(Some(0));
+        }
+        let first = self.edge(false)?.map(|(first, _)| first);
+        Ok(match first {
+            None if id <= state.last => Some(state.added),
+            _ if id == state.last => Some(state.added),
+            _ if id > state.last => None,
+            Some(first) if state.deleted == StreamId::MIN || state.deleted < first => {
+                match id.cmp(&first) {
+                    std::cmp::Ordering::Less => Some(state.added - self.entries()),
+                    std::cmp::Ordering::Equal => Some(state.added - self.entries() + 1),
+                    std::cmp::Ordering::Greater => None,
+                }
+            }
+            _ => None,
+        })
+    }
+}
+
+impl ReadStream for Elements<'_, '_> {
+    type Error = ReadError;
+
+    fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
+        if tree >= self.trees() {
+            return Ok(None);
+        }
+        Ok(self.tree(tree, ENTRIES).find(name)?.map(|found| found.value))
+    }
+
+    fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, ReadError> {
+        if tree >= self.trees() { Ok(0) } else { self.tree(tree, ENTRIES).rank(name) }
+    }
+
+    fn walk(
+        &self,
+        tree: usize,
+        skip: u64,
+        reverse: bool,
+        visit: &mut dyn FnMut(Found) -> Go<ReadError>,
+    ) -> Result<(), ReadError> {
+        if tree >= self.trees() {
+            return Ok(());
+        }
+        let mut visited = 0;
+        self.tree(tree, ENTRIES).scan(skip, reverse, &mut |found| {
+            visited += 1;
+            if visited % ELEMENTS_OF_STEP == 0 {
+                self.view().spend(1)?;
+            }
+            visit(found)
+        })
+    }
+
+    fn entries(&self) -> u64 {
+        self.count()
+    }
+}
+
+impl ReadStream for Collection<'_, '_> {
+    type Error = StoreError;
+
+    fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        if tree >= self.trees.len() {
+            return Ok(None);
+        }
+        let found = self.reader(tree, ENTRIES, |reader| reader.find(name))?;
+        Ok(found.map(|found| found.value))
+    }
+
+    fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, StoreError> {
+        match tree >= self.trees.len() {
+            true => Ok(0),
+            false => self.reader(tree, ENTRIES, |reader| reader.rank(name)),
+        }
+    }
+
+    fn walk(
+        &self,
+        tree: usize,
+        skip: u64,
+        reverse: bool,
+        visit: &mut dyn FnMut(Found) -> Go<StoreError>,
+    ) -> Result<(), StoreError> {
+        match tree >= self.trees.len() {
+            true => Ok(()),
+            false => self.reader(tree, ENTRIES, |reader| reader.scan(skip, reverse, visit)),
+        }
+    }
+
+    fn entries(&self) -> u64 {
+        self.count()
+    }
+}

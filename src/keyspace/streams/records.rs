@@ -1,0 +1,247 @@
+//! What a stream's elements are, and the bytes of each.
+
+use std::fmt;
+
+use bytes::{Buf, BufMut, Bytes};
+
+use crate::keyspace::tree::{put_string, string_at};
+use crate::store::StoreError;
+
+pub(super) const GROUP: u8 = b'g';
+pub(super) const CONSUMER: u8 = b'c';
+pub(super) const PENDING: u8 = b'p';
+pub(super) const PENDING_OF: u8 = b'q';
+
+/// Of an entry.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct StreamId {
+    /// In real time, since the epoch.
+    pub ms: u64,
+    /// Among those of one millisecond.
+    pub sequence: u64,
+}
+
+const ID_BYTES: usize = 8 + 8;
+
+impl StreamId {
+    /// No entry has it.
+    pub const MIN: StreamId = StreamId { ms: 0, sequence: 0 };
+    /// Nothing comes after it.
+    pub const MAX: StreamId = StreamId { ms: u64::MAX, sequence: u64::MAX };
+
+    /// Both as one, in the same order.
+    pub fn number(self) -> u128 {
+        u128::from(self.ms) << 64 | u128::from(self.sequence)
+    }
+
+    /// The one that has this [`StreamId::number`].
+    pub fn of_number(number: u128) -> StreamId {
+        StreamId { ms: (number >> 64) as u64, sequence: number as u64 }
+    }
+
+    /// The first id after it, if there is any.
+    pub fn next(self) -> Option<StreamId> {
+        self.number().checked_add(1).map(StreamId::of_number)
+    }
+
+    /// The last id before it, if there is any.
+    pub fn previous(self) -> Option<StreamId> {
+        self.number().checked_sub(1).map(StreamId::of_number)
+    }
+
+    pub(super) fn bytes(self) -> [u8; ID_BYTES] {
+        self.number().to_be_bytes()
+    }
+
+    pub(super) fn of(bytes: &[u8]) -> Result<StreamId, StoreError> {
+        let bytes = bytes.first_chunk::<ID_BYTES>().ok_or_else(damaged)?;
+        Ok(StreamId::of_number(u128::from_be_bytes(*bytes)))
+    }
+}
+
+impl fmt::Display for StreamId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", self.ms, self.sequence)
+    }
+}
+
+/// What a stream remembers of entries that are gone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StreamState {
+    /// No entry had a higher id.
+    pub last: StreamId,
+    /// The highest id of an entry that was deleted, not trimmed.
+    pub deleted: StreamId,
+    /// Entries that there ever were.
+    pub added: u64,
+    /// Of the next group.
+    pub next_group: u32,
+}
+
+/// Consumers who share the entries among them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StreamGroup {
+    /// Which of all that the stream ever had.
+    pub number: u32,
+    /// Entries up to here were delivered.
+    pub last: StreamId,
+    /// How many entries of the stream that were, if it is known.
+    pub read: Option<u64>,
+}
+
+/// One of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Consumer {
+    /// When it last asked for something, in ms of real time since the epoch.
+    pub seen_ms: u64,
+    /// When it last got something, likewise.
+    pub active_ms: Option<u64>,
+}
+
+/// An entry that was delivered and is not acknowledged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pending {
+    /// Of the entry, which may be deleted.
+    pub id: StreamId,
+    /// Who has it.
+    pub consumer: Bytes,
+    /// When, in ms of real time since the epoch.
+    pub delivered_ms: u64,
+    /// How often.
+    pub deliveries: u64,
+}
+
+pub(super) fn damaged() -> StoreError {
+    StoreError::Damaged("a stream".into())
+}
+
+impl StreamState {
+    pub(super) fn encode(self) -> Vec<u8> {
+        let mut out = [self.last.bytes(), self.deleted.bytes()].concat();
+        out.put_u64(self.added);
+        out.put_u32(self.next_group);
+        out
+    }
+
+    pub(super) fn decode(mut bytes: &[u8]) -> Result<StreamState, StoreError> {
+        let (last, deleted) =
+            (StreamId::of(bytes)?, StreamId::of(bytes.get(ID_BYTES..).unwrap_or(&[]))?);
+        bytes.advance(2 * ID_BYTES);
+        match bytes.len() {
+            12 => Ok(StreamState {
+                last,
+                deleted,
+                added: bytes.get_u64(),
+                next_group: bytes.get_u32(),
+            }),
+            _ => Err(damaged()),
+        }
+    }
+}
+
+/// Stands for what is not known.
+const UNKNOWN: u64 = u64::MAX;
+
+fn known(number: u64) -> Option<u64> {
+    (number != UNKNOWN).then_some(number)
+}
+
+impl StreamGroup {
+    pub(super) fn encode(self) -> Vec<u8> {
+        let mut out = self.last.bytes().to_vec();
+        out.put_u64(self.read.unwrap_or(UNKNOWN));
+        out.put_u32(self.number);
+        out
+    }
+
+    pub(super) fn decode(mut bytes: &[u8]) -> Result<StreamGroup, StoreError> {
+        let last = StreamId::of(bytes)?;
+        bytes.advance(ID_BYTES);
+        match bytes.len() {
+            12 => Ok(StreamGroup { last, read: known(bytes.get_u64()), number: bytes.get_u32() }),
+            _ => Err(damaged()),
+        }
+    }
+
+    /// What all elements of a kind that belong to it begin with.
+    pub(super) fn prefix(self, tag: u8) -> Vec<u8> {
+        let mut name = vec![tag];
+        name.put_u32(self.number);
+        name
+    }
+
+    pub(super) fn consumer_name(self, name: &[u8]) -> Vec<u8> {
+        [&self.prefix(CONSUMER), name].concat()
+    }
+
+    pub(super) fn pending_name(self, id: StreamId) -> Vec<u8> {
+        [&self.prefix(PENDING)[..], &id.bytes()].concat()
+    }
+
+    pub(super) fn prefix_of(self, consumer: &[u8]) -> Vec<u8> {
+        let mut name = self.prefix(PENDING_OF);
+        put_string(&mut name, consumer);
+        name
+    }
+
+    pub(super) fn pending_of_name(self, consumer: &[u8], id: StreamId) -> Vec<u8> {
+        [&self.prefix_of(consumer)[..], &id.bytes()].concat()
+    }
+}
+
+impl Consumer {
+    pub(super) fn encode(self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(16);
+        out.put_u64(self.seen_ms);
+        out.put_u64(self.active_ms.unwrap_or(UNKNOWN));
+        out
+    }
+
+    pub(super) fn decode(mut bytes: &[u8]) -> Result<Consumer, StoreError> {
+        match bytes.len() {
+            16 => Ok(Consumer { seen_ms: bytes.get_u64(), active_ms: known(bytes.get_u64()) }),
+            _ => Err(damaged()),
+        }
+    }
+}
+
+impl Pending {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(16 + self.consumer.len());
+        out.put_u64(self.delivered_ms);
+        out.put_u64(self.deliveries);
+        out.put_slice(&self.consumer);
+        out
+    }
+
+    pub(super) fn decode(id: StreamId, mut bytes: Bytes) -> Result<Pending, StoreError> {
+        if bytes.len() < 16 {
+            return Err(damaged());
+        }
+        let (delivered_ms, deliveries) = (bytes.get_u64(), bytes.get_u64());
+        Ok(Pending { id, consumer: bytes, delivered_ms, deliveries })
+    }
+}
+
+/// Behind all that begins with this.
+pub(super) fn after_all(prefix: &[u8]) -> Vec<u8> {
+    let mut end = prefix.to_vec();
+    while let Some(last) = end.pop() {
+        if last < u8::MAX {
+            end.push(last + 1);
+            break;
+        }
+    }
+    end
+}
+
+/// The strings of an entry: fields and values in turn.
+pub(super) fn strings_of(value: &Bytes) -> Result<Vec<Bytes>, StoreError> {
+    let (mut strings, mut at) = (Vec::new(), 0);
+    while at < value.len() {
+        let string = string_at(value, at).ok_or_else(damaged)?;
+        at = string.end;
+        strings.push(value.slice(string));
+    }
+    Ok(strings)
+}

@@ -1,0 +1,116 @@
+//! Collections: elements in order, with their number known under every branch.
+//!
+//! A collection's beginning is in its key's row, behind the header. As long as all elements fit there, that
+//! row is all there is. What grows past [`NODE_BYTES_MAX`] becomes a B+ tree whose nodes are rows of their own:
+//!
+//! ```text
+//! content:  0, then a leaf                                        a small collection
+//!           1, id: index u64 and number u32, next node u48, bytes u64,
+//!              then for each tree: level u8, length, root node    a large one, or one of several trees
+//! row:      [space u32]['L'][id][node u48], a node
+//! leaf:     entries: a string, or a name and a value: two strings
+//! branch:   children: node u48, number of elements below it u48, separator: string
+//! string:   length, bytes
+//! length:   LEB128, at most five bytes
+//! ```
+//!
+//! Numbers are big-endian. Level 0 is a leaf. A child's separator is not after its first element and after the
+//! last one of the child before; the first child's is empty.
+//!
+//! | Order | Elements | Separators |
+//! |---|---|---|
+//! | [`Order::Place`] | where they were put: lists | all empty |
+//! | [`Order::Hash`] | leaves by the names' hashes, within a leaf as they came: fields and members | first bytes of hash (48 bits of XXH3) and name |
+//! | [`Order::Bytes`] | by their bytes: scores with members | first bytes of the element |
+//!
+//! So small hashes and sets keep the order in which they were made, as in Redis, a scan of large ones has a
+//! number for a cursor that is good on every node and after each change, and an element chosen by its place is
+//! any of them with the same probability.
+//!
+//! What an update costs grows with the logarithm of the size. Everything depends on rows and arguments
+//! only, so the nodes are the same everywhere: [`NODE_BYTES_MAX`] and the rules of `edit.rs` are a part of the
+//! format.
+
+mod branch;
+mod cache;
+mod content;
+mod cut;
+mod edit;
+mod leaf;
+mod order;
+mod read;
+#[cfg(test)]
+mod tests;
+
+pub use cache::{Cache, Changing, Data, Node, read as read_node};
+pub use content::{Content, NodeList, Root, Rooted};
+pub use edit::{Action, Seek};
+pub use leaf::{put_string, string_at};
+pub use order::{Form, Order, cursor_of};
+pub use read::{Found, Nodes, Reader, sum_of_elements};
+
+use crate::store::StoreError;
+
+/// A node with more than one element has at most so many bytes.
+pub const NODE_BYTES_MAX: usize = 2 << 10;
+/// A node that shrinks below this is joined with one beside it,
+const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
+/// if the two come to no more than this, so that it does not split again soon.
+const JOINED_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
+
+/// The tag of the rows of nodes.
+pub const NODE_TAG: u8 = crate::store::UNSCANNED_TAG;
+
+/// Bytes of node numbers and counts.
+const U48_BYTES: usize = 6;
+
+/// Which collection a node belongs to: made once for each that grows past its key's row, and never again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Id {
+    /// The entry that made it.
+    pub index: u64,
+    /// Which of those that the entry made.
+    pub number: u32,
+}
+
+/// Where a collection's nodes are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// Of the database that the key was in when the collection was made.
+    pub space: u32,
+    /// The collection.
+    pub id: Id,
+}
+
+/// Bytes of a node's row.
+const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
+
+impl Place {
+    /// The row of a node.
+    pub fn row(&self, node: u64) -> [u8; ROW_BYTES] {
+        let mut row = [0; ROW_BYTES];
+        row[..4].copy_from_slice(&self.space.to_be_bytes());
+        row[4] = NODE_TAG;
+        row[5..13].copy_from_slice(&self.id.index.to_be_bytes());
+        row[13..17].copy_from_slice(&self.id.number.to_be_bytes());
+        row[17..].copy_from_slice(&u48(node));
+        row
+    }
+}
+
+fn u48(number: u64) -> [u8; U48_BYTES] {
+    let [0, 0, rest @ ..] = number.to_be_bytes() else {
+        panic!("{number} takes more than 48 bits")
+    };
+    rest
+}
+
+#[inline]
+fn read_u48(bytes: &[u8]) -> Option<u64> {
+    let [a, b, c, d, e, f] = *bytes.first_chunk::<U48_BYTES>()?;
+    Some(u64::from_be_bytes([0, 0, a, b, c, d, e, f]))
+}
+
+fn damaged(what: &str) -> StoreError {
+    StoreError::Damaged(format!("a collection's {what}"))
+}

@@ -1,0 +1,292 @@
+//! Trees against plain vectors and maps.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use super::*;
+use crate::keyspace::tests::Map;
+
+/// One tree and its rows.
+struct Tree {
+    rows: Map,
+    root: Root,
+    form: Form,
+    next_node: u64,
+    count: i64,
+    bytes: i64,
+}
+
+const PLACE: Place = Place { space: 1, id: Id { index: 7, number: 1 } };
+
+impl Tree {
+    fn new(form: Form) -> Tree {
+        let (rows, root) = (Map::default(), Root::default());
+        Tree { rows, root, form, next_node: 0, count: 0, bytes: 0 }
+    }
+
+    fn change(&mut self, seek: Seek, action: Action) -> Option<Found> {
+        self.change_all([(seek, action)]).pop().expect("one answer")
+    }
+
+    /// All with one cache, as one command does.
+    fn change_all<'a>(
+        &mut self,
+        changes: impl IntoIterator<Item = (Seek<'a>, Action<'a>)>,
+    ) -> Vec<Option<Found>> {
+        let mut cache = Cache::new(PLACE, self.next_node);
+        let mut answers = Vec::new();
+        for (seek, action) in changes {
+            let changed = self.root.change(self.form, seek, action, &self.rows, &mut cache);
+            let changed = changed.expect("the tree is right");
+            self.count += changed.elements;
+            self.bytes += changed.bytes;
+            answers.push(changed.old);
+        }
+        self.next_node = cache.next_node();
+        cache.write(&mut self.rows);
+        answers
+    }
+
+    fn read<R>(&self, read: impl FnOnce(Reader<Changing>) -> R) -> R {
+        let cache = Cache::new(PLACE, self.next_node);
+        let nodes = Changing { rows: &self.rows, cache: &cache };
+        let Root { level, node } = &self.root;
+        read(Reader { nodes: &nodes, form: self.form, level: *level, root: node.look() })
+    }
+
+    fn all(&self, reverse: bool) -> Vec<(Bytes, Bytes)> {
+        let mut all = Vec::new();
+        let mut visit = |found: Found| {
+            all.push((found.name, found.value));
+            Ok(true)
+        };
+        self.read(|reader| reader.scan(0, reverse, &mut visit)).expect("reads");
+        all
+    }
+
+    /// That nodes are neither lost nor left over, not too large, and counted.
+    fn check(&self) {
+        let mut nodes = Vec::new();
+        if self.root.level > 0 {
+            assert!(self.root.node.len() <= NODE_BYTES_MAX);
+            self.check_branch(&self.root.node, self.root.level, &mut nodes);
+        }
+        nodes.sort_unstable();
+        let rows: Vec<Vec<u8>> = nodes.iter().map(|node| PLACE.row(*node).to_vec()).collect();
+        assert_eq!(rows, self.rows.0.keys().cloned().collect::<Vec<_>>());
+        let all = self.all(false);
+        assert_eq!(all.len() as i64, self.count);
+        let bytes = |(name, value): &(Bytes, Bytes)| leaf::entry_bytes(name, value, self.form);
+        assert_eq!(all.iter().map(bytes).sum::<usize>() as i64, self.bytes);
+    }
+
+    fn check_branch(&self, branch: &[u8], level: u8, nodes: &mut Vec<u64>) -> u64 {
+        let mut sum = 0;
+        for child in branch::children(branch).expect("a branch") {
+            nodes.push(child.node);
+            let node = &self.rows.0[&PLACE.row(child.node).to_vec()];
+            let count = match level {
+                1 => leaf::entries(node, self.form).expect("a leaf").len() as u64,
+                _ => self.check_branch(node, level - 1, nodes),
+            };
+            assert!(count == child.count && count > 0, "{count} elements, not {}", child.count);
+            assert!(count == 1 || node.len() <= NODE_BYTES_MAX, "{} bytes", node.len());
+            sum += count;
+        }
+        sum
+    }
+}
+
+fn string(random: &mut fastrand::Rng, names: u64) -> Vec<u8> {
+    let name = random.u64(..names);
+    // The same length each time; a few are long, some longer than a node.
+    let bytes = match name % 97 {
+        0 => 5000,
+        1..4 => 700,
+        _ => name as usize % 60,
+    };
+    let mut string = name.to_string().into_bytes();
+    string.resize(string.len() + bytes, b'.');
+    string
+}
+
+/// Grows, stays and shrinks, again and again.
+fn grows(random: &mut fastrand::Rng, step: usize) -> bool {
+    random.usize(..10) < [8, 5, 1][step / 1500 % 3]
+}
+
+#[test]
+fn a_list_is_as_a_vector() {
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut tree = Tree::new(Form { order: Order::Place, pairs: false });
+    let mut model: Vec<Vec<u8>> = Vec::new();
+    for step in 0..9000 {
+        let string = string(&mut random, 10_000);
+        let end = random.bool();
+        let any = |random: &mut fastrand::Rng, count: usize| match random.u8(..3) {
+            0 => random.usize(..count),
+            _ if end => count - 1,
+            _ => 0,
+        };
+        if model.is_empty() || grows(&mut random, step) {
+            let at = any(&mut random, model.len() + 1);
+            tree.change(Seek::Rank(at as u64), Action::Insert(&string));
+            model.insert(at, string);
+        } else if random.u8(..4) == 0 {
+            let at = any(&mut random, model.len());
+            let old = tree.change(Seek::Rank(at as u64), Action::Replace(&string));
+            assert_eq!(old.expect("it was there").name, model[at]);
+            model[at] = string;
+        } else {
+            let at = any(&mut random, model.len());
+            let old = tree.change(Seek::Rank(at as u64), Action::Remove);
+            assert_eq!(old.expect("it was there").name, model.remove(at));
+        }
+        if step % 300 == 0 {
+            tree.check();
+            assert!(tree.all(false).iter().map(|(name, _)| name).eq(&model));
+            assert!(tree.all(true).iter().rev().map(|(name, _)| name).eq(&model));
+            let skip = random.usize(..=model.len());
+            let mut rest = model[skip..].iter();
+            let mut visit =
+                |found: Found| Ok(rest.next().expect("no more than that") == &found.name);
+            tree.read(|reader| reader.scan(skip as u64, false, &mut visit)).expect("reads");
+            assert_eq!(rest.next(), None);
+        }
+    }
+}
+
+#[test]
+fn names_are_as_in_a_map() {
+    for (order, seed) in [(Order::Hash, 2), (Order::Bytes, 3)] {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut tree = Tree::new(Form { order, pairs: order == Order::Hash });
+        let mut model: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
+        for step in 0..9000 {
+            let name = string(&mut random, 1500);
+            let value = if order == Order::Hash { string(&mut random, 1000) } else { Vec::new() };
+            let found = tree.read(|reader| reader.find(&name)).expect("reads");
+            assert_eq!(found.map(|found| found.value.to_vec()), model.get(&name).cloned());
+            let (old, expected) = match grows(&mut random, step) {
+                true => (
+                    tree.change(Seek::Name(&name), Action::Set(&value)),
+                    model.insert(name.clone(), value),
+                ),
+                false => (tree.change(Seek::Name(&name), Action::Remove), model.remove(&name)),
+            };
+            assert_eq!(old.map(|old| old.value.to_vec()), expected);
+            if step % 300 == 0 {
+                tree.check();
+                let mut all = tree.all(false);
+                if order == Order::Hash {
+                    all.sort();
+                } else {
+                    let before = model.range(..name.clone()).count() as u64;
+                    assert_eq!(tree.read(|reader| reader.rank(&name)).expect("reads"), before);
+                }
+                assert!(
+                    all.iter()
+                        .map(|(name, value)| (&name[..], &value[..]))
+                        .eq(model.iter().map(|(name, value)| (&name[..], &value[..])))
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn many_changes_at_once_are_as_one_by_one() {
+    let mut random = fastrand::Rng::with_seed(4);
+    let form = Form { order: Order::Bytes, pairs: false };
+    let (mut at_once, mut one_by_one) = (Tree::new(form), Tree::new(form));
+    for _ in 0..20 {
+        let names: Vec<Vec<u8>> = (0..200).map(|_| string(&mut random, 2000)).collect();
+        let change = |(at, name)| match at % 3 {
+            0 => (Seek::Name(name), Action::Remove),
+            _ => (Seek::Name(name), Action::Set(&[])),
+        };
+        let changes = || names.iter().map(Vec::as_slice).enumerate().map(change);
+        let answers = at_once.change_all(changes());
+        let expected = changes().map(|(seek, action)| one_by_one.change(seek, action));
+        assert!(answers.into_iter().eq(expected));
+        at_once.check();
+        assert_eq!(at_once.all(false), one_by_one.all(false));
+    }
+}
+
+#[test]
+fn pages_have_what_is_there_all_the_time_once() {
+    let mut random = fastrand::Rng::with_seed(5);
+    for _ in 0..20 {
+        let mut tree = Tree::new(Form { order: Order::Hash, pairs: false });
+        let names = random.u64(1..3000);
+        let name =
+            |n: u64, stays: bool| format!("{n}{}", if stays { "" } else { "!" }).into_bytes();
+        for n in 0..names {
+            tree.change(Seek::Name(&name(n, true)), Action::Set(&[]));
+            tree.change(Seek::Name(&name(n, false)), Action::Set(&[]));
+        }
+        let (mut cursor, mut seen, mut pages) = (0, Vec::new(), 0);
+        loop {
+            let mut visit = |found: Found| {
+                seen.push(found.name);
+                Ok(true)
+            };
+            cursor = tree.read(|reader| reader.page(cursor, 10, &mut visit)).expect("reads");
+            pages += 1;
+            if cursor == 0 {
+                break;
+            }
+            for _ in 0..random.u64(..100) {
+                let other = name(random.u64(..2 * names), false);
+                let action = if random.bool() { Action::Remove } else { Action::Set(&[]) };
+                tree.change(Seek::Name(&other), action);
+            }
+        }
+        let mut stayed: Vec<_> = seen.iter().filter(|name| !name.ends_with(b"!")).collect();
+        stayed.sort();
+        let count = stayed.len();
+        stayed.dedup();
+        assert_eq!((count as u64, stayed.len() as u64), (names, names), "in {pages} pages");
+        assert!(pages as u64 <= 1 + names / 5, "{pages} pages for {names}");
+    }
+}
+
+#[test]
+fn a_tree_that_only_grows_has_full_nodes() {
+    for at_end in [true, false] {
+        let mut tree = Tree::new(Form { order: Order::Place, pairs: false });
+        for n in 0..20_000_u64 {
+            let at = if at_end { n } else { 0 };
+            tree.change(Seek::Rank(at), Action::Insert(b"0123456789"));
+        }
+        tree.check();
+        let fill = tree.rows.0.values().map(Bytes::len).sum::<usize>() / tree.rows.0.len();
+        assert!(fill > NODE_BYTES_MAX / 10 * 9, "{fill} bytes in a node");
+    }
+}
+
+#[test]
+fn a_damaged_node_is_an_error() {
+    let mut tree = Tree::new(Form { order: Order::Hash, pairs: true });
+    for n in 0..1000_u32 {
+        tree.change(Seek::Name(&n.to_be_bytes()), Action::Set(b"value"));
+    }
+    let mut random = fastrand::Rng::with_seed(6);
+    let rows: Vec<Vec<u8>> = tree.rows.0.keys().cloned().collect();
+    for _ in 0..2000 {
+        let row = &rows[random.usize(..rows.len())];
+        let right = tree.rows.0[row].clone();
+        let mut wrong = right.to_vec();
+        wrong[random.usize(..right.len())] = random.u8(..);
+        wrong.truncate(random.usize(1..=right.len()));
+        tree.rows.0.insert(row.clone(), wrong.into());
+        // Whatever it answers, it does not panic.
+        let name = random.u32(..1000).to_be_bytes();
+        let _ = tree.read(|reader| reader.find(&name).map(drop));
+        let _ =
+            tree.read(|reader| reader.scan(random.u64(..1000), random.bool(), &mut |_| Ok(true)));
+        tree.rows.0.insert(row.clone(), right);
+    }
+}

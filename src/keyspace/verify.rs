@@ -1,0 +1,76 @@
+//! Whether the rows of the keyspace agree with each other. For tests: it looks at all of them.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::{Database, Meta, PREFIX_BYTES, Stored, TAG_KEY, Type, prefix};
+use crate::keyspace::tree::{Content, NODE_TAG, Place, read_node, sum_of_elements};
+use crate::store::{Rows, StoreError};
+
+/// Checks counts of keys, and of all collections that every element is counted, every node is there, and none is left
+/// over.
+pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
+    let meta = Meta::read(rows)?;
+    let mut dead = meta.dead.nodes(rows)?;
+    for database in &meta.databases {
+        verify_database(rows, database, &mut dead)?;
+    }
+    Ok(())
+}
+
+fn wrong(what: String) -> StoreError {
+    StoreError::Damaged(what)
+}
+
+fn verify_database(
+    rows: &dyn Rows,
+    database: &Database,
+    dead: &mut BTreeSet<Bytes>,
+) -> Result<(), StoreError> {
+    let (first, end) = (prefix(database.space, TAG_KEY), prefix(database.space, TAG_KEY + 1));
+    let mut keys = Vec::new();
+    rows.scan(&first, Some(&end), false, &mut |row, value| {
+        keys.push((Bytes::copy_from_slice(&row[PREFIX_BYTES..]), value.clone()));
+        true
+    })?;
+    if keys.len() as u64 != database.keys {
+        return Err(wrong(format!("{} keys in a database of {}", keys.len(), database.keys)));
+    }
+    let mut nodes = BTreeSet::new();
+    for (key, row) in keys {
+        let stored = Stored::decode(row)?;
+        if !stored.header.kind.is_collection() {
+            continue;
+        }
+        let content = Content::decode(&stored.content())?;
+        let id = content.rooted.map(|rooted| rooted.id).unwrap_or_default();
+        let place = Place { space: database.space, id };
+        content.all_nodes(rows, place, &mut |node, _| {
+            nodes.insert(Bytes::copy_from_slice(&place.row(node)));
+        })?;
+        let forms = super::elements::forms_of(stored.header.kind, content.trees.len());
+        for (at, (root, form)) in content.trees.iter().zip(forms).enumerate() {
+            let is_first = at == 0;
+            let read = |node| read_node(rows, place, node);
+            let found = sum_of_elements(root.level, &root.node, form, &read)?;
+            let size = stored.header.size;
+            let counts = is_first || stored.header.kind != Type::Stream;
+            if counts && found != size {
+                return Err(wrong(format!("{found} elements in a tree of {size} at {key:?}")));
+            }
+        }
+    }
+    let (first, end) = (prefix(database.space, NODE_TAG), prefix(database.space, NODE_TAG + 1));
+    let mut extra = None;
+    rows.scan(&first, Some(&end), false, &mut |row, _| {
+        if !nodes.contains(row) && !dead.remove(row) {
+            extra = Some(row.to_vec());
+        }
+        extra.is_none()
+    })?;
+    match extra {
+        Some(row) => Err(wrong(format!("node {} belongs to no collection", row.escape_ascii()))),
+        None => Ok(()),
+    }
+}

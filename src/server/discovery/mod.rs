@@ -1,0 +1,8 @@
+//! How clients find the master: the nodes as a Redis cluster, as Sentinels and as replicas.
+
+pub mod cluster;
+pub mod masters;
+pub(super) mod replication;
+pub mod sentinel;
+pub mod sentinel_events;
+pub mod topology;

@@ -1,0 +1,51 @@
+//! Calls many connections a few at a time. On one or two processors they share a thread with the driver, whose
+//! heartbeats must not wait behind ten thousand of them.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::task::yield_now;
+
+use crate::server::registry::Client;
+
+/// Connections that are called together: some milliseconds of work.
+pub(in crate::server) const AT_ONCE: usize = 100;
+
+/// Those whose turn comes later.
+#[derive(Debug, Default)]
+pub(in crate::server) struct Crowd {
+    waiting: Mutex<VecDeque<Arc<Client>>>,
+    news: Notify,
+}
+
+impl Crowd {
+    /// They are called in this order, after those who wait already.
+    pub fn add(&self, connections: Vec<Arc<Client>>) {
+        if !connections.is_empty() {
+            self.waiting.lock().extend(connections);
+            self.news.notify_one();
+        }
+    }
+
+    /// Calls them, for ever. To be run where the driver is: it gets its turn in between.
+    pub async fn call_all(&self) {
+        loop {
+            self.news.notified().await;
+            while self.call_some() {
+                yield_now().await;
+            }
+        }
+    }
+
+    /// Whether there were any.
+    fn call_some(&self) -> bool {
+        let mut waiting = self.waiting.lock();
+        let count = waiting.len().min(AT_ONCE);
+        let next: Vec<_> = waiting.drain(..count).collect();
+        drop(waiting);
+        next.iter().for_each(|connection| connection.call());
+        !next.is_empty()
+    }
+}

@@ -1,0 +1,275 @@
+//! Messages on their way to the subscribers of all nodes.
+//!
+//! The master delivers a message to its own clients and sends it to the other nodes, which deliver it to theirs
+//! and answer how many got it. A node that cannot be reached, or does not answer in time, counts nobody; until it
+//! answers again, only a missing majority waits for it. Without a majority nobody can tell whether this node is
+//! still the master, and the publisher is told so.
+//!
+//! Events of keys are not sent between nodes: each has them from the log, and delivers them to its own clients.
+//!
+//! Delivery is at most once: nothing is kept or sent again.
+//!
+//! Messages leave under one lock, so they arrive everywhere in the order in which the master took them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::keyspace::{ChannelMessage, Published};
+use crate::node::NodeMessage;
+use crate::paxos::NodeId;
+use crate::server::messages::subscriptions::Subscriptions;
+use crate::server::registry::Client;
+
+/// How long a publisher waits for the other nodes, in microseconds.
+pub(in crate::server) const ANSWER_WITHIN_US: u64 = 1_000_000;
+
+/// Sends a frame to another node; false: it cannot be reached. Must not wait.
+pub type SendFrame = Box<dyn Fn(NodeId, Bytes) -> bool + Send + Sync>;
+
+struct OtherNodes {
+    nodes: Vec<NodeId>,
+    send: SendFrame,
+}
+
+/// The way of messages through a node.
+#[derive(Default)]
+pub struct Publishing {
+    pub(in crate::server) subscriptions: Subscriptions,
+    /// `None`: there are none, or not yet.
+    others: OnceLock<OtherNodes>,
+    sent: Mutex<Sent>,
+}
+
+/// Messages whose publishers want to know who got them.
+#[derive(Default)]
+struct Sent {
+    next: u64,
+    receipts: BTreeMap<u64, Receipt>,
+    /// Nodes that did not answer in time the last time.
+    silent: BTreeSet<NodeId>,
+}
+
+struct Receipt {
+    /// Who got it, so far.
+    receivers: u64,
+    /// Nodes that have it, this one included.
+    nodes: usize,
+    unanswered: Vec<NodeId>,
+    publisher: Option<Arc<Client>>,
+}
+
+impl Receipt {
+    fn is_complete(&self, majority: usize, silent: &BTreeSet<NodeId>) -> bool {
+        self.nodes >= majority && self.unanswered.iter().all(|node| silent.contains(node))
+    }
+}
+
+/// What is known of a message that was published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::server) enum Received {
+    /// So many subscribers got it.
+    By(u64),
+    /// Others may still answer.
+    Waits,
+    /// It has not reached a majority of the nodes in time.
+    Uncertain,
+}
+
+impl Publishing {
+    /// `seed` should differ from start to start: then answers to the node's last life count for nothing.
+    pub fn new(seed: u64) -> Publishing {
+        let sent = Mutex::new(Sent { next: seed, ..Sent::default() });
+        Publishing { sent, ..Publishing::default() }
+    }
+
+    /// These are the other nodes. To be called once.
+    pub fn connect(&self, nodes: Vec<NodeId>, send: SendFrame) {
+        let others = self.others.set(OtherNodes { nodes, send });
+        assert!(others.is_ok(), "the other nodes are set once");
+    }
+
+    /// Publishes without asking the other nodes who gets it. Returns how often this node's clients do.
+    pub(in crate::server) fn publish_all(&self, messages: &[ChannelMessage]) -> u64 {
+        let _in_order = self.sent.lock();
+        let publish = |message| {
+            self.send_to_others(None, message);
+            self.subscriptions.deliver(message)
+        };
+        messages.iter().map(publish).sum()
+    }
+
+    /// Publishes what an entry has, in order.
+    pub(in crate::server) fn tell(&self, published: &[Published]) {
+        let _in_order = self.sent.lock();
+        for it in published {
+            match it {
+                Published::Message(message) => {
+                    self.send_to_others(None, message);
+                    self.subscriptions.deliver(message);
+                }
+                // Most nodes have nobody who listens.
+                Published::Event(_) if self.subscriptions.are_none() => (),
+                Published::Event(event) => event.messages().for_each(|message| {
+                    self.subscriptions.deliver(&message);
+                }),
+            }
+        }
+    }
+
+    /// Publishes, and remembers who gets it until [`Publishing::forget`]. `publisher` is called when that is known.
+    pub(in crate::server) fn publish(
+        &self,
+        message: &ChannelMessage,
+        publisher: Option<Arc<Client>>,
+    ) -> u64 {
+        let mut sent = self.sent.lock();
+        let number = sent.next;
+        sent.next = number.wrapping_add(1);
+        let receivers = self.subscriptions.deliver(message);
+        let unanswered = self.send_to_others(Some(number), message);
+        sent.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
+        number
+    }
+
+    /// The nodes that can be reached.
+    fn send_to_others(&self, number: Option<u64>, message: &ChannelMessage) -> Vec<NodeId> {
+        let Some(others) = self.others.get() else { return Vec::new() };
+        let ChannelMessage { sharded, channel, payload } = message.clone();
+        let frame = NodeMessage::Publish { number, sharded, channel, payload }.encode();
+        let reached = others.nodes.iter().filter(|node| (others.send)(**node, frame.clone()));
+        reached.copied().collect()
+    }
+
+    /// Who got a message; `is_over`: there is no more time to wait.
+    pub(in crate::server) fn received(&self, number: u64, is_over: bool) -> Received {
+        let sent = &mut *self.sent.lock();
+        let Some(receipt) = sent.receipts.get(&number) else { return Received::Uncertain };
+        if is_over {
+            sent.silent.extend(&receipt.unanswered);
+        }
+        match receipt.is_complete(self.majority(), &sent.silent) {
+            true => Received::By(receipt.receivers),
+            false if is_over => Received::Uncertain,
+            false => Received::Waits,
+        }
+    }
+
+    /// Nobody asks about this message any more.
+    pub(in crate::server) fn forget(&self, number: u64) {
+        self.sent.lock().receipts.remove(&number);
+    }
+
+    fn majority(&self) -> usize {
+        self.others.get().map_or(0, |others| others.nodes.len()).div_ceil(2) + 1
+    }
+
+    /// Takes what another node says about messages.
+    pub fn hear(&self, from: NodeId, message: NodeMessage) {
+        match message {
+            NodeMessage::Publish { number, sharded, channel, payload } => {
+                let message = ChannelMessage { sharded, channel, payload };
+                let receivers = self.subscriptions.deliver(&message);
+                if let (Some(number), Some(others)) = (number, self.others.get()) {
+                    // In vain is fine: the publisher does not wait for ever.
+                    (others.send)(from, NodeMessage::Received { number, receivers }.encode());
+                }
+            }
+            NodeMessage::Received { number, receivers } => self.count(from, number, receivers),
+            _ => (),
+        }
+    }
+
+    fn count(&self, from: NodeId, number: u64, receivers: u64) {
+        let sent = &mut *self.sent.lock();
+        sent.silent.remove(&from);
+        let Some(receipt) = sent.receipts.get_mut(&number) else { return };
+        let Some(place) = receipt.unanswered.iter().position(|node| *node == from) else { return };
+        receipt.unanswered.swap_remove(place);
+        receipt.receivers += receivers;
+        receipt.nodes += 1;
+        if receipt.is_complete(self.majority(), &sent.silent)
+            && let Some(publisher) = &receipt.publisher
+        {
+            publisher.call();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The other nodes of three, of which the test decides who can be reached, and what they were sent.
+    fn publishing(reached: &'static [u8]) -> (Publishing, Arc<Mutex<Vec<NodeMessage>>>) {
+        let (publishing, frames) = (Publishing::new(7), Arc::<Mutex<Vec<_>>>::default());
+        let log = frames.clone();
+        let send = move |node: NodeId, frame: Bytes| {
+            log.lock().push(NodeMessage::decode(&frame).expect("a message"));
+            reached.contains(&node.0)
+        };
+        publishing.connect(vec![NodeId(1), NodeId(2)], Box::new(send));
+        (publishing, frames)
+    }
+
+    fn message() -> ChannelMessage {
+        ChannelMessage::new(false, b"news", b"hello")
+    }
+
+    fn answer(publishing: &Publishing, node: u8, number: u64, receivers: u64) {
+        publishing.hear(NodeId(node), NodeMessage::Received { number, receivers });
+    }
+
+    #[test]
+    fn subscribers_of_all_nodes_count_once() {
+        let (publishing, _) = publishing(&[1, 2]);
+        let number = publishing.publish(&message(), None);
+        answer(&publishing, 1, number, 3);
+        answer(&publishing, 1, number, 3);
+        answer(&publishing, 2, number + 1, 50);
+        assert_eq!(publishing.received(number, false), Received::Waits);
+        answer(&publishing, 2, number, 4);
+        assert_eq!(publishing.received(number, false), Received::By(7));
+        publishing.forget(number);
+        assert!(publishing.sent.lock().receipts.is_empty());
+    }
+
+    #[test]
+    fn a_silent_node_is_waited_for_once() {
+        let (publishing, _) = publishing(&[1, 2]);
+        let number = publishing.publish(&message(), None);
+        answer(&publishing, 1, number, 3);
+        assert_eq!(publishing.received(number, false), Received::Waits);
+        assert_eq!(publishing.received(number, true), Received::By(3));
+        let next = publishing.publish(&message(), None);
+        assert_eq!(publishing.received(next, false), Received::Waits, "for a majority");
+        answer(&publishing, 1, next, 3);
+        assert_eq!(publishing.received(next, false), Received::By(3));
+        // It is back, however late.
+        answer(&publishing, 2, number, 4);
+        let last = publishing.publish(&message(), None);
+        answer(&publishing, 1, last, 3);
+        assert_eq!(publishing.received(last, false), Received::Waits);
+    }
+
+    #[test]
+    fn without_a_majority_nobody_knows() {
+        let (publishing, _) = publishing(&[]);
+        let number = publishing.publish(&message(), None);
+        assert_eq!(publishing.received(number, false), Received::Waits);
+        assert_eq!(publishing.received(number, true), Received::Uncertain);
+    }
+
+    #[test]
+    fn a_message_of_another_node_is_answered_if_it_asks() {
+        let (publishing, frames) = publishing(&[1, 2]);
+        for number in [Some(5), None] {
+            let (channel, payload) = (Bytes::from("news"), Bytes::from("hello"));
+            let message = NodeMessage::Publish { number, sharded: false, channel, payload };
+            publishing.hear(NodeId(2), message);
+        }
+        assert_eq!(*frames.lock(), [NodeMessage::Received { number: 5, receivers: 0 }]);
+    }
+}

@@ -1,0 +1,207 @@
+//! Client-side caching: which client has read which key, and who hears when it changes (CLIENT TRACKING).
+//!
+//! A client is noted for its keys before it reads them, and an update is told to all who are noted before whoever made
+//! it is answered. So a value that a client has is the present one, unless a message is in its connection already,
+//! behind all replies that are older. Who was told is no longer noted, until the client reads the key again.
+//!
+//! What the log reads for a client is noted when the entry is applied, before its changes are told. Messages wait until
+//! the client has the reply, so one about a change behind such a read comes after what was read.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use resp::Reply;
+
+use crate::keyspace::{Changed, Touched};
+use crate::node::Keepers;
+use crate::planted::{Bug, plants};
+use crate::server::messages::subscriptions::Kind;
+use crate::server::shared::Signals;
+
+/// Keys that are noted. Beyond that the client of another one is told that it has changed.
+pub(in crate::server) const KEYS_MAX: usize = 1_000_000;
+/// Clients that speak RESP2 subscribe to this, on another connection.
+const CHANNEL: &[u8] = b"__redis__:invalidate";
+
+/// Who is told, and about which keys.
+struct Tracker {
+    /// Of the connection that gets the messages.
+    target: Weak<Signals>,
+    /// If that is another one: the client's own connection, and the other one's number.
+    redirected: Option<(Weak<Signals>, u64)>,
+    /// `Some`: of all keys that begin so, read or not.
+    prefixes: Option<Vec<Bytes>>,
+}
+
+#[derive(Default)]
+struct Table {
+    by_client: BTreeMap<u64, Tracker>,
+    by_key: HashMap<Bytes, BTreeSet<u64>>,
+}
+
+/// All of a node's clients that track.
+#[derive(Default)]
+pub(in crate::server) struct Tracking {
+    clients: AtomicUsize,
+    table: Mutex<Table>,
+}
+
+impl std::fmt::Debug for Tracking {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Tracking({})", self.count())
+    }
+}
+
+impl Tracking {
+    /// How many clients track.
+    pub fn count(&self) -> usize {
+        self.clients.load(Ordering::SeqCst)
+    }
+
+    /// From now on the client hears of changes.
+    pub fn begin(
+        &self,
+        client: u64,
+        own: &Arc<Signals>,
+        redirect: Option<(Arc<Signals>, u64)>,
+        prefixes: Option<Vec<Bytes>>,
+    ) {
+        let mut table = self.table.lock();
+        let target = Arc::downgrade(redirect.as_ref().map_or(own, |(target, _)| target));
+        let redirected = redirect.map(|(_, target)| (Arc::downgrade(own), target));
+        table.by_client.insert(client, Tracker { target, redirected, prefixes });
+        self.clients.store(table.by_client.len(), Ordering::SeqCst);
+    }
+
+    /// It hears nothing more.
+    pub fn end(&self, client: u64) {
+        let mut table = self.table.lock();
+        if table.by_client.remove(&client).is_none() {
+            return;
+        }
+        self.clients.store(table.by_client.len(), Ordering::SeqCst);
+        // Numbers of clients are never used twice: to look for this one at all keys would hold updates up.
+        let by_key = match table.by_client.is_empty() {
+            true => std::mem::take(&mut table.by_key),
+            false => HashMap::new(),
+        };
+        drop(table);
+        drop(by_key);
+    }
+
+    /// The client is about to read these keys.
+    pub fn note<'k>(&self, client: u64, keys: impl Iterator<Item = &'k Bytes>) {
+        let mut table = self.table.lock();
+        keys.for_each(|key| table.note(client, key));
+    }
+
+    /// The client has read these keys in a state that is no longer the last one, and may have missed changes: it is to
+    /// forget them. Before it is answered.
+    pub fn distrust(&self, client: u64, keys: &[Bytes]) {
+        let table = self.table.lock();
+        if let Some(tracker) = table.by_client.get(&client) {
+            keys.iter().for_each(|key| tracker.post(Some(&[key])));
+        }
+    }
+
+    /// Tells everybody whom it concerns, but not those of their own changes who do not want that. Before the client that
+    /// made the change is answered.
+    pub fn changed(&self, changed: &Changed, keepers: &Keepers) {
+        if self.count() == 0 {
+            return;
+        }
+        let mut table = self.table.lock();
+        if changed.all {
+            table.by_key.clear();
+            table.by_client.values().for_each(|tracker| tracker.post(None));
+            return;
+        }
+        // Each with the client that is not to hear of it.
+        let mut changes = Vec::with_capacity(changed.keys.len());
+        let told = if plants(Bug::FirstChangeTold) { 1 } else { usize::MAX };
+        for Touched { key, item, read } in changed.keys.iter().take(told) {
+            let keeper = item.and_then(|item| keepers.of(item));
+            if !read {
+                let by = keeper.filter(|keeper| keeper.no_loop).map(|keeper| keeper.client);
+                table.tell(key, by);
+                changes.push((key, by));
+            } else if let Some(keeper) = keeper.filter(|keeper| keeper.reads) {
+                table.note(keeper.client, key);
+            }
+        }
+        let mut seen = HashSet::new();
+        for (client, tracker) in &table.by_client {
+            let Some(prefixes) = &tracker.prefixes else { continue };
+            let others = || changes.iter().filter(|(_, by)| *by != Some(*client));
+            for prefix in prefixes {
+                let keys = others().map(|(key, _)| *key).filter(|key| key.starts_with(prefix));
+                let mut keys: Vec<&Bytes> = keys.collect();
+                keys.retain(|key| seen.insert(*key));
+                seen.clear();
+                if !keys.is_empty() {
+                    tracker.post(Some(&keys));
+                }
+            }
+        }
+    }
+}
+
+impl Table {
+    fn note(&mut self, client: u64, key: &Bytes) {
+        if !self.by_key.contains_key(key) {
+            if self.by_key.len() >= KEYS_MAX {
+                let other = self.by_key.keys().next().cloned().expect("the table is full");
+                self.tell(&other, None);
+            }
+            // A copy, so that the request's whole buffer is not kept.
+            self.by_key.insert(Bytes::copy_from_slice(key), BTreeSet::new());
+        }
+        self.by_key.get_mut(key).expect("it is there now").insert(client);
+    }
+
+    /// All but the client that changed it itself. That one has to hear of the next change.
+    fn tell(&mut self, key: &Bytes, by: Option<u64>) {
+        let Some(mut clients) = self.by_key.remove(key) else { return };
+        if let Some(by) = by.filter(|by| clients.remove(by)) {
+            self.by_key.insert(Bytes::copy_from_slice(key), BTreeSet::from([by]));
+        }
+        for client in clients {
+            // One that begins to broadcast was noted before.
+            let tracker = self.by_client.get(&client);
+            if let Some(tracker) = tracker.filter(|tracker| tracker.prefixes.is_none()) {
+                tracker.post(Some(&[key]));
+            }
+        }
+    }
+}
+
+impl Tracker {
+    /// `None`: all keys.
+    fn post(&self, keys: Option<&[&Bytes]>) {
+        let Some(target) = self.target.upgrade() else { return self.miss_target() };
+        let bytes = keys.iter().copied().flatten().map(|key| key.len()).sum();
+        let keys = keys.map_or(Reply::NullArray, |keys| {
+            Reply::Array(keys.iter().map(|key| Reply::Bulk(Bytes::clone(key))).collect())
+        });
+        let parts = match target.speaks_resp3.load(Ordering::SeqCst) {
+            true => vec![Reply::bulk("invalidate"), keys],
+            false if target.mailbox.names(Kind::Channel).iter().any(|name| name == CHANNEL) => {
+                vec![Reply::bulk("message"), Reply::bulk(CHANNEL), keys]
+            }
+            false => return,
+        };
+        target.mailbox.post(&Arc::new(Reply::Push(parts)), bytes);
+    }
+
+    /// The client itself hears that nobody gets its messages.
+    fn miss_target(&self) {
+        let Some((own, target)) = &self.redirected else { return };
+        if let Some(own) = own.upgrade().filter(|own| own.speaks_resp3.load(Ordering::SeqCst)) {
+            let parts = vec![Reply::bulk("tracking-redir-broken"), Reply::Integer(*target as i64)];
+            own.mailbox.post(&Arc::new(Reply::Push(parts)), 0);
+        }
+    }
+}

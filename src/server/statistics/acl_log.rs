@@ -1,0 +1,107 @@
+//! ACL LOG: who tried to log in as somebody that does not exist here.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use resp::Reply;
+
+/// Equal failures within this time are one entry.
+const GROUPED_WITHIN_MS: u64 = 60_000;
+/// How many entries are looked at for an equal one.
+const LOOKED_AT_MAX: usize = 10;
+/// Bytes of a user's name that are kept.
+const USER_BYTES_MAX: usize = 1024;
+
+/// One failure.
+#[derive(Debug)]
+pub(in crate::server) struct Denied {
+    /// `toplevel` or `multi`.
+    pub context: &'static str,
+    /// As it was sent.
+    pub command: String,
+    pub user: Vec<u8>,
+    /// The client's line of CLIENT LIST.
+    pub client: String,
+}
+
+#[derive(Debug)]
+struct Entry {
+    id: i64,
+    count: i64,
+    denied: Denied,
+    /// Both in ms since the epoch.
+    created_ms: u64,
+    updated_ms: u64,
+}
+
+/// The entries, the one that was added to last first.
+#[derive(Debug, Default)]
+pub(in crate::server) struct AclLog {
+    entries: Mutex<VecDeque<Entry>>,
+    next_id: AtomicU64,
+    denied: AtomicU64,
+}
+
+impl AclLog {
+    /// At most `entries_max` entries stay.
+    pub fn add(&self, mut denied: Denied, now_ms: u64, entries_max: usize) {
+        self.denied.fetch_add(1, Ordering::Relaxed);
+        denied.user.truncate(USER_BYTES_MAX);
+        let mut entries = self.entries.lock();
+        let is_equal = |entry: &Entry| {
+            (entry.denied.context, &entry.denied.command, &entry.denied.user)
+                == (denied.context, &denied.command, &denied.user)
+                && now_ms.abs_diff(entry.updated_ms) <= GROUPED_WITHIN_MS
+        };
+        let equal = entries.iter().take(LOOKED_AT_MAX).position(is_equal);
+        let entry = match equal.and_then(|at| entries.remove(at)) {
+            Some(entry) => Entry { count: entry.count + 1, denied, updated_ms: now_ms, ..entry },
+            None => {
+                let id = self.next_id.fetch_add(1, Ordering::Relaxed) as i64;
+                Entry { id, count: 1, denied, created_ms: now_ms, updated_ms: now_ms }
+            }
+        };
+        entries.push_front(entry);
+        entries.truncate(entries_max);
+    }
+
+    /// Forgets the entries; their numbers go on.
+    pub fn clear(&self) {
+        self.entries.lock().clear();
+    }
+
+    /// How many failures there were.
+    pub fn denied(&self) -> u64 {
+        self.denied.load(Ordering::Relaxed)
+    }
+
+    /// Counts from 0 again.
+    pub fn reset_count(&self) {
+        self.denied.store(0, Ordering::Relaxed);
+    }
+
+    /// The first `count` entries.
+    pub fn reply(&self, count: usize, now_ms: u64) -> Reply {
+        let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
+        let describe = |entry: &Entry| {
+            let Entry { denied, .. } = entry;
+            let age_s = now_ms.saturating_sub(entry.updated_ms) as f64 / 1000.0;
+            let pairs = [
+                ("count", Reply::Integer(entry.count)),
+                ("reason", Reply::bulk("auth")),
+                ("context", Reply::bulk(denied.context)),
+                ("object", text(&denied.command)),
+                ("username", Reply::Bulk(Bytes::copy_from_slice(&denied.user))),
+                ("age-seconds", Reply::Double(age_s)),
+                ("client-info", text(denied.client.trim_end())),
+                ("entry-id", Reply::Integer(entry.id)),
+                ("timestamp-created", Reply::Integer(entry.created_ms as i64)),
+                ("timestamp-last-updated", Reply::Integer(entry.updated_ms as i64)),
+            ];
+            Reply::Map(pairs.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
+        };
+        Reply::Array(self.entries.lock().iter().take(count).map(describe).collect())
+    }
+}

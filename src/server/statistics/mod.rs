@@ -1,0 +1,11 @@
+//! What a node counts and times, and how it shows that: INFO, SLOWLOG, LATENCY, MONITOR.
+
+pub(super) mod acl_log;
+pub mod counters;
+pub mod histogram;
+pub mod latency;
+pub(super) mod monitors;
+pub(super) mod process;
+pub(super) mod rates;
+pub(super) mod report;
+pub mod slowlog;
