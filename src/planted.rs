@@ -128,17 +128,38 @@ pub enum Bug {
     StuckLeaderStays,
     /// Leases are counted by a clock that a time daemon steers.
     LeasesBySteeredClock,
+    /// TIME in a script is the node's, not the entry's.
+    ScriptTimeOfNode,
+    /// The order of `pairs` in a script depends on the node.
+    ScriptOrderOfNode,
+    /// `math.random` is seeded by the node, not by the entry.
+    ScriptSeedOfNode,
+    /// The last bit of a power in a script depends on the node.
+    ScriptRoundingOfNode,
 }
 
 #[cfg(feature = "planted-bugs")]
 thread_local! {
     static PLANTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+    static NOISE: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
 /// Switches a fault on for this thread, and any other off.
 #[cfg(feature = "planted-bugs")]
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
+    NOISE.set(0);
+}
+
+/// Stands for what differs between machines: another number at each call, in a sequence that a seed repeats. 0 unless
+/// this fault is switched on.
+#[inline]
+pub fn noise(bug: Bug) -> u64 {
+    match plants(bug) {
+        #[cfg(feature = "planted-bugs")]
+        true => NOISE.replace(NOISE.get() + 1),
+        _ => 0,
+    }
 }
 
 /// Whether this fault is switched on. Always false in a release.

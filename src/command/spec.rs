@@ -221,6 +221,15 @@ impl Spec {
         self.more.behaviours.contains(&behaviour)
     }
 
+    /// Whether it runs a client's Lua: a script or a function.
+    pub fn runs_lua(&self) -> bool {
+        use Behaviour::{RunsFunction, RunsNamedScript, RunsScript};
+        self.more
+            .behaviours
+            .iter()
+            .any(|it| matches!(it, RunsScript | RunsNamedScript | RunsFunction))
+    }
+
     /// Whether it undoes its transaction when it answers an error, whatever error it is.
     pub fn is_assertion(&self) -> bool {
         self.more.assertion.is_some()

@@ -6,6 +6,8 @@ use std::rc::Rc;
 
 use mlua::{Function, Lua, Result, Table};
 
+use crate::planted::{Bug, noise};
+
 /// Of one number.
 type OfOne = fn(f64) -> f64;
 
@@ -52,7 +54,7 @@ pub fn table(lua: &Lua, random: &Random) -> Result<Table> {
         table.set(name, lua.create_function(move |_, x: f64| Ok(compute(x)))?)?;
     }
     table.set("atan2", lua.create_function(|_, (y, x): (f64, f64)| Ok(libm::atan2(y, x)))?)?;
-    table.set("pow", lua.create_function(|_, (x, y): (f64, f64)| Ok(libm::pow(x, y)))?)?;
+    table.set("pow", lua.create_function(|_, (x, y): (f64, f64)| Ok(power(x, y)))?)?;
     table.set("random", random_function(lua, random.clone())?)?;
     let random = random.clone();
     table.set(
@@ -63,6 +65,10 @@ pub fn table(lua: &Lua, random: &Random) -> Result<Table> {
         })?,
     )?;
     Ok(table)
+}
+
+fn power(base: f64, exponent: f64) -> f64 {
+    f64::from_bits(libm::pow(base, exponent).to_bits() ^ (noise(Bug::ScriptRoundingOfNode) % 2))
 }
 
 fn random_function(lua: &Lua, random: Random) -> Result<Function> {

@@ -29,6 +29,7 @@ use sha1::{Digest, Sha1};
 
 pub use self::libraries::Registered;
 use self::mathematics::Random;
+use crate::planted::{Bug, noise};
 
 /// The name of a script: the SHA1 of its text, in 40 hexadecimal digits.
 pub type Name = [u8; 40];
@@ -44,6 +45,10 @@ const STACK_SEARCHED_MAX: usize = 20;
 const OUT_OF_MEMORY: &str = "ERR not enough memory";
 /// Compiled scripts that a state keeps.
 const COMPILED_MAX: usize = 1000;
+/// What [`Bug::ScriptOrderOfNode`] puts before a script.
+const PAIRS_BACKWARDS: &[u8] = b"local function pairs(t) \
+    local keys = {} for key in next, t do keys[#keys + 1] = key end \
+    return function() local key = table.remove(keys) return key, t[key] end end ";
 
 /// Runs the commands of a script.
 pub trait Host {
@@ -231,6 +236,10 @@ impl Engine {
         host: &mut dyn Host,
     ) -> Result<Reply, Stop> {
         let compiled = match program {
+            Program::Script { text, .. } if noise(Bug::ScriptOrderOfNode) % 2 == 1 => {
+                let text = [PAIRS_BACKWARDS, text].concat();
+                self.compile_script(&name_of(&text), &text)
+            }
             Program::Script { name, text } => self.compile_script(name, text),
             Program::Function { library, .. } => self.compile_library(library),
         };
@@ -311,7 +320,7 @@ impl Engine {
         stop: &Cell<Option<Stop>>,
         host: &mut dyn Host,
     ) -> mlua::Result<Ended<Reply>> {
-        self.random.seed(host.seed() as i32);
+        self.random.seed((host.seed() ^ noise(Bug::ScriptSeedOfNode)) as i32);
         let strings = |strings: &[Bytes]| -> mlua::Result<Table> {
             let table = self.lua.create_table_with_capacity(strings.len(), 0)?;
             for string in strings {

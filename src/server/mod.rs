@@ -24,6 +24,7 @@ pub mod parameters;
 mod pause;
 pub mod refusal;
 pub mod registry;
+mod scripts;
 pub mod session;
 pub mod session_handler;
 pub mod shared;

@@ -12,7 +12,7 @@ use super::cursors::Cursors;
 use super::parameters::Parameters;
 use super::pause::Pause;
 use super::registry::{Client, ClientRegistry};
-use super::session::scripts::SeenScripts;
+use super::scripts::Scripts;
 use super::waiters::{Awaited, Waiters};
 use crate::command::table;
 use crate::keyspace::{ChannelMessage, ClusterRecord};
@@ -59,7 +59,7 @@ pub struct Shared {
     pub(super) pause: Pause,
     pub(super) monitors: Arc<Monitors>,
     pub(super) waiters: Waiters,
-    pub(super) scripts: SeenScripts,
+    pub(super) scripts: Scripts,
     /// Who waits for elements.
     pub blocked: Arc<Blocked>,
     /// Messages to subscribers.
@@ -147,7 +147,7 @@ impl Shared {
             pause: Pause::default(),
             monitors: Arc::default(),
             waiters: Waiters::default(),
-            scripts: SeenScripts::default(),
+            scripts: Scripts::default(),
             blocked: Arc::default(),
             publishing: Publishing::new(seed),
             tracking: Tracking::default(),

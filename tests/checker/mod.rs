@@ -11,6 +11,7 @@ pub mod operation;
 pub mod queues;
 pub mod registers;
 pub mod scans;
+mod scripts;
 pub mod workload;
 
 pub use history::History;

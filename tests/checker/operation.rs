@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::consumers::{self, Job};
+use super::scripts;
 
 /// Keys in one group of keys that are set once.
 pub const ONCE_MEMBERS: u32 = 8;
@@ -16,7 +17,7 @@ pub enum Kind {
     Append {
         key: u32,
     },
-    /// APPEND to two lists in one transaction.
+    /// APPEND to two lists in one transaction or script.
     AppendBoth {
         keys: (u32, u32),
     },
@@ -169,8 +170,8 @@ pub enum Heard {
 }
 
 /// First words of errors which promise that nothing was applied.
-const REFUSALS: [&str; 7] =
-    ["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "NOREPLICAS", "UNBLOCKED"];
+const REFUSALS: [&str; 8] =
+    ["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "NOREPLICAS", "UNBLOCKED", "BUSY"];
 
 fn text(value: impl ToString) -> Bytes {
     Bytes::from(value.to_string())
@@ -388,6 +389,12 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
     let one = |request| vec![request];
     match kind {
         Kind::Append { key } => one(append(*key)),
+        Kind::AppendBoth { keys } if scripts::does(op) => {
+            scripts::append_both(op, &[list_key(keys.0), list_key(keys.1), element(op)])
+        }
+        Kind::GetBoth { keys } | Kind::Stale { keys } if scripts::does(op) => {
+            one(scripts::get_both(op, &[list_key(keys.0), list_key(keys.1)]))
+        }
         Kind::AppendBoth { keys } => transaction([append(keys.0), append(keys.1)]),
         Kind::ReadAppend { keys } => transaction([get(keys.0), append(keys.1)]),
         Kind::Get { key } => one(get(*key)),
@@ -496,6 +503,7 @@ pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
         Some("EXECABORT") => Heard::Refused { master: None },
         Some("MOVED") => Heard::Refused { master: words.nth(1).map(str::to_owned) },
         Some(word) if REFUSALS.contains(&word) => Heard::Refused { master: None },
+        _ if scripts::was_not_loaded(error) => Heard::Refused { master: None },
         _ => Heard::Reply(last),
     }
 }

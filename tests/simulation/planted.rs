@@ -15,7 +15,7 @@ use crate::runner::run;
 /// Seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 800;
 
-const BUGS: [Bug; 50] = [
+const BUGS: [Bug; 54] = [
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
     Bug::AnswersBeforeEstablished,
@@ -66,6 +66,10 @@ const BUGS: [Bug; 50] = [
     Bug::JoinedNodeLost,
     Bug::ScoreInOneTree,
     Bug::DeadCollectionStays,
+    Bug::ScriptTimeOfNode,
+    Bug::ScriptOrderOfNode,
+    Bug::ScriptSeedOfNode,
+    Bug::ScriptRoundingOfNode,
 ];
 
 /// The plan of a seed in which the circumstances of a bug are frequent.
@@ -225,6 +229,10 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan
         }
+        Bug::ScriptTimeOfNode
+        | Bug::ScriptOrderOfNode
+        | Bug::ScriptSeedOfNode
+        | Bug::ScriptRoundingOfNode => plan,
         // `tests/protocol` searches for these: they need more lives than a simulator of whole nodes has.
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk

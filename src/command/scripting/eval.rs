@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::run::{Job, run_from_log, run_read_only, run_unless_it_writes, with_engine};
+use super::run::{Job, run_from_log, run_on_view, run_read_only, with_engine};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, integer};
 use crate::keyspace::{Keyspace, View};
 use crate::lua::{Name, Program, name_of};
 
 /// Refuses a script that cannot be compiled.
-pub(super) fn check(script: &Bytes) -> Result<(), Reply> {
+pub fn check(script: &Bytes) -> Result<(), Reply> {
     let (_, body) = header_of(script)?;
     with_engine(|engine| engine.check(body))
 }
@@ -103,14 +103,14 @@ fn known(view: &View, name: &Bytes) -> Result<(Name, Bytes), Failure> {
 pub(super) fn writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let name = name_of(call.script);
-    run_unless_it_writes(view, name, &call.job(&name, call.script, false)?)
+    run_on_view(view, &call.job(&name, call.script, false)?)
 }
 
 /// The same for EVALSHA.
 pub(super) fn named_writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let (name, script) = known(view, call.script)?;
-    run_unless_it_writes(view, name, &call.job(&name, &script, false)?)
+    run_on_view(view, &call.job(&name, &script, false)?)
 }
 
 pub(super) fn eval_ro(view: &View, args: &[Bytes]) -> Outcome {

@@ -11,6 +11,7 @@ use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table;
 use crate::keyspace::{Keyspace, LogClock, View};
 use crate::lua::{Host, Stopped};
+use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
 /// The row of a command that a script may call.
@@ -35,7 +36,7 @@ fn of_session(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
         (Connection::Ping | Connection::Echo, [text]) => Reply::Bulk(text.clone()),
         // It stands still while the script runs.
         (Connection::Time, _) => {
-            let now_ms = clock.real_ms(clock.now_ms);
+            let now_ms = clock.real_ms(clock.now_ms) + noise(Bug::ScriptTimeOfNode);
             let parts = [now_ms / 1000, now_ms % 1000 * 1000];
             Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
         }

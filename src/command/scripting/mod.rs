@@ -12,6 +12,7 @@ mod run;
 use bytes::Bytes;
 use resp::Reply;
 
+pub use self::eval::check;
 use self::eval::{Call, eval, eval_ro, evalsha, evalsha_ro, named_writes_nothing, writes_nothing};
 use super::outcome::Outcome;
 use super::parse::{SYNTAX, is};
@@ -210,7 +211,7 @@ fn script_help(_: &View, _: &[Bytes]) -> Outcome {
 }
 
 fn script_text(args: &[Bytes]) -> Result<&Bytes, Reply> {
-    eval::check(&args[2])?;
+    check(&args[2])?;
     Ok(&args[2])
 }
 

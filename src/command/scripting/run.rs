@@ -1,8 +1,6 @@
 //! Running a script or a function: as an item of the log, or on a view.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,7 +8,7 @@ use resp::Reply;
 use super::host::{FromLog, OnView, Why};
 use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Keyspace, ScriptLimits, View};
-use crate::lua::{Engine, Limits, Name, Program, Stop};
+use crate::lua::{Engine, Limits, Program, Stop};
 use crate::store::StoreError;
 
 /// Of the memory that a script may use, the part that it may use in a state that others have used before. The whole
@@ -19,14 +17,9 @@ use crate::store::StoreError;
 const MEMORY_PART: usize = 4;
 /// Instructions for one step of an allowance, about as long.
 const INSTRUCTIONS_OF_STEP: u64 = 200;
-/// A script that wrote so lately will most likely write again: it is not tried on a view.
-const WRITES_AGAIN_WITHIN: Duration = Duration::from_millis(100);
-/// Scripts of which that is remembered.
-const REMEMBERED_MAX: usize = 10_000;
 
 thread_local! {
     static ENGINE: RefCell<Option<Engine>> = const { RefCell::new(None) };
-    static WROTE: RefCell<HashMap<Name, Instant>> = RefCell::new(HashMap::new());
 }
 
 pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
@@ -95,31 +88,8 @@ fn attempt(
     failure.map_or(Ok(ended), Err)
 }
 
-/// Runs it on a view; `None`: it is to write, or did so lately. That is remembered by `name`.
-pub(super) fn run_unless_it_writes(
-    view: &View,
-    name: Name,
-    job: &Job,
-) -> Result<Option<Reply>, Failure> {
-    let wrote = WROTE.with(|wrote| wrote.borrow().get(&name).copied());
-    if wrote.is_some_and(|at| at.elapsed() < WRITES_AGAIN_WITHIN) {
-        return Ok(None);
-    }
-    let reply = run_on_view(view, job)?;
-    if reply.is_none() {
-        WROTE.with(|wrote| {
-            let mut wrote = wrote.borrow_mut();
-            if wrote.len() >= REMEMBERED_MAX {
-                wrote.clear();
-            }
-            wrote.insert(name, Instant::now());
-        });
-    }
-    Ok(reply)
-}
-
-/// `None`: it is to write.
-fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failure> {
+/// Runs it on a view; `None`: it is to write.
+pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failure> {
     let instructions = view.left().steps.saturating_mul(INSTRUCTIONS_OF_STEP);
     let allowed = view.script_limits()?;
     let whole = of_lua(allowed);

@@ -53,8 +53,10 @@ pub enum Behaviour {
     AnswersLater,
     /// Its first argument is a script,
     RunsScript,
-    /// or the name of one.
+    /// or the name of one,
     RunsNamedScript,
+    /// or that of a function.
+    RunsFunction,
     /// It forgets all scripts.
     ForgetsScripts,
     /// Nodes of the first version do not know it, unlike others of its group.

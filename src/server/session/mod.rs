@@ -25,7 +25,7 @@ mod parked;
 mod publishing;
 mod read;
 mod replies;
-pub(super) mod scripts;
+mod scripts;
 mod subscribing;
 mod tracking;
 mod transaction;
@@ -413,6 +413,9 @@ impl Session {
         match spec.kind {
             Kind::Write { .. } | Kind::Read(_) if spec.waits(args).is_some() => {
                 self.block(spec, args, out, backend)
+            }
+            Kind::Write { check, .. } if spec.runs_lua() => {
+                self.script(spec, check, args, out, backend)
             }
             Kind::Write { check, .. } => self.write(spec, check, args, out, backend),
             Kind::Read(read) => self.read(spec, read, args, requests, out, backend),

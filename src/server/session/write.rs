@@ -28,18 +28,12 @@ impl Session {
         if let Err(reply) = check_command(command_bytes(args)).and_then(|()| check(args)) {
             return self.emit(reply, out);
         }
-        if self.gathered.is_empty() {
-            match self.idle_reply(spec, args, backend) {
-                Ok(None) => {}
-                Ok(Some(reply)) => {
-                    self.forget_caching();
-                    return self.emit(reply, out);
-                }
-                Err(no_result) => {
-                    let key = spec.keys_of(args).next().map(|key| &key[..]);
-                    return self.without_result(no_result, key, out, backend);
-                }
-            }
+        // A script has been tried already, if that is worth it.
+        if self.gathered.is_empty()
+            && !spec.runs_lua()
+            && let Some(taken) = self.without_log(spec, args, out, backend)
+        {
+            return taken;
         }
         // All other updates wait while an entry has rows put in order.
         if spec.does(Behaviour::Scans) && !backend.is_in_order() {
@@ -49,7 +43,7 @@ impl Session {
             backend.put_in_order();
         }
         if spec.does(Behaviour::ForgetsScripts) {
-            self.shared.scripts.forget();
+            self.shared.scripts.seen.forget();
         }
         batch::encode_level(&mut self.items, spec.level(args));
         batch::encode_command(&mut self.items, self.db, args);
@@ -64,6 +58,26 @@ impl Session {
         self.track_in_log();
         self.count_later();
         if spec.does(Behaviour::AnswersLater) { Taken::Submit } else { Taken::Done }
+    }
+
+    /// Tries an update as a read; `None`: it needs the log.
+    pub(super) fn without_log(
+        &mut self,
+        spec: &Spec,
+        args: &[Bytes],
+        out: &mut BytesMut,
+        backend: &dyn Backend,
+    ) -> Option<Taken> {
+        Some(match self.idle_reply(spec, args, backend).transpose()? {
+            Ok(reply) => {
+                self.forget_caching();
+                self.emit(reply, out)
+            }
+            Err(no_result) => {
+                let key = spec.keys_of(args).next().map(|key| &key[..]);
+                self.without_result(no_result, key, out, backend)
+            }
+        })
     }
 
     /// What the results of a command may come to. The commands before it may have made its values

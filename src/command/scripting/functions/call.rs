@@ -6,9 +6,9 @@ use resp::Reply;
 use super::library::body_of;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::integer;
-use crate::command::scripting::run::{Job, run_from_log, run_read_only, run_unless_it_writes};
+use crate::command::scripting::run::{Job, run_from_log, run_on_view, run_read_only};
 use crate::keyspace::{Keyspace, View};
-use crate::lua::{Program, name_of};
+use crate::lua::Program;
 
 /// The flag `no-writes`.
 const NO_WRITES: u8 = 1;
@@ -73,9 +73,7 @@ pub(in super::super) fn writes_nothing(
 ) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let found = Found::find(view, call.function)?;
-    // No script has this text.
-    let name = name_of(format!("#!fcall {}", found.name).as_bytes());
-    run_unless_it_writes(view, name, &found.job(&call))
+    run_on_view(view, &found.job(&call))
 }
 
 pub(in super::super) fn fcall_ro(view: &View, args: &[Bytes]) -> Outcome {

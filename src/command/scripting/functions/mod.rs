@@ -17,7 +17,9 @@ use crate::command::glob;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{is, shown};
 use crate::command::spec::access::{CHANGE, READ};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::command::spec::{
+    Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
+};
 use crate::keyspace::{Function, View};
 use crate::rdb;
 
@@ -35,7 +37,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "function numkeys [key ...] [arg ...]",
         summary: "Calls a function of a library, all or nothing towards others.",
         complexity: "Depends on the function",
-        more: More { idle: Some(writes_nothing), ..More::NONE },
+        more: More {
+            idle: Some(writes_nothing),
+            behaviours: &[Behaviour::RunsFunction],
+            ..More::NONE
+        },
     },
     Spec {
         name: "fcall_ro",
@@ -49,7 +55,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "function numkeys [key ...] [arg ...]",
         summary: "Calls a function that has the flag `no-writes`.",
         complexity: "Depends on the function",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::RunsFunction], ..More::NONE },
     },
     Spec {
         name: "function",

@@ -266,6 +266,8 @@ impl Session {
         })?;
         // Without a reply it is run again, from the log.
         if reply.is_some() && !published.is_empty() {
+            // In READONLY mode the view may be a replica's, and only the master publishes.
+            backend.lease(u64::MAX).map_err(NoResult::Refused)?;
             self.shared.publishing.publish_all(&published);
         }
         Ok(reply)

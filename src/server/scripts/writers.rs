@@ -1,0 +1,35 @@
+//! Scripts that wrote lately. They will most likely write again, so they are not tried on a view first.
+
+use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hasher};
+
+use parking_lot::Mutex;
+
+const WRITES_AGAIN_WITHIN_US: u64 = 100_000;
+/// Scripts that are remembered; then all are forgotten.
+const REMEMBERED_MAX: usize = 10_000;
+
+/// When each was found to write, by the hash of its text or name: a collision costs an entry of the log, no more.
+#[derive(Default)]
+pub struct Writers(Mutex<HashMap<u64, u64>>);
+
+fn hash(script: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(script);
+    hasher.finish()
+}
+
+impl Writers {
+    pub fn add(&self, script: &[u8], now_us: u64) {
+        let (hash, mut writers) = (hash(script), self.0.lock());
+        if writers.len() >= REMEMBERED_MAX {
+            writers.clear();
+        }
+        writers.insert(hash, now_us);
+    }
+
+    pub fn contains(&self, script: &[u8], now_us: u64) -> bool {
+        let hash = hash(script);
+        self.0.lock().get(&hash).is_some_and(|at_us| now_us < at_us + WRITES_AGAIN_WITHIN_US)
+    }
+}

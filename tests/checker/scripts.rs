@@ -1,0 +1,54 @@
+//! Operations on lists, done by scripts. Their replies are those of the commands that they stand for, so the same
+//! checks apply.
+
+use arakoon::lua::name_of;
+use bytes::Bytes;
+
+/// Also folds all that could differ between nodes into one key, where a difference stays until stores are compared.
+const APPEND_BOTH: &str = "
+    local time = redis.call('time')
+    local seen = { redis.call('get', 'digest') or '', time[1], time[2], math.random(1e9) }
+    for name in pairs({ a = 1, [KEYS[1]] = 2, [ARGV[1]] = 3, [0.5] = 4 }) do seen[#seen + 1] = name end
+    seen[#seen + 1] = string.format('%.17g %.17g', ARGV[1] ^ 0.37, math.sin(ARGV[1]))
+    redis.call('set', 'digest', redis.sha1hex(table.concat(seen, ' ')))
+    return { redis.call('append', KEYS[1], ARGV[1]), redis.call('append', KEYS[2], ARGV[1]) }";
+
+const GET_BOTH: &str = "return { redis.call('get', KEYS[1]), redis.call('get', KEYS[2]) }";
+
+/// Of the operations that a script can do, it does one in so many: scripts take longer to simulate.
+const ONE_IN: usize = 5;
+
+pub fn does(op: usize) -> bool {
+    op.is_multiple_of(ONE_IN)
+}
+
+/// Whether an error says that nothing was run, since loading it had failed.
+pub fn was_not_loaded(error: &str) -> bool {
+    error.starts_with("NOSCRIPT ") || error == "ERR Function not found"
+}
+
+fn request(words: &[&str], more: &[Bytes]) -> Vec<Bytes> {
+    words.iter().map(|word| Bytes::from(word.to_string())).chain(more.iter().cloned()).collect()
+}
+
+/// Appends an element to two lists: by a script's text, by its name, or by a function.
+pub fn append_both(op: usize, keys_and_element: &[Bytes; 3]) -> Vec<Vec<Bytes>> {
+    let run = |command, script| request(&[command, script, "2"], keys_and_element);
+    match op / ONE_IN % 8 {
+        0 => {
+            let name = name_of(APPEND_BOTH.as_bytes()).escape_ascii().to_string();
+            vec![request(&["SCRIPT", "LOAD", APPEND_BOTH], &[]), run("EVALSHA", &name)]
+        }
+        1 => {
+            let library = format!(
+                "#!lua name=lists\nredis.register_function('both', function(KEYS, ARGV) {APPEND_BOTH} end)"
+            );
+            vec![request(&["FUNCTION", "LOAD", "REPLACE", &library], &[]), run("FCALL", "both")]
+        }
+        _ => vec![run("EVAL", APPEND_BOTH)],
+    }
+}
+
+pub fn get_both(op: usize, keys: &[Bytes; 2]) -> Vec<Bytes> {
+    request(&[["EVAL", "EVAL_RO"][op / ONE_IN % 2], GET_BOTH, "2"], keys)
+}
