@@ -57,6 +57,8 @@ pub enum Bug {
     LeaseEndIgnored,
     /// A command that waits is proposed again while it is on its way.
     ServedTwice,
+    /// A client whose connection has ended stays in line, and is served.
+    GoneWaiterServed,
     /// Of several entries that a consumer is given, the last does not wait for it.
     GivenNotPending,
     /// An entry that another consumer takes over also stays with the one that had it.

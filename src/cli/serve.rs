@@ -27,6 +27,7 @@ use tokio::task::spawn_blocking;
 
 pub use self::belonging::Belonging;
 use self::links::listen_to_peers;
+use crate::server::Backend;
 use self::memory::Caches;
 use self::stop_signals::{EndsEarly, StopSignals, end_early};
 use super::{ServeArgs, logging, open_files};
@@ -499,6 +500,10 @@ impl MasterChanges {
         let listener = self.0.lock();
         if let Some((backend, shared)) = &listener.to {
             shared.publish_events(&backend.events());
+            if backend.follows().is_err() {
+                // No entry will come that wakes them.
+                shared.blocked.call_readers();
+            }
         }
     }
 

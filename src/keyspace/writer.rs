@@ -221,6 +221,11 @@ impl<'a> Keyspace<'a> {
         self.changes
     }
 
+    /// For an element that has moved from one key to another, as Redis counts it.
+    pub fn count_two_changes_as_one(&mut self) {
+        self.changes -= 1;
+    }
+
     /// Adds the row of a key in a database, as it is numbered now, to those that
     /// [`Keyspace::expect`] is to be told of.
     pub fn add_expected(&self, rows: &mut RowList, database: u8, key: &[u8]) {

@@ -181,6 +181,7 @@ impl Applier {
         self.read_events()?;
         heads.note_saved(self.applied.changes);
         self.tell(News::Changed(Changed::ALL, Keepers::default()));
+        self.tell(News::Swapped);
         Ok(Some((&head).into()))
     }
 

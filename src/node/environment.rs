@@ -34,14 +34,14 @@ pub type Outcome = Result<Answers, Refusal>;
 pub enum News {
     /// A log has more on its disk: this node's, or a follower's.
     Synced,
-    /// A head was written here.
-    HeadWritten,
+    /// A head was written here, or could not be.
+    HeadEnded,
     /// A removal has ended, and its count is known.
     RemovalEnded,
     /// Lists and sorted sets have more elements than before. The clients of that entry are answered by the call, once
     /// those who waited have theirs.
     Filled(Vec<Filled>, Then),
-    /// Databases have changed places.
+    /// Databases have changed places, or a head has replaced them.
     Swapped,
     /// An entry has these for subscribers, in order; messages only if it was proposed here.
     Published(Vec<Published>),

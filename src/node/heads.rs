@@ -108,6 +108,7 @@ pub struct HeadDirectory {
     writing: Arc<AtomicBool>,
     /// The last one that was begun could not be written.
     failed: Arc<AtomicBool>,
+    failures: Arc<AtomicU64>,
     /// Changes since the node began that the newest head has.
     saved: Arc<AtomicU64>,
 }
@@ -133,6 +134,7 @@ impl HeadDirectory {
             heads: Arc::default(),
             writing: Arc::default(),
             failed: Arc::default(),
+            failures: Arc::default(),
             saved: Arc::default(),
         };
         let mut heads = Vec::new();
@@ -174,6 +176,11 @@ impl HeadDirectory {
         self.failed.load(Ordering::Relaxed)
     }
 
+    /// How many have failed so since the node began.
+    pub fn failures(&self) -> u64 {
+        self.failures.load(Ordering::Relaxed)
+    }
+
     /// How many changes since the node began the newest head has.
     pub fn saved_changes(&self) -> u64 {
         self.saved.load(Ordering::Relaxed)
@@ -200,7 +207,10 @@ impl HeadDirectory {
         let written = self.try_write(frozen, pace);
         match &written {
             Err(HeadFileError::Stopped | HeadFileError::Store(StoreError::Replaced)) => (),
-            written => self.failed.store(written.is_err(), Ordering::Relaxed),
+            written => {
+self.failed.store(written.is_err(), Ordering::Relaxed);
+self.failures.fetch_add(u64::from(written.is_err()), Ordering::Relaxed);
+}
         }
         if written.is_ok() {
             self.note_saved(frozen.changes);

@@ -226,7 +226,7 @@ impl Node {
             common: common.clone(),
             handle: handle.clone(),
             on_news: surroundings.on_news,
-            told: (0, None),
+            told: Default::default(),
             outbox: shared_outbox,
             close_clients: surroundings.close_clients,
             master: None,

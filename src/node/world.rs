@@ -23,8 +23,8 @@ pub(super) struct World {
     pub(super) common: Common,
     pub(super) handle: Handle,
     pub(super) on_news: OnNews,
-    /// As last told: how far all logs are on their disks, added up, and the newest head.
-    pub(super) told: (u64, Option<HeadName>),
+    /// As last told: how far all logs are on their disks, added up; the newest head, and how many have failed.
+    pub(super) told: (u64, (Option<HeadName>, u64)),
     pub(super) outbox: Arc<parking_lot::Mutex<Box<dyn Outbox>>>,
     pub(super) close_clients: Arc<dyn Fn() + Send + Sync>,
     /// As last told to `master_changed`.
@@ -73,13 +73,14 @@ impl Environment for World {
         self.common.log_durable.store(status.durable.0, Ordering::SeqCst);
         self.handle.publish(status);
         let synced = status.followers.iter().map(|follower| follower.matched.0).sum::<u64>();
-        let (synced, head) = (synced.wrapping_add(status.durable.0), status.head);
+        let synced = synced.wrapping_add(status.durable.0);
+        let head = (status.head, self.common.heads.failures());
         let (synced_before, head_before) = std::mem::replace(&mut self.told, (synced, head));
         if synced != synced_before {
             (self.on_news)(News::Synced);
         }
         if head != head_before {
-            (self.on_news)(News::HeadWritten);
+            (self.on_news)(News::HeadEnded);
         }
         if status.master != self.master {
             self.master = status.master;

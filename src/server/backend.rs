@@ -191,6 +191,8 @@ pub struct NodeInfo {
     pub changes_since_head: u64,
     /// The last head that this node began could not be written.
     pub head_failed: bool,
+    /// How many could not since the node began.
+    pub head_failures: u64,
     /// Keys that were deleted because their deadline had passed, since the process began.
     pub expired_keys: u64,
     /// What is left of the master's lease, in ms.

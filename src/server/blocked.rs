@@ -57,6 +57,8 @@ struct Waiter {
     keys: Vec<Bytes>,
     sharing: Sharing,
     found: Found,
+    /// One of its keys was filled while its command was on its way, possibly behind that command in the log.
+    passed_over: bool,
 }
 
 impl Waiter {
@@ -133,7 +135,8 @@ impl Blocked {
             let lines = lines.by_key.entry((db, key.clone())).or_default();
             lines.entry(sharing.clone()).or_default().insert(number);
         }
-        let waiter = Waiter { client, keeper, db, args, keys, sharing, found: Found::Nothing };
+        let (found, passed_over) = (Found::Nothing, false);
+        let waiter = Waiter { client, keeper, db, args, keys, sharing, found, passed_over };
         lines.waiters.insert(number, waiter);
         self.count.store(lines.waiters.len(), Ordering::SeqCst);
         number
@@ -141,7 +144,10 @@ impl Blocked {
 
     /// It waits no longer. What had become of it.
     pub(super) fn leave(&self, number: u64) -> Option<Found> {
-        let mut lines = self.lines.lock();
+        self.remove(&mut self.lines.lock(), number)
+    }
+
+    fn remove(&self, lines: &mut Lines, number: u64) -> Option<Found> {
         let waiter = lines.waiters.remove(&number)?;
         for key in &waiter.keys {
             let key = (waiter.db, key.clone());
@@ -162,9 +168,11 @@ impl Blocked {
 
     /// It gives up, unless its command is on its way: then it has to wait for what becomes of that.
     pub(super) fn give_up(&self, number: u64) -> Found {
-        match self.look(number) {
-            Found::Proposed => Found::Proposed,
-            _ => self.leave(number).unwrap_or(Found::Nothing),
+        // Under one lock: the apply thread may serve it at any moment.
+        let mut lines = self.lines.lock();
+        match lines.waiters.get(&number).map(|waiter| &waiter.found) {
+            Some(Found::Proposed) => Found::Proposed,
+            _ => self.remove(&mut lines, number).unwrap_or(Found::Nothing),
         }
     }
 
@@ -174,16 +182,23 @@ impl Blocked {
         lines.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
-    /// There is something at one of its keys, which goes to who has waited longest for that.
+    /// There is something at one of its keys, which goes to who has waited longest for that. It is called when that is
+    /// settled: if another one was served, there may be more.
     pub(super) fn serve(self: &Arc<Self>, number: u64) {
         let lines = self.lines.lock();
-        let waiter = lines.waiters.get(&number);
-        let filled = waiter.map_or_else(Vec::new, |waiter| one_each(waiter.db, &waiter.keys));
+        let Some(waiter) = lines.waiters.get(&number) else { return };
+        let (filled, client) = (one_each(waiter.db, &waiter.keys), waiter.client.clone());
         drop(lines);
-        self.filled(&filled, Box::new(|| ()));
+        self.filled(&filled, Box::new(move || client.iter().for_each(|client| client.call())));
     }
 
-    /// Databases have changed places, or were emptied.
+    /// Has all look again that only read.
+    pub fn call_readers(&self) {
+        let lines = self.lines.lock();
+        lines.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::call);
+    }
+
+    /// Databases have changed places, or were emptied or replaced.
     pub fn swapped(self: &Arc<Self>) {
         let lines = self.lines.lock();
         let all = |(db, key): &Key| Filled { db: *db, key: key.clone(), elements: u64::MAX };
@@ -218,6 +233,7 @@ impl Blocked {
                         continue;
                     }
                     if waiter.found != Found::Nothing && !plants(Bug::ServedTwice) {
+                        waiter.passed_over = true;
                         continue;
                     }
                     waiter.found = Found::Proposed;
@@ -281,6 +297,9 @@ impl Blocked {
                 (Some(reply), _) => Found::Answer(reply),
                 (None, Err(refusal)) => Found::Refused(refusal.clone()),
             };
+            if std::mem::take(&mut waiter.passed_over) && waiter.found == Found::Nothing {
+                left.extend(one_each(db, &waiter.keys));
+            }
             // Also when there was nothing: only the session knows until when it waits.
             waiter.call();
         }
@@ -391,6 +410,40 @@ mod tests {
         assert_eq!(blocked.look(one), Found::Proposed);
         answer(&proposed, &[Some("b")]);
         assert!(matches!(blocked.look(one), Found::Answer(_)));
+    }
+
+    #[test]
+    fn an_element_that_comes_behind_a_pop_that_found_nothing_is_not_missed() {
+        for key in ["a", "b"] {
+            let (blocked, proposed) = blocked();
+            let one = enter(&blocked, "a b");
+            fill(&blocked, "a", 1);
+            // One entry has another client's pop, this one's, and a push. Pushes are told before replies.
+            fill(&blocked, key, 1);
+            answer(&proposed, &[None]);
+            assert_eq!(blocked.look(one), Found::Proposed);
+            answer(&proposed, &[None]);
+            assert_eq!(blocked.look(one), Found::Nothing, "nothing came meanwhile");
+        }
+    }
+
+    #[test]
+    fn who_gives_up_while_being_served_either_leaves_unserved_or_gets_the_element() {
+        let (blocked, proposed) = blocked();
+        std::thread::scope(|scope| {
+            let client = scope.spawn(|| {
+                for _ in 0..20_000 {
+                    let one = enter(&blocked, "a");
+                    if blocked.give_up(one) == Found::Proposed {
+                        assert!(blocked.leave(one).is_some(), "nobody would get its element");
+                    }
+                }
+            });
+            while !client.is_finished() {
+                fill(&blocked, "a", 1);
+                proposed.lock().clear();
+            }
+        });
     }
 
     #[test]

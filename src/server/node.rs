@@ -403,6 +403,7 @@ impl Backend for NodeBackend {
                 .counts()
                 .changes()
                 .saturating_sub(self.heads.as_ref().map_or(0, HeadDirectory::saved_changes)),
+            head_failures: self.heads.as_ref().map_or(0, HeadDirectory::failures),
             head_failed: self.heads.as_ref().is_some_and(HeadDirectory::last_failed),
             expired_keys: self.handle.counts().expired_keys(),
             updates_lack_nodes: !status.updates_lack.is_empty(),

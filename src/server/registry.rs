@@ -124,7 +124,7 @@ impl Client {
     }
 
     /// Whether it was called since last asked.
-    pub(super) fn take_call(&self) -> bool {
+    pub fn take_call(&self) -> bool {
         self.called.load(Ordering::Relaxed) && self.called.swap(false, Ordering::SeqCst)
     }
 

@@ -335,7 +335,7 @@ impl Shared {
     pub fn tell(&self, news: News) {
         match news {
             News::Synced => self.waiters.tell(Awaited::Synced),
-            News::HeadWritten => self.waiters.tell(Awaited::HeadWritten),
+            News::HeadEnded => self.waiters.tell(Awaited::HeadEnded),
             News::RemovalEnded => self.waiters.tell(Awaited::RemovalEnded),
             News::Filled(filled, then) => self.blocked.filled(&filled, then),
             News::Swapped => self.blocked.swapped(),

@@ -14,8 +14,8 @@ use super::registry::Client;
 pub(super) enum Awaited {
     /// A log has more on its disk.
     Synced,
-    /// A head was written here.
-    HeadWritten,
+    /// A head was written here, or could not be.
+    HeadEnded,
     /// A removal has ended.
     RemovalEnded,
     /// The end of CLIENT PAUSE before its time.

@@ -104,3 +104,34 @@ fn each_job_is_given_to_one_worker_whatever_becomes_of_the_master() {
     assert!(unanswered <= 2 * WORKERS, "{unanswered} waits had no answer");
     assert!(acknowledged.len() > JOBS * 9 / 10, "only {} of {JOBS} pushes", acknowledged.len());
 }
+
+#[test]
+fn a_reader_on_a_replica_gets_entries_times_out_and_hears_when_the_master_is_lost() {
+    let mut cluster = Cluster::start();
+    let (master, replica) = (cluster.master(), cluster.replica());
+    let mut reader = Client::connect(cluster.address(replica), ANSWER_WITHIN).expect("connects");
+    assert_eq!(reader.call(&["READONLY"]).expect("a reply"), Reply::OK);
+    let mut read = |timeout_ms| {
+        reader.call(&["XREAD", "BLOCK", timeout_ms, "STREAMS", "events", "$"]).expect("a reply")
+    };
+    eventually("nil when the time is over", || (read("10") == Reply::NullArray).then_some(()));
+    let mut read_during = |event: &dyn Fn(&mut Cluster)| {
+        std::thread::scope(|scope| {
+            let reply = scope.spawn(|| read("0"));
+            eventually("the reader waits", || {
+                let info = cluster.redis_cli(replica, &["info", "clients"]);
+                info.contains("blocked_clients:1").then_some(())
+            });
+            event(&mut cluster);
+            reply.join().expect("the reader is answered")
+        })
+    };
+    let entries = read_during(&|cluster| {
+        assert_eq!(cluster.redis_cli(master, &["xadd", "events", "7-1", "a", "b"]), "7-1");
+    });
+    assert!(format!("{entries:?}").contains("7-1"), "{entries:?}");
+    let alone = read_during(&|cluster| {
+        (0..3).filter(|seat| *seat != replica).for_each(|seat| cluster.kill(seat));
+    });
+    assert!(matches!(&alone, Reply::Error(text) if text.starts_with("LOADING")), "{alone:?}");
+}

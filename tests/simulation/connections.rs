@@ -13,6 +13,7 @@ use arakoon::node::{Handle, Input, Outcome, Submission};
 use arakoon::paxos::NodeId;
 use arakoon::server::blocked::Respond;
 use arakoon::server::node::NodeBackend;
+use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::{
     Backend, HandOver, HandOverRefused, NodeInfo, Refusal, Session, Shared, Step, Synced,
 };
@@ -25,9 +26,6 @@ use crate::answers::Ticket;
 use crate::checker::Role;
 use crate::machine::client_address;
 use crate::world::{Event, World};
-
-/// How long a session that waits for its node is not looked at, at most.
-const PARKED_MAX: Duration = Duration::from_millis(50);
 
 /// One connection, as the network and the client know it.
 pub struct Connection {
@@ -47,6 +45,9 @@ pub struct Connection {
 /// The node's end.
 pub struct ServerEnd {
     session: Session,
+    registration: Registration,
+    /// It goes on when it is called, or at this true time.
+    parked_until_us: Option<u64>,
     decoder: RequestDecoder,
     buffer: BytesMut,
     requests: VecDeque<Request>,
@@ -62,13 +63,14 @@ pub struct ServerEnd {
 pub struct Sessions {
     shared: Arc<Shared>,
     backend: NodeBackend,
+    registry: Arc<ClientRegistry>,
     pub handle: Handle,
     clock_us: Arc<AtomicU64>,
     fatal: Arc<Mutex<Option<String>>>,
     /// What is to be proposed for clients that wait for elements.
     for_waiting: Arc<Mutex<Vec<(arakoon::server::Submission, Respond)>>>,
     /// By the number of the connection.
-    pub ends: std::collections::BTreeMap<usize, ServerEnd>,
+    pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
 }
 
 impl Sessions {
@@ -93,7 +95,8 @@ impl Sessions {
             proposals.lock().push((submission, respond));
         }));
         let ends = Default::default();
-        Sessions { shared, backend, handle, clock_us, fatal, for_waiting, ends }
+        let registry = Arc::new(ClientRegistry::new(usize::MAX));
+        Sessions { shared, backend, registry, handle, clock_us, fatal, for_waiting, ends }
     }
 
     /// Who is to hear of what the applier has to say.
@@ -277,11 +280,14 @@ impl World {
 
     pub fn accept(&mut self, node: usize, connection: usize) {
         let Some(process) = self.process(node) else { return };
-        let Sessions { shared, ends, .. } = &mut process.sessions;
+        let Sessions { shared, registry, ends, .. } = &mut process.sessions;
         let id = connection as u64 + 1;
         let session = Session::new(shared.clone(), id, "client".into(), "node".into());
+        let registration = registry.register(([10, 0, 1, 1], 1).into()).expect("there is room");
         let end = ServerEnd {
-            session,
+            session: session.connected(registration.client().clone()),
+            registration,
+            parked_until_us: None,
             decoder: RequestDecoder::new(RequestLimits::default()),
             buffer: BytesMut::new(),
             requests: VecDeque::new(),
@@ -289,7 +295,7 @@ impl World {
             serving: false,
             finish: false,
         };
-        ends.insert(connection, end);
+        ends.insert(connection, Box::new(end));
         self.connections[connection].accepted = true;
     }
 
@@ -332,7 +338,7 @@ impl World {
         let clock_us = machine.clock.now_us(now_us);
         let Some(process) = &mut machine.process else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
-        if end.waiting || std::mem::replace(&mut end.serving, true) {
+        if end.waiting || end.parked_until_us.is_some() || std::mem::replace(&mut end.serving, true) {
             return;
         }
         let earlier = looks_now.then(|| {
@@ -354,6 +360,7 @@ impl World {
         sessions.clock_us.store(clock_us, Ordering::SeqCst);
         let Some(end) = sessions.ends.get_mut(&connection) else { return };
         end.serving = false;
+        end.registration.client().take_call();
         let turn = Turn { node: &sessions.backend, earlier: earlier.as_deref() };
         let arrived = earlier.as_ref().map_or(end.requests.len(), |earlier| earlier.requests);
         let mut later = end.requests.split_off(arrived);
@@ -376,11 +383,7 @@ impl World {
             Step::Idle if finish => self.close_by_server(node, connection),
             Step::Idle if more => self.plan_turn(node, connection),
             Step::Idle => {}
-            // Nobody calls here: it looks now and then.
-            Step::Park(longest) => {
-                let pause = longest.map_or(PARKED_MAX, |longest| longest.min(PARKED_MAX));
-                self.pause_turn(node, connection, pause);
-            }
+            Step::Park(longest) => self.park(node, connection, longest),
             Step::Long => unreachable!("this was the long turn"),
             Step::Close => self.close_by_server(node, connection),
             Step::Submit(submission) => self.submit(node, connection, submission, clock_us),
@@ -404,14 +407,37 @@ impl World {
         }
     }
 
-    /// The session goes on when this much time has passed.
-    fn pause_turn(&mut self, node: usize, connection: usize, pause: Duration) {
+    /// The session goes on when it is called, or after this much time.
+    fn park(&mut self, node: usize, connection: usize, longest: Option<Duration>) {
         let life = self.machines[node].life;
-        let Some(process) = &mut self.machines[node].process else { return };
+        let until_us = longest.map(|longest| self.now_us + longest.as_micros() as u64);
+        let Some(process) = self.process(node) else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
-        end.serving = true;
-        let event = Event::Serve { node, life, connection, earlier: None };
-        self.after(pause.as_micros() as u64, event);
+        end.parked_until_us = Some(until_us.unwrap_or(u64::MAX));
+        if let Some(until_us) = until_us {
+            self.at(until_us, Event::ParkEnds { node, life });
+        }
+        self.wake_parked(node);
+    }
+
+    /// Parked sessions get a turn if they were called, or their time has come. No others do, so a call that is missing
+    /// shows.
+    pub fn wake_parked(&mut self, node: usize) {
+        let (now_us, life) = (self.now_us, self.machines[node].life);
+        let Some(process) = self.process(node) else { return };
+        let mut woken = Vec::new();
+        for (connection, end) in &mut process.sessions.ends {
+            let client = end.registration.client();
+            let is_over = |until_us: &mut u64| *until_us <= now_us || client.take_call();
+            if end.parked_until_us.take_if(is_over).is_some() {
+                end.serving = true;
+                woken.push(*connection);
+            }
+        }
+        for connection in woken {
+            let delay_us = self.delay_us(self.plan.turn_us_max);
+            self.after(delay_us, Event::Serve { node, life, connection, earlier: None });
+        }
     }
 
     fn submit(

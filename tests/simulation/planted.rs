@@ -15,7 +15,7 @@ use crate::runner::run;
 /// Seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 800;
 
-const BUGS: [Bug; 54] = [
+const BUGS: [Bug; 55] = [
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
     Bug::AnswersBeforeEstablished,
@@ -57,6 +57,7 @@ const BUGS: [Bug; 54] = [
     Bug::RemovalHidesNewerKeys,
     Bug::RemovalSkipsRows,
     Bug::ServedTwice,
+    Bug::GoneWaiterServed,
     Bug::GivenNotPending,
     Bug::TakenOverStays,
     Bug::GroupSkipsEntries,
@@ -206,6 +207,10 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan
         }
+        Bug::GoneWaiterServed => {
+plan.clients = 7;
+plan.at_least(Fault::HandOver, 1.0)
+}
         Bug::JoinedNodeLost => {
             plan.clients = 11;
             plan.think_us = 3_000;

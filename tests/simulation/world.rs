@@ -102,6 +102,8 @@ pub enum Event {
         connection: usize,
         earlier: Option<Box<EarlierView>>,
     },
+    /// A parked session's time has come.
+    ParkEnds { node: usize, life: u64 },
     ToClient {
         connection: usize,
         bytes: Bytes,
@@ -114,7 +116,8 @@ pub enum Event {
 struct Scheduled {
     at_us: u64,
     sequence: u64,
-    event: Event,
+    /// Boxed: the heap moves its items all the time.
+    event: Box<Event>,
 }
 
 impl PartialEq for Scheduled {
@@ -241,7 +244,7 @@ impl World {
 
     pub fn at(&mut self, at_us: u64, event: Event) {
         self.sequence += 1;
-        self.queue.push(Reverse(Scheduled { at_us, sequence: self.sequence, event }));
+        self.queue.push(Reverse(Scheduled { at_us, sequence: self.sequence, event: Box::new(event) }));
     }
 
     pub fn after(&mut self, delay_us: u64, event: Event) {
@@ -316,7 +319,7 @@ impl World {
             let Some(Reverse(scheduled)) = self.queue.pop() else { break };
             self.now_us = scheduled.at_us;
             self.current = scheduled.sequence;
-            self.happen(scheduled.event);
+            self.happen(*scheduled.event);
         }
         self.now_us = self.now_us.max(end_us);
     }
@@ -335,6 +338,7 @@ impl World {
             | Event::Head { node, life }
             | Event::LogRead { node, life, .. }
             | Event::Drain { node, life }
+            | Event::ParkEnds { node, life }
             | Event::Serve { node, life, .. } => Some((*node, Some(*life))),
             _ => None,
         }
@@ -369,7 +373,7 @@ impl World {
         self.machines[node].paused_until_us = 0;
         self.machines[node].clock.go_on(at_us);
         for (sequence, event) in std::mem::take(&mut self.machines[node].held) {
-            self.queue.push(Reverse(Scheduled { at_us, sequence, event }));
+            self.queue.push(Reverse(Scheduled { at_us, sequence, event: Box::new(event) }));
         }
     }
 
@@ -435,6 +439,7 @@ impl World {
             }
             Event::ClosedToServer { node, connection } => self.closed_at_server(node, connection),
             Event::Serve { node, connection, earlier, .. } => self.serve(node, connection, earlier),
+            Event::ParkEnds { node, .. } => self.wake_parked(node),
             Event::ToClient { connection, bytes } => self.receive_at_client(connection, &bytes),
             Event::ClosedToClient { connection } => self.closed_at_client(connection),
         }
@@ -523,6 +528,7 @@ impl World {
             self.violate("head hashes", format!("n{} differs from {other} at {index}", node + 1));
         }
         self.settle_answers(node);
+        self.wake_parked(node);
         self.check_masters();
         self.end_if_failed(node);
         self.restart_if_outlived(node);

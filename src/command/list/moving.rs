@@ -202,6 +202,7 @@ fn move_element(keyspace: &mut Keyspace, call: Move) -> Outcome {
     let mut source = collection(keyspace, from, Type::List)?;
     source.remove_at(from_end.removal(source.count()))?;
     source.finish_as(from_end.pop_event())?;
+    keyspace.count_two_changes_as_one();
     Ok(Reply::Bulk(element))
 }
 

@@ -40,6 +40,16 @@ struct Tracker {
 struct Table {
     by_client: BTreeMap<u64, Tracker>,
     by_key: HashMap<Bytes, BTreeSet<u64>>,
+    /// Clients in all sets of `by_key`.
+    items: usize,
+}
+
+/// What is tracked, for INFO.
+pub(in crate::server) struct Totals {
+    pub keys: usize,
+    /// Pairs of a key and a client.
+    pub items: usize,
+    pub prefixes: usize,
 }
 
 /// All of a node's clients that track.
@@ -59,6 +69,13 @@ impl Tracking {
     /// How many clients track.
     pub fn count(&self) -> usize {
         self.clients.load(Ordering::SeqCst)
+    }
+
+    pub fn totals(&self) -> Totals {
+        let table = self.table.lock();
+        let prefixes = table.by_client.values().filter_map(|tracker| tracker.prefixes.as_ref());
+        let prefixes = prefixes.flatten().collect::<HashSet<_>>().len();
+        Totals { keys: table.by_key.len(), items: table.items, prefixes }
     }
 
     /// From now on the client hears of changes.
@@ -84,12 +101,9 @@ impl Tracking {
         }
         self.clients.store(table.by_client.len(), Ordering::SeqCst);
         // Numbers of clients are never used twice: to look for this one at all keys would hold updates up.
-        let by_key = match table.by_client.is_empty() {
-            true => std::mem::take(&mut table.by_key),
-            false => HashMap::new(),
-        };
+        let unused = table.by_client.is_empty().then(|| std::mem::take(&mut *table));
         drop(table);
-        drop(by_key);
+        drop(unused);
     }
 
     /// The client is about to read these keys.
@@ -116,6 +130,7 @@ impl Tracking {
         let mut table = self.table.lock();
         if changed.all {
             table.by_key.clear();
+table.items = 0;
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
         }
@@ -159,7 +174,8 @@ impl Table {
             // A copy, so that the request's whole buffer is not kept.
             self.by_key.insert(Bytes::copy_from_slice(key), BTreeSet::new());
         }
-        self.by_key.get_mut(key).expect("it is there now").insert(client);
+        let clients = self.by_key.get_mut(key).expect("it is there now");
+        self.items += usize::from(clients.insert(client));
     }
 
     /// All but the client that changed it itself. That one has to hear of the next change.
@@ -168,6 +184,7 @@ impl Table {
         if let Some(by) = by.filter(|by| clients.remove(by)) {
             self.by_key.insert(Bytes::copy_from_slice(key), BTreeSet::from([by]));
         }
+        self.items -= clients.len();
         for client in clients {
             // One that begins to broadcast was noted before.
             let tracker = self.by_client.get(&client);

@@ -58,6 +58,7 @@ use crate::command::charge::ENTRY_CHARGE_MAX;
 use crate::command::connection::{Connection, Server};
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
+use crate::planted::{Bug, plants};
 use crate::server::statistics::monitors::Monitor;
 
 /// A submission is handed out when it has this many bytes; one command may make it larger.
@@ -451,7 +452,9 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         self.end_tracking();
-        self.unpark();
+        if !plants(Bug::GoneWaiterServed) {
+            self.unpark();
+        }
         self.forget_published();
         self.unsubscribe_all();
         self.shared.leave(self.id);

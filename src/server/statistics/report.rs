@@ -262,6 +262,10 @@ fn stats(facts: &Facts, add: Add) {
     add("pubsub_channels", &subscriptions.count(Kind::Channel));
     add("pubsub_patterns", &subscriptions.count(Kind::Pattern));
     add("pubsubshard_channels", &subscriptions.count(Kind::ShardChannel));
+    let tracked = shared.tracking.totals();
+    add("tracking_total_keys", &tracked.keys);
+    add("tracking_total_items", &tracked.items);
+    add("tracking_total_prefixes", &tracked.prefixes);
     add("acl_access_denied_auth", &shared.acl_log.denied());
     add("total_error_replies", &counters.errors_total());
     add("total_reads_processed", &reads);

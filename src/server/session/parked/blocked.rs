@@ -18,9 +18,7 @@ use crate::keyspace::View;
 use crate::server::blocked::Found;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
 use crate::server::{Backend, Refusal};
-
-/// When there was something, but maybe for somebody else.
-const LOOKS_AGAIN_AFTER: Duration = Duration::from_millis(1);
+use crate::store::StoreError;
 
 /// A command in line.
 #[derive(Clone)]
@@ -34,9 +32,6 @@ pub(in super::super) struct Line {
     /// A read as it is repeated: with the ids that were the last ones when it came.
     args: Option<Arc<Vec<Bytes>>>,
 }
-
-/// Nobody tells a replica's clients that there is something.
-const REPLICA_LOOKS_EVERY: Duration = Duration::from_millis(20);
 
 impl Session {
     /// Whether the client waits for elements: then it is gone once it has closed its half of the connection.
@@ -121,28 +116,25 @@ impl Session {
         backend: &dyn Backend,
     ) -> Taken {
         let Line { number, until_us, looked, .. } = self.line();
-        match self.shared.blocked.look(number) {
-            Found::Answer(reply) => return self.emit(reply, out),
-            Found::Refused(refusal) => {
-                let reply = self.refuse(&refusal, spec.keys_of(args).next().map(|key| &key[..]));
-                return self.emit(reply, out);
-            }
-            Found::Proposed => return Taken::Park(None, None),
-            Found::Nothing => {}
+        let key = spec.keys_of(args).next().map(|key| &key[..]);
+        if let Some(taken) = self.if_served(self.shared.blocked.look(number), key, out) {
+            return taken;
         }
         if !looked {
             match self.idle_reply(spec, args, backend) {
-                Err(no_result) => {
-                    let key = spec.keys_of(args).next().map(|key| &key[..]);
-                    return self.without_result(no_result, key, out, backend);
+                Err(NoResult::Refused(refusal)) => {
+                    return self.give_up(self.refuse(&for_a_read(refusal), key), key, out);
                 }
+                Err(NoResult::Failed(StoreError::Replaced)) => {
+                    return self.give_up(Refusal::Loading.reply(key), key, out);
+                }
+                Err(no_result) => return self.without_result(no_result, key, out, backend),
                 Ok(None) => {
                     // Through the line as well: others may have waited longer.
                     self.shared.blocked.serve(number);
-                    // If another one is served, there may be more.
-                    return Taken::Park(None, Some(LOOKS_AGAIN_AFTER));
+                    return Taken::Park(None, None);
                 }
-                Ok(Some(reply @ Reply::Error(_))) => return self.emit(reply, out),
+                Ok(Some(reply @ Reply::Error(_))) => return self.give_up(reply, key, out),
                 Ok(Some(_)) => {
                     let line = Line { number, until_us, looked: true, args: None };
                     self.parked = Some(Parked::Blocked(line));
@@ -150,6 +142,22 @@ impl Session {
             }
         }
         self.wait_in_line(spec, args, out, backend)
+    }
+
+    /// Answers with what has become of its command, or waits for that. `None`: it has taken nothing.
+    fn if_served(&mut self, found: Found, key: Option<&[u8]>, out: &mut BytesMut) -> Option<Taken> {
+        match found {
+            Found::Nothing => None,
+            Found::Proposed => Some(Taken::Park(None, None)),
+            Found::Answer(reply) => Some(self.emit(reply, out)),
+            Found::Refused(refusal) => Some(self.emit(self.refuse(&refusal, key), out)),
+        }
+    }
+
+    /// Leaves the line with `reply`, which says that nothing was taken, unless it was served just now.
+    fn give_up(&mut self, reply: Reply, key: Option<&[u8]>, out: &mut BytesMut) -> Taken {
+        let found = self.shared.blocked.give_up(self.line().number);
+        self.if_served(found, key, out).unwrap_or_else(|| self.emit(reply, out))
     }
 
     fn line(&self) -> Line {
@@ -167,29 +175,23 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        let Line { number, until_us, .. } = self.line();
+        let until_us = self.line().until_us;
         let now_us = self.shared.now_us();
         let is_over = until_us.is_some_and(|until_us| until_us <= now_us);
         let blocked = &self.signals.blocked;
         let told = blocked.compare_exchange(0, WAITS, Ordering::SeqCst, Ordering::SeqCst);
         if is_over || matches!(told, Err(TIMED_OUT | UNBLOCKED)) {
-            return match self.shared.blocked.give_up(number) {
-                // It came just now.
-                Found::Answer(reply) => self.emit(reply, out),
-                Found::Proposed => Taken::Park(None, None),
+            let key = spec.keys_of(args).next().map(|key| &key[..]);
+            let is_stale = self.read_only && !spec.is_write();
+            let reply = match if is_stale { backend.follows() } else { backend.lease(u64::MAX) } {
                 _ if told == Err(UNBLOCKED) => {
-                    let text = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
-                    self.emit(Reply::error(text), out)
+                    Reply::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
                 }
-                _ => match backend.lease(u64::MAX) {
-                    Ok(()) => self.emit(Reply::NullArray, out),
-                    // Nobody knows whether there was nothing.
-                    Err(refusal) => {
-                        let key = spec.keys_of(args).next().map(|key| &key[..]);
-                        self.emit(self.refuse(&for_a_read(refusal), key), out)
-                    }
-                },
+                Ok(()) => Reply::NullArray,
+                // Nobody knows whether there was nothing.
+                Err(refusal) => self.refuse(&for_a_read(refusal), key),
             };
+            return self.give_up(reply, key, out);
         }
         Taken::Park(None, until_us.map(|until_us| Duration::from_micros(until_us - now_us)))
     }
@@ -232,13 +234,7 @@ impl Session {
             Ok((Reply::Error(_), _)) if known.is_some() => {}
             Ok((reply, _)) => return self.emit(reply, out),
         }
-        match self.wait_in_line(spec, args, out, backend) {
-            Taken::Park(None, longest) if self.read_only => {
-                let longest = longest.unwrap_or(Duration::MAX).min(REPLICA_LOOKS_EVERY);
-                Taken::Park(None, Some(longest))
-            }
-            taken => taken,
-        }
+        self.wait_in_line(spec, args, out, backend)
     }
 
     /// What a write answers without the log, if it has nothing to do.

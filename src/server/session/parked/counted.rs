@@ -21,8 +21,6 @@ use crate::store::StoreError;
 /// How long nothing may be removed before the client is told that the count is not known: the log's
 /// clock stands still, for example while the store's disk cannot take more.
 const STALLED_MS: u64 = 5_000;
-/// How soon it is looked whether that is so.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// A reply that lacks counts.
 pub(in super::super) struct Counting {
@@ -30,9 +28,8 @@ pub(in super::super) struct Counting {
     /// Of a transaction's.
     layout: Option<Layout>,
     later: Vec<CountedLater>,
-    /// When rows were last removed, by the log's clock, and when that was seen.
-    stepped_ms: Option<u64>,
-    seen_ms: u64,
+    /// When it began to wait, by the log's clock.
+    since_ms: Option<u64>,
 }
 
 impl Counting {
@@ -73,9 +70,8 @@ impl Session {
         if later.is_empty() {
             self.send_counted(reply, layout, out);
         } else {
-            let (stepped_ms, seen_ms) = (None, 0);
             self.parked =
-                Some(Parked::Counted(Counting { reply, layout, later, stepped_ms, seen_ms }));
+                Some(Parked::Counted(Counting { reply, layout, later, since_ms: None }));
         }
     }
 
@@ -114,17 +110,17 @@ impl Session {
             self.deliver(out);
             return None;
         }
-        let now_stepped_ms = match filled {
+        let stepped_ms = match filled {
             Ok(stepped_ms) => stepped_ms,
             Err(error) => return Some(self.store_failed(error, backend)),
         };
         let now_ms = backend.stamp_ms();
-        if counting.seen_ms == 0 || now_stepped_ms != counting.stepped_ms {
-            (counting.stepped_ms, counting.seen_ms) = (now_stepped_ms, now_ms);
-        }
-        if !counting.later.is_empty() && now_ms < counting.seen_ms.saturating_add(STALLED_MS) {
+        let since_ms = *counting.since_ms.get_or_insert(now_ms);
+        let stalled_at_ms = since_ms.max(stepped_ms.unwrap_or(0)).saturating_add(STALLED_MS);
+        if !counting.later.is_empty() && now_ms < stalled_at_ms {
             self.parked = Some(Parked::Counted(counting));
-            return Some(Taken::Park(Some(Awaited::RemovalEnded), Some(LOOK_EVERY)));
+            let left = Duration::from_millis(stalled_at_ms - now_ms);
+            return Some(Taken::Park(Some(Awaited::RemovalEnded), Some(left)));
         }
         for later in std::mem::take(&mut counting.later) {
             let text = "UNCERTAIN the keys are gone, but were not counted in time";

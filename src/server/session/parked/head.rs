@@ -11,15 +11,13 @@ use super::Parked;
 use crate::server::waiters::Awaited;
 use crate::server::{Backend, NodeInfo};
 
-/// How soon SAVE looks again, at the latest, whether the head is there or will not come.
-const SAVE_LOOKS_EVERY: Duration = Duration::from_millis(100);
 /// SAVE asks again when no head was being written for so long: the node may not have led for a
 /// moment, or may have had no room. It is also ample for a head that is written to become known.
 const SAVE_ASKS_EVERY_US: u64 = 5_000_000;
 /// SAVE gives up when no head was written for so long, and none is being written.
 const SAVE_PATIENCE_US: u64 = 60_000_000;
-/// SAVE gives up when so many ended that were being written, and none is there.
-const SAVE_ENDED_MAX: u32 = 3;
+/// SAVE gives up when so many heads have failed since it began.
+const SAVE_FAILURES_MAX: u64 = 3;
 
 impl Session {
     /// SAVE: asks until this node has a head of a state that includes all before.
@@ -40,8 +38,9 @@ impl Session {
             _ => Saving::new(&info, now_us),
         };
         let step = saving.look(&info, now_us);
+        let asks_in_us = (saving.quiet_since_us + SAVE_ASKS_EVERY_US).saturating_sub(now_us);
         self.parked = Some(Parked::Head(saving));
-        let waits = Taken::Park(Some(Awaited::HeadWritten), Some(SAVE_LOOKS_EVERY));
+        let waits = Taken::Park(Some(Awaited::HeadEnded), Some(Duration::from_micros(asks_in_us)));
         let reply = match step {
             SaveStep::Wait => return waits,
             // Whether it may is looked at anew in the next round.
@@ -71,8 +70,8 @@ pub(in super::super) struct Saving {
     /// When it last asked, or saw that one is being written.
     quiet_since_us: u64,
     in_progress: bool,
-    /// How many have ended since the newest came.
-    ended: u32,
+    /// Heads that had failed before it began.
+    failures_before: u64,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -91,7 +90,7 @@ impl Saving {
             since_us: now_us,
             quiet_since_us: now_us,
             in_progress: false,
-            ended: 0,
+            failures_before: info.head_failures,
         }
     }
 
@@ -104,16 +103,14 @@ impl Saving {
             // One that had been asked for before; while it was to come, none else was.
             self.newest = info.head_index;
             (self.since_us, self.quiet_since_us) = (now_us, now_us);
-            self.ended = 0;
             return SaveStep::Ask;
         }
-        if info.head_in_progress {
+        if info.head_failures - self.failures_before >= SAVE_FAILURES_MAX {
+            return SaveStep::GiveUp;
+        }
+        if info.head_in_progress || was_in_progress {
             self.quiet_since_us = now_us;
             return SaveStep::Wait;
-        }
-        self.ended += u32::from(was_in_progress);
-        if self.ended >= SAVE_ENDED_MAX {
-            return SaveStep::GiveUp;
         }
         if now_us.saturating_sub(self.quiet_since_us) < SAVE_ASKS_EVERY_US {
             return SaveStep::Wait;
@@ -174,8 +171,7 @@ mod tests {
     fn save_gives_up_when_heads_fail_one_after_the_other() {
         let mut saving = Saving::new(&node(4, false), 0);
         for round in 0..3 {
-            assert_eq!(saving.look(&node(4, true), 2 * round * S), SaveStep::Wait);
-            let step = saving.look(&node(4, false), (2 * round + 1) * S);
+            let step = saving.look(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
             assert_eq!(step, if round < 2 { SaveStep::Wait } else { SaveStep::GiveUp });
         }
     }
