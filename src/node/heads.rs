@@ -208,9 +208,9 @@ impl HeadDirectory {
         match &written {
             Err(HeadFileError::Stopped | HeadFileError::Store(StoreError::Replaced)) => (),
             written => {
-self.failed.store(written.is_err(), Ordering::Relaxed);
-self.failures.fetch_add(u64::from(written.is_err()), Ordering::Relaxed);
-}
+                self.failed.store(written.is_err(), Ordering::Relaxed);
+                self.failures.fetch_add(u64::from(written.is_err()), Ordering::Relaxed);
+            }
         }
         if written.is_ok() {
             self.note_saved(frozen.changes);

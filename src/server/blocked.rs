@@ -210,14 +210,23 @@ impl Blocked {
     /// An entry has put elements there. To be called in the order of the entries. `then` is called once those who wait
     /// have what they get: whoever pushed hears of it only then, and finds nothing that was theirs.
     pub fn filled(self: &Arc<Self>, filled: &[Filled], then: Then) {
+        self.propose_for(Vec::new(), filled, then);
+    }
+
+    /// Proposes the commands of `again`, and of those whom the elements are for. Only elements pass anybody over, and
+    /// only who was proposed before they came: so the repetitions end.
+    fn propose_for(self: &Arc<Self>, again: Vec<(u64, Key)>, filled: &[Filled], then: Then) {
         if self.count() == 0 {
             return then();
         }
         let Some(propose) = self.propose.get() else { return then() };
-        let (mut items, mut served) = (BytesMut::new(), Vec::new());
-        let mut keepers = Keepers::default();
+        let mut served = again;
         let mut lines = self.lines.lock();
         let Lines { waiters, by_key, .. } = &mut *lines;
+        served.retain(|(number, _)| {
+            let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
+            waiter.map(|waiter| waiter.found = Found::Proposed).is_some()
+        });
         for Filled { db, key, elements } in filled {
             let key = (*db, key.clone());
             let Some(of_key) = by_key.get(&key) else { continue };
@@ -237,13 +246,6 @@ impl Blocked {
                         continue;
                     }
                     waiter.found = Found::Proposed;
-                    let spec = table::find_call(&waiter.args);
-                    let spec = spec.expect("it was found before it waited");
-                    batch::encode_level(&mut items, spec.level(&waiter.args));
-                    batch::encode_command(&mut items, waiter.db, &waiter.args);
-                    if let Some(keeper) = waiter.keeper {
-                        keepers.push(served.len() as u32, 1, keeper);
-                    }
                     served.push((*number, key.clone()));
                     left -= 1;
                 }
@@ -252,6 +254,17 @@ impl Blocked {
         if served.is_empty() {
             drop(lines);
             return then();
+        }
+        let (mut items, mut keepers) = (BytesMut::new(), Keepers::default());
+        for (place, (number, _)) in served.iter().enumerate() {
+            let waiter = waiters.get_mut(number).expect("it was there under this lock");
+            waiter.passed_over = false;
+            let spec = table::find_call(&waiter.args).expect("it was found before it waited");
+            batch::encode_level(&mut items, spec.level(&waiter.args));
+            batch::encode_command(&mut items, waiter.db, &waiter.args);
+            if let Some(keeper) = waiter.keeper {
+                keepers.push(place as u32, 1, keeper);
+            }
         }
         let submission =
             Submission { items: items.freeze(), count: served.len() as u32, charge: 0, keepers };
@@ -273,6 +286,7 @@ impl Blocked {
         };
         // Where elements may be left although nobody comes for them.
         let mut left: Vec<Filled> = Vec::new();
+        let mut again = Vec::new();
         let mut lines = self.lines.lock();
         for (number, (db, key)) in served {
             let waiter = lines.waiters.get_mut(&number);
@@ -288,7 +302,7 @@ impl Blocked {
                 _ => outcome.is_err(),
             };
             if leaves_element {
-                left.push(Filled { db, key, elements: 1 });
+                left.push(Filled { db, key: key.clone(), elements: 1 });
             }
             // It may have gone meanwhile.
             let Some(waiter) = waiter else { continue };
@@ -297,14 +311,14 @@ impl Blocked {
                 (Some(reply), _) => Found::Answer(reply),
                 (None, Err(refusal)) => Found::Refused(refusal.clone()),
             };
-            if std::mem::take(&mut waiter.passed_over) && waiter.found == Found::Nothing {
-                left.extend(one_each(db, &waiter.keys));
+            if waiter.passed_over && waiter.found == Found::Nothing {
+                again.push((number, (db, key)));
             }
             // Also when there was nothing: only the session knows until when it waits.
             waiter.call();
         }
         drop(lines);
-        self.filled(&left, then);
+        self.propose_for(again, &left, then);
     }
 }
 
@@ -425,6 +439,20 @@ mod tests {
             answer(&proposed, &[None]);
             assert_eq!(blocked.look(one), Found::Nothing, "nothing came meanwhile");
         }
+    }
+
+    #[test]
+    fn pops_that_find_nothing_do_not_chase_each_other() {
+        let (blocked, proposed) = blocked();
+        let both = [(); 2].map(|()| enter(&blocked, "a b"));
+        for key in ["a", "b", "a"] {
+            fill(&blocked, key, 1);
+        }
+        for _ in 0..4 {
+            answer(&proposed, &[None]);
+        }
+        assert!(proposed.lock().is_empty());
+        assert_eq!(both.map(|number| blocked.look(number)), [Found::Nothing, Found::Nothing]);
     }
 
     #[test]

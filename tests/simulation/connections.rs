@@ -338,7 +338,8 @@ impl World {
         let clock_us = machine.clock.now_us(now_us);
         let Some(process) = &mut machine.process else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
-        if end.waiting || end.parked_until_us.is_some() || std::mem::replace(&mut end.serving, true) {
+        if end.waiting || end.parked_until_us.is_some() || std::mem::replace(&mut end.serving, true)
+        {
             return;
         }
         let earlier = looks_now.then(|| {
@@ -399,6 +400,12 @@ impl World {
         let Some(process) = self.process(node) else { return };
         let read_at_us = process.sessions.clock_us.load(Ordering::SeqCst);
         let proposals = std::mem::take(&mut *process.sessions.for_waiting.lock());
+        let Sessions { shared, ends, .. } = &process.sessions;
+        let connected = || ends.values().filter(|end| end.session.is_blocked()).count();
+        if !proposals.is_empty() && shared.blocked.count() > connected() {
+            let what = format!("{} are in line, {} connected", shared.blocked.count(), connected());
+            return self.violate("served while connected", what);
+        }
         for (submission, respond) in proposals {
             let arakoon::server::Submission { items, count, charge, keepers } = submission;
             let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));

@@ -208,9 +208,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan
         }
         Bug::GoneWaiterServed => {
-plan.clients = 7;
-plan.at_least(Fault::HandOver, 1.0)
-}
+            plan.clients = 7;
+            plan.at_least(Fault::HandOver, 1.0)
+        }
         Bug::JoinedNodeLost => {
             plan.clients = 11;
             plan.think_us = 3_000;

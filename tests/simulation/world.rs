@@ -103,7 +103,10 @@ pub enum Event {
         earlier: Option<Box<EarlierView>>,
     },
     /// A parked session's time has come.
-    ParkEnds { node: usize, life: u64 },
+    ParkEnds {
+        node: usize,
+        life: u64,
+    },
     ToClient {
         connection: usize,
         bytes: Bytes,
@@ -244,7 +247,11 @@ impl World {
 
     pub fn at(&mut self, at_us: u64, event: Event) {
         self.sequence += 1;
-        self.queue.push(Reverse(Scheduled { at_us, sequence: self.sequence, event: Box::new(event) }));
+        self.queue.push(Reverse(Scheduled {
+            at_us,
+            sequence: self.sequence,
+            event: Box::new(event),
+        }));
     }
 
     pub fn after(&mut self, delay_us: u64, event: Event) {

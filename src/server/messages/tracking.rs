@@ -130,7 +130,7 @@ impl Tracking {
         let mut table = self.table.lock();
         if changed.all {
             table.by_key.clear();
-table.items = 0;
+            table.items = 0;
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
         }

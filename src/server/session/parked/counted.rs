@@ -70,8 +70,7 @@ impl Session {
         if later.is_empty() {
             self.send_counted(reply, layout, out);
         } else {
-            self.parked =
-                Some(Parked::Counted(Counting { reply, layout, later, since_ms: None }));
+            self.parked = Some(Parked::Counted(Counting { reply, layout, later, since_ms: None }));
         }
     }
 

@@ -171,7 +171,8 @@ mod tests {
     fn save_gives_up_when_heads_fail_one_after_the_other() {
         let mut saving = Saving::new(&node(4, false), 0);
         for round in 0..3 {
-            let step = saving.look(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
+            let step =
+                saving.look(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
             assert_eq!(step, if round < 2 { SaveStep::Wait } else { SaveStep::GiveUp });
         }
     }
