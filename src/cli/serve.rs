@@ -27,7 +27,6 @@ use tokio::task::spawn_blocking;
 
 pub use self::belonging::Belonging;
 use self::links::listen_to_peers;
-use crate::server::Backend;
 use self::memory::Caches;
 use self::stop_signals::{EndsEarly, StopSignals, end_early};
 use super::{ServeArgs, logging, open_files};
@@ -39,6 +38,7 @@ use crate::node::runtime::Fatal;
 use crate::node::{EarlyStop, Ended, Node, PeerOutbox, Surroundings, clock};
 use crate::paxos::{Incarnation, NodeId, Settings};
 use crate::peers::Greeting;
+use crate::server::Backend;
 use crate::server::Shared;
 use crate::server::io_threads::{self, IoThreads};
 use crate::server::limits::ConnectionLimits;

@@ -6,7 +6,7 @@ use super::allowance::{ReadError, steps_of};
 use super::fields::Expired;
 use super::header::is_past;
 use super::{Header, Stored, Type, View};
-use crate::keyspace::tree::{Content, Form, Found, Node, Nodes, Order, Place, Reader};
+use crate::keyspace::tree::{Content, Form, Found, Node, Nodes, Order, Place, Reader, read_node};
 use crate::store::StoreError;
 
 /// Strings in a list.
@@ -89,9 +89,7 @@ impl Nodes for ViewNodes<'_, '_> {
     type Error = ReadError;
 
     fn node(&self, node: u64) -> Result<Node<'_>, ReadError> {
-        let found = self.view.rows.get(&self.place.row(node))?;
-        let bytes =
-            found.ok_or_else(|| StoreError::Damaged("a collection's node is missing".into()))?;
+        let bytes = read_node(self.view.rows, self.place, node)?;
         self.view.spend(steps_of(&bytes))?;
         Ok(Node::Shared(bytes))
     }

@@ -44,7 +44,7 @@ impl Settings {
             chunk_bytes_max: 1 << 20,
             window_bytes_max: 8 << 20,
             window_messages_max: 256,
-            cache_bytes_max: 32 << 20,
+            cache_bytes_max: 16 << 20,
         }
     }
 

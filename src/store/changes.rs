@@ -203,7 +203,7 @@ impl Borrow<[u8]> for InOrder {
 /// Rows in no order.
 type Unordered = HashTable<Changed>;
 
-pub(super) fn rehash(changed: &Changed) -> u64 {
+fn rehash(changed: &Changed) -> u64 {
     changed.hash
 }
 
@@ -318,6 +318,12 @@ impl Changes {
         part.find(hash, |changed| changed.hash == hash)
     }
 
+    /// Brings what these are about to replace into the processor's caches: first all places, then all values.
+    pub fn touch(&self, next: &[Changed; FETCHED_AT_ONCE]) {
+        let found = next.each_ref().map(|changed| self.with_hash(changed.hash));
+        found.into_iter().flatten().for_each(Changed::touch);
+    }
+
     pub fn is_empty(&self) -> bool {
         self.table.len == 0
     }
@@ -376,7 +382,7 @@ fn own(value: Bytes) -> Bytes {
 
 /// A short value in the memory of the old one, which was just looked at, if that is just as long and
 /// nobody else reads it: new places are far away ones.
-pub(super) fn in_place_of(old: Option<Bytes>, new: Option<&Bytes>) -> Option<Bytes> {
+fn in_place_of(old: Option<Bytes>, new: Option<&Bytes>) -> Option<Bytes> {
     let (old, new) = old.zip(new)?;
     if old.len() != new.len() || new.len() > COPIED_BYTES_MAX {
         return None;

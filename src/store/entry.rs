@@ -93,7 +93,7 @@ impl EntryRows {
         let changes = std::mem::take(&mut self.changes);
         let mut layers = self.shared.layers.write();
         assert!(layers.ready, "entry {index} applied while the state is being replaced");
-        layers.commit(index, changes.into_iter());
+        layers.commit(index, changes.into_rows());
         layers.empty.extend(std::mem::take(&mut self.empty));
         self.retired.iter().for_each(|space| layers.empty.forget(space.to_be_bytes()));
         if layers.active_bytes() >= self.shared.options.layer_bytes {
@@ -154,9 +154,9 @@ impl Rows for EntryRows {
 
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
         let sought = Sought::new(row);
-        let mut look = |value: Option<&Bytes>| value.into_iter().for_each(|value| look(value));
+        let mut look = |value: Option<&[u8]>| value.into_iter().for_each(&mut *look);
         if let Some(value) = self.changes.get(sought) {
-            look(value.as_ref());
+            look(value.as_deref());
             return Ok(());
         }
         let fetch = |row: &[u8]| self.fetch(row);
@@ -242,7 +242,7 @@ impl RowsMut for EntryRows {
         for (row, before) in self.replaced.drain(begin..).rev() {
             match before {
                 Some(written) => drop(self.changes.insert(&row, written)),
-                None => self.changes.remove(&row),
+                None => self.changes.remove_last(&row),
             }
         }
     }

@@ -22,6 +22,9 @@ const ORDERED_BYTES: usize = 4 << 20;
 /// For so many layers rows are in order from the start after somebody has asked for it.
 const ORDERED_LAYERS: usize = 64;
 
+/// Of an entry with more rows, the processor's caches no longer hold the first ones when it is committed.
+const CACHED_ROWS_MAX: usize = 1024;
+
 /// What a row costs in memory beside its bytes, about.
 const ROW_OVERHEAD_BYTES: usize = 200;
 /// And what one costs that is in order from the start.
@@ -204,9 +207,18 @@ impl Layers {
     }
 
     /// Makes the changes of the entry at `index` visible.
-    pub fn commit(&mut self, index: u64, changes: impl Iterator<Item = Changed>) {
+    pub fn commit(&mut self, index: u64, changes: Vec<Changed>) {
         assert_eq!(index, self.applied + 1, "entry {index} applied over {}", self.applied);
-        for changed in changes {
+        let is_large = changes.len() > CACHED_ROWS_MAX;
+        let mut changes = changes.into_iter();
+        while let Some(changed) = changes.next() {
+            if is_large && changes.len().is_multiple_of(FETCHED_AT_ONCE) {
+                changes
+                    .as_slice()
+                    .first_chunk()
+                    .into_iter()
+                    .for_each(|next| self.active.touch(next));
+            }
             if changed.value.is_some() {
                 self.empty.check(&changed.row);
             }

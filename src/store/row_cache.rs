@@ -1,9 +1,9 @@
 //! Rows as the engine has them, kept in memory up to a bound.
 //!
 //! With millions of rows nearly every place in memory that a read looks at is one that the processor
-//! has to wait for, and that costs more than all else the read does. So there are few of them: most
-//! rows' keys are in the cache's own table, and a short value is one piece of memory that nobody
-//! shares, without a counter elsewhere; who reads it gets a copy. And who knows several rows that will
+//! has to wait for, and that costs more than all else the read does. So there are few of them: a row
+//! and its value are one piece of memory. With a short value nobody shares it, so there is no counter
+//! elsewhere; who reads it gets a copy. And who knows several rows that will
 //! be looked at has them fetched beside each other ([`RowCache::touch`]), which no cache that is a
 //! library offers.
 //!
@@ -16,14 +16,15 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use parking_lot::RwLock;
 
-use super::changes::{COPIED_BYTES_MAX, Sought, in_place_of, touch_value};
-use super::short_row::Row;
+use super::changes::{COPIED_BYTES_MAX, Sought, touch_value};
 
 /// Values above this size are not kept.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;
-/// What a row costs beside its value, about: its place in a table that grows by a quarter, in the
+/// Nor are longer rows.
+const CACHED_ROW_BYTES_MAX: usize = u16::MAX as usize;
+/// What a row costs beside its bytes and its value, about: its place in a table that grows by a quarter, in the
 /// index, and what the allocator rounds up.
-const OVERHEAD_BYTES: usize = 120;
+const OVERHEAD_BYTES: usize = 64;
 /// Uses that are remembered of a row.
 const USES_MAX: u8 = 3;
 /// The hand passes so many rows at most for one that is to come.
@@ -40,30 +41,53 @@ const ROOM_MIN: usize = 256;
 
 /// What is known of a row.
 struct Slot {
-    hash: u64,
-    row: Row,
-    /// `None`: there is no such row.
-    value: Option<Bytes>,
+    /// The row, then its value.
+    data: Bytes,
+    /// The lower half of the row's.
+    hash: u32,
+    row_bytes: u16,
+    /// False: it is known that there is no such row.
+    exists: bool,
     uses: AtomicU8,
 }
 
 impl Slot {
+    fn new(sought: Sought, value: Option<&Bytes>) -> Slot {
+        Slot {
+            data: [sought.row(), value.map_or(&[], |value| value)].concat().into(),
+            hash: sought.known_hash() as u32,
+            row_bytes: u16::try_from(sought.row().len()).expect("longer rows are not kept"),
+            exists: value.is_some(),
+            uses: AtomicU8::default(),
+        }
+    }
+
     fn is(&self, sought: Sought) -> bool {
-        self.hash == sought.known_hash() && *self.row == *sought.row()
+        self.hash == sought.known_hash() as u32
+            && self.data[..usize::from(self.row_bytes)] == *sought.row()
+    }
+
+    fn value(&self) -> Option<&[u8]> {
+        self.exists.then(|| &self.data[usize::from(self.row_bytes)..])
+    }
+
+    /// A copy of a short value; a long one is shared.
+    fn owned_value(&self) -> Option<Bytes> {
+        self.value().map(|value| match value.len() {
+            ..=COPIED_BYTES_MAX => Bytes::copy_from_slice(value),
+            _ => self.data.slice_ref(value),
+        })
     }
 
     /// The memory it takes.
     fn bytes(&self) -> usize {
-        self.row.bytes_elsewhere() + self.value.as_ref().map_or(0, Bytes::len) + OVERHEAD_BYTES
+        self.data.len() + OVERHEAD_BYTES
     }
 }
 
-/// The same value in memory of its own, if it is short.
-fn own(value: Option<&Bytes>) -> Option<Bytes> {
-    value.map(|value| match value.len() {
-        ..=COPIED_BYTES_MAX => Bytes::copy_from_slice(value),
-        _ => value.clone(),
-    })
+/// A slot's hash as the index needs it, which looks at the highest and the lowest bits.
+fn widened(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }
 
 #[derive(Default)]
@@ -79,45 +103,44 @@ struct Part {
 impl Part {
     fn place(&self, sought: Sought) -> Option<usize> {
         let is = |at: &u32| self.slots[*at as usize].is(sought);
-        self.index.find(sought.known_hash(), is).map(|at| *at as usize)
+        self.index.find(widened(sought.known_hash() as u32), is).map(|at| *at as usize)
     }
 
     fn remove(&mut self, place: usize) {
         let slot = self.slots.swap_remove(place);
         self.bytes -= slot.bytes();
         let at = |place: usize| move |at: &u32| *at as usize == place;
-        let found = self.index.find_entry(slot.hash, at(place));
+        let found = self.index.find_entry(widened(slot.hash), at(place));
         found.expect("a row is in the index").remove();
         if let Some(moved) = self.slots.get(place) {
             let last = self.slots.len();
-            let found = self.index.find_mut(moved.hash, at(last));
+            let found = self.index.find_mut(widened(moved.hash), at(last));
             *found.expect("a row is in the index") = place as u32;
         }
         let rows = self.slots.len().max(ROOM_MIN);
         if self.slots.capacity() / ROOM_MAX > rows {
             self.slots.shrink_to(rows * 2);
-            self.index.shrink_to(rows * 2, |at| self.slots[*at as usize].hash);
+            self.index.shrink_to(rows * 2, |at| widened(self.slots[*at as usize].hash));
         }
     }
 
     fn add(&mut self, slot: Slot) {
         self.bytes += slot.bytes();
-        let place = u32::try_from(self.slots.len()).expect("fewer rows than memory has bytes / 80");
-        let hash = slot.hash;
+        let place = u32::try_from(self.slots.len()).expect("a part has a few MiB");
+        let hash = widened(slot.hash);
         if self.slots.len() == self.slots.capacity() {
-            // Not twice as much: slots are most of what a row costs.
+            // Not twice as much: slots are much of what a row costs.
             self.slots.reserve_exact((self.slots.len() / GROWN_PART).max(ROOM_MIN));
         }
         self.slots.push(slot);
-        self.index.insert_unique(hash, place, |at| self.slots[*at as usize].hash);
+        self.index.insert_unique(hash, place, |at| widened(self.slots[*at as usize].hash));
     }
 
-    /// Another value, where the old one was if it fits there.
-    fn set(&mut self, place: usize, value: Option<&Bytes>) {
+    /// Another value for the same row, which keeps its uses.
+    fn set(&mut self, place: usize, new: Slot) {
         let slot = &mut self.slots[place];
-        self.bytes -= slot.bytes();
-        slot.value = in_place_of(slot.value.take(), value).or_else(|| own(value));
-        self.bytes += slot.bytes();
+        self.bytes = self.bytes - slot.bytes() + new.bytes();
+        (slot.data, slot.exists) = (new.data, new.exists);
     }
 
     /// Forgets a row that was not used of late; there is one.
@@ -162,18 +185,22 @@ impl RowCache {
 
     /// What is known of a row: nothing, that there is none, or its value.
     pub fn get(&self, sought: Sought) -> Option<Option<Bytes>> {
-        self.peek(sought, own)
+        self.with_slot(sought, Slot::owned_value)
     }
 
     /// The same, looked at where it is. Its lock is held meanwhile.
-    pub fn peek<R>(&self, sought: Sought, look: impl FnOnce(Option<&Bytes>) -> R) -> Option<R> {
+    pub fn peek<R>(&self, sought: Sought, look: impl FnOnce(Option<&[u8]>) -> R) -> Option<R> {
+        self.with_slot(sought, |slot| look(slot.value()))
+    }
+
+    fn with_slot<R>(&self, sought: Sought, look: impl FnOnce(&Slot) -> R) -> Option<R> {
         let part = self.part(sought.known_hash()).read();
         let slot = &part.slots[part.place(sought)?];
         let uses = slot.uses.load(Ordering::Relaxed);
         if uses < USES_MAX {
             slot.uses.store(uses + 1, Ordering::Relaxed);
         }
-        Some(look(slot.value.as_ref()))
+        Some(look(slot))
     }
 
     /// Brings the rows with these hashes, and so many bytes of their values, into the processor's caches. Like
@@ -185,39 +212,37 @@ impl RowCache {
         let parts: Vec<_> = hashes.iter().filter_map(part_of).collect();
         let places = parts.iter().filter_map(|(hash, part)| {
             // The first whose tag fits, which most likely is the one.
-            part.index.find(*hash, |_| true).map(|at| (&part.slots, *at as usize))
+            part.index.find(widened(*hash as u32), |_| true).map(|at| (&part.slots, *at as usize))
         });
         let places: Vec<_> = places.collect();
-        // The hash and the value are at both ends of a slot, which may lie across two lines.
-        let slots = places.iter().map(|(slots, at)| &slots[*at]);
-        let values = slots.filter(|slot| slot.hash != 0).filter_map(|slot| slot.value.as_deref());
-        let values: Vec<_> = values.collect();
-        values.into_iter().for_each(|value| touch_value(&value[..value.len().min(value_bytes)]));
+        let wanted = places.iter().map(|(slots, at)| {
+            let Slot { data, row_bytes, .. } = &slots[*at];
+            &data[..data.len().min(value_bytes.saturating_add(usize::from(*row_bytes)))]
+        });
+        let wanted: Vec<_> = wanted.collect();
+        wanted.into_iter().for_each(touch_value);
     }
 
     /// Remembers a row's value, or its absence; forgets the row if that is too large.
     pub fn insert(&self, sought: Sought, value: Option<&Bytes>) {
         let value_bytes = value.map_or(0, Bytes::len);
-        // No less than the slot says of itself: so there is room for it once all others are gone.
-        let bytes_max = sought.row().len() + value_bytes + OVERHEAD_BYTES;
+        let bytes = sought.row().len() + value_bytes + OVERHEAD_BYTES;
         let mut part = self.part(sought.known_hash()).write();
         let place = part.place(sought);
-        if value_bytes > CACHED_VALUE_BYTES_MAX || bytes_max > self.part_bytes_max {
+        if value_bytes > CACHED_VALUE_BYTES_MAX
+            || sought.row().len() > CACHED_ROW_BYTES_MAX
+            || bytes > self.part_bytes_max
+        {
             return place.into_iter().for_each(|place| part.remove(place));
         }
+        let slot = Slot::new(sought, value);
         if let Some(place) = place {
-            part.set(place, value);
+            part.set(place, slot);
             while part.bytes > self.part_bytes_max {
                 part.make_room();
             }
             return;
         }
-        let slot = Slot {
-            hash: sought.known_hash(),
-            row: Row::new(sought.row()),
-            value: own(value),
-            uses: AtomicU8::default(),
-        };
         while part.bytes + slot.bytes() > self.part_bytes_max {
             part.make_room();
         }
@@ -232,7 +257,6 @@ impl RowCache {
 
 #[cfg(test)]
 mod tests {
-    use super::super::short_row::SHORT_BYTES;
     use super::*;
 
     #[test]
@@ -240,7 +264,7 @@ mod tests {
         let cache = RowCache::new(1 << 20);
         let row = |length: usize| vec![b'x'; length];
         let value = |length: usize| Bytes::from(vec![b'v'; length]);
-        let lengths = [0, 1, SHORT_BYTES - 1, SHORT_BYTES, SHORT_BYTES + 1, 300];
+        let lengths = [0, 1, 300, CACHED_ROW_BYTES_MAX];
         for length in lengths {
             cache.insert(Sought::new(&row(length)), Some(&value(length)));
         }
@@ -248,6 +272,9 @@ mod tests {
             assert_eq!(cache.get(Sought::new(&row(length))), Some(Some(value(length))), "{length}");
         }
         assert_eq!(cache.get(Sought::new(&row(2))), None);
+        let too_long = row(CACHED_ROW_BYTES_MAX + 1);
+        cache.insert(Sought::new(&too_long), None);
+        assert_eq!(cache.get(Sought::new(&too_long)), None);
         cache.insert(Sought::new(&row(1)), None);
         assert_eq!(cache.get(Sought::new(&row(1))), Some(None));
         // Zeros are no filling.
@@ -260,14 +287,14 @@ mod tests {
 
     #[test]
     fn rows_longer_than_a_part_are_not_kept() {
-        let cache = RowCache::new(1 << 20);
+        let cache = RowCache::new(1 << 14);
         let value = Bytes::from_static(b"v");
         for _ in ["an empty part", "a full one"] {
-            for length in [(1 << 20) - OVERHEAD_BYTES, 1 << 20, 3 << 20] {
+            for length in [(1 << 14) - OVERHEAD_BYTES, 1 << 14, 3 << 20] {
                 let row = vec![b'x'; length];
                 for value in [None, Some(&value)] {
                     cache.insert(Sought::new(&row), value);
-                    let fits = length < 1 << 20 && value.is_none();
+                    let fits = length < 1 << 14 && value.is_none();
                     assert_eq!(cache.get(Sought::new(&row)), fits.then_some(None));
                 }
             }
@@ -283,8 +310,9 @@ mod tests {
         for (length, shared) in [(COPIED_BYTES_MAX, false), (COPIED_BYTES_MAX + 1, true)] {
             let value = Bytes::from(vec![b'v'; length]);
             cache.insert(Sought::new(b"row"), Some(&value));
-            let found = cache.get(Sought::new(b"row")).flatten().expect("is there");
-            assert_eq!((found.len(), found.as_ptr() == value.as_ptr()), (length, shared));
+            let [found, again] =
+                [(); 2].map(|()| cache.get(Sought::new(b"row")).flatten().expect("is there"));
+            assert_eq!((found.len(), found.as_ptr() == again.as_ptr()), (length, shared));
         }
     }
 

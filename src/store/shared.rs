@@ -205,18 +205,18 @@ impl Shared {
         layers: &Layers,
         sought: Sought,
         fetch: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
-        mut look: impl FnMut(Option<&Bytes>) -> R,
+        mut look: impl FnMut(Option<&[u8]>) -> R,
     ) -> Result<R, StoreError> {
         if !layers.ready {
             return Err(StoreError::Replaced);
         }
-        if let Some(result) = layers.peek(sought, &mut look)? {
+        if let Some(result) = layers.peek(sought, |value| look(value.map(|it| &it[..])))? {
             return Ok(result);
         }
         if let Some(result) = self.cache.as_ref().and_then(|cache| cache.peek(sought, &mut look)) {
             return Ok(result);
         }
-        Ok(look(fetch(sought.row())?.as_ref()))
+        Ok(look(fetch(sought.row())?.as_deref()))
     }
 
     /// The visible value, for who is about to change the row.
@@ -249,7 +249,7 @@ impl Shared {
     pub fn remember_all(&self, rows: &[ChangeRef]) {
         let Some(cache) = &self.cache else { return };
         let hashes: Vec<u64> = rows.iter().map(|change| change.sought().known_hash()).collect();
-        cache.touch(&hashes, usize::MAX);
+        cache.touch(&hashes, 0);
         rows.iter().for_each(|change| cache.insert(change.sought(), change.value));
     }
 

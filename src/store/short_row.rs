@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 /// Rows up to this length are in place.
-pub(super) const SHORT_BYTES: usize = 30;
+const SHORT_BYTES: usize = 30;
 
 /// A row.
 #[derive(Clone)]
@@ -28,14 +28,6 @@ impl Row {
                 Row::Short { length: row.len() as u8, bytes }
             }
             _ => Row::Long(row.into()),
-        }
-    }
-
-    /// What it takes elsewhere in memory.
-    pub fn bytes_elsewhere(&self) -> usize {
-        match self {
-            Row::Short { .. } => 0,
-            Row::Long(row) => row.len(),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::config::{EngineKind, NodeConfig};
 /// The row cache takes up to one part in so many of the memory that a node has.
 const ROWS_PART: u64 = 8;
 /// The engine's own cache, in bytes: the row cache serves what is read again, and draining is no faster with more.
-const ENGINE_BYTES: u64 = 16 << 20;
+const ENGINE_BYTES: u64 = 8 << 20;
 /// Memory of a machine that does not say how much it has, in bytes.
 const UNKNOWN_BYTES: u64 = 1 << 30;
 

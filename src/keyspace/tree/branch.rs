@@ -40,6 +40,24 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
 
 /// The last child whose separator is not after the key.
 pub fn by_key(branch: &[u8], key: &SortKey) -> Result<Child, StoreError> {
+    by_key_passing(branch, key, |_| ())
+}
+
+/// The same, and how many elements are below the children before it.
+pub fn by_key_with_rank(branch: &[u8], key: &SortKey) -> Result<(Child, u64), StoreError> {
+    let mut count = 0;
+    let add = |at: usize| count += read_u48(&branch[at + U48_BYTES..]).unwrap_or(0);
+    let child = by_key_passing(branch, key, add)?;
+    let before = count - child.count;
+    Ok((child, before))
+}
+
+/// `pass` gets the offset of each child up to the one that is found, and of that.
+fn by_key_passing(
+    branch: &[u8],
+    key: &SortKey,
+    mut pass: impl FnMut(usize),
+) -> Result<Child, StoreError> {
     let (mut number, mut found_at, mut at) = (0, 0, 0);
     while at < branch.len() {
         let separator = string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("branch"))?;
@@ -47,6 +65,7 @@ pub fn by_key(branch: &[u8], key: &SortKey) -> Result<Child, StoreError> {
         if at > 0 && key.compare(branch, separator) == Ordering::Less {
             break;
         }
+        pass(at);
         (number, found_at, at) = (number + usize::from(at > 0), at, next);
     }
     child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))
@@ -55,7 +74,8 @@ pub fn by_key(branch: &[u8], key: &SortKey) -> Result<Child, StoreError> {
 /// The child in which the element of this rank is, and its rank there. `behind`: the place behind a child's last
 /// element counts as one of the child.
 pub fn by_rank(branch: &[u8], rank: u64, behind: bool) -> Result<(Child, u64), StoreError> {
-    let (mut at, mut left, mut number) = (0, rank, 0);
+    let (mut at, mut left) = skip_bare(branch, rank);
+    let mut number = at / BARE_CHILD_BYTES;
     while let Some(child) = child_at(branch, at, number)? {
         if left < child.count || behind && left == child.count {
             return Ok((child, left));
@@ -65,6 +85,24 @@ pub fn by_rank(branch: &[u8], rank: u64, behind: bool) -> Result<(Child, u64), S
         number += 1;
     }
     Err(damaged("branch: it has fewer elements than it says"))
+}
+
+/// Bytes of a child without a separator, as all are in lists.
+const BARE_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
+
+/// Passes children without a separator that end before this rank: the offset behind them, and the rank from there. They
+/// are equally long, so no step waits for the one before.
+pub fn skip_bare(branch: &[u8], mut rank: u64) -> (usize, u64) {
+    let mut at = 0;
+    for child in branch.as_chunks::<BARE_CHILD_BYTES>().0 {
+        let [.., a, b, c, d, e, f, 0] = *child else { break };
+        let count = u64::from_be_bytes([0, 0, a, b, c, d, e, f]);
+        if count >= rank {
+            break;
+        }
+        (at, rank) = (at + BARE_CHILD_BYTES, rank - count);
+    }
+    (at, rank)
 }
 
 /// All children, to change them.

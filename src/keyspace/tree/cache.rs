@@ -5,7 +5,7 @@ use std::ops::{Deref, Range};
 
 use bytes::Bytes;
 
-use super::{Nodes, Place, damaged};
+use super::{NODE_BYTES_MAX, Nodes, Place, damaged};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// A node's bytes.
@@ -168,7 +168,17 @@ impl Cache {
 
 /// The node of a collection.
 pub fn read(rows: &dyn Rows, place: Place, node: u64) -> Result<Bytes, StoreError> {
-    rows.get(&place.row(node))?.ok_or_else(|| damaged("node: it is missing"))
+    rows.get(&place.row(node))?
+        .inspect(|bytes| prefetch(bytes))
+        .ok_or_else(|| damaged("node: it is missing"))
+}
+
+/// Has the processor fetch all of a node at once. A search learns from each element where the next one is, and would wait
+/// for memory line by line.
+fn prefetch(node: &[u8]) {
+    const LINE_BYTES: usize = 64;
+    let lines = node[..node.len().min(NODE_BYTES_MAX)].as_chunks::<LINE_BYTES>().0;
+    std::hint::black_box(lines.iter().fold(0, |all, line| all ^ line[0]));
 }
 
 /// Reads what was changed so far.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::branch::{Child, by_key, child_at, children};
+use super::branch::{Child, by_key, by_key_with_rank, child_at, children, skip_bare};
 use super::cache::Node;
 use super::leaf::{Entry, entries, entry_at, find};
 use super::order::{Form, Order, SortKey, bytes_of_cursor, cursor_of};
@@ -47,26 +47,25 @@ pub struct Reader<'a, N> {
 impl<'a, N: Nodes> Reader<'a, N> {
     /// The element of this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
-        let leaf = self.leaf_of(&SortKey::new(self.form.order, name))?.0;
+        let (key, mut leaf) = (SortKey::new(self.form.order, name), self.root.clone());
+        for _ in 0..self.level {
+            leaf = self.nodes.node(by_key(&leaf, &key)?.node)?;
+        }
         Ok(find(&leaf, name, self.form)?.map(|entry| Found::new(&leaf, &entry)))
     }
 
     /// How many elements are before these bytes, where they are in the order of theirs.
     pub fn rank(&self, bytes: &[u8]) -> Result<u64, N::Error> {
-        let (key, mut rank) = (SortKey::new(self.form.order, bytes), 0);
+        let (key, mut rank) = (SortKey::exact(bytes), 0);
         let mut node = self.root.clone();
         for _ in 0..self.level {
-            let child = by_key(&node, &key)?;
-            let mut at = 0;
-            while let Some(before) = child_at(&node, at, 0)?.filter(|it| it.node != child.node) {
-                rank += before.count;
-                at = before.separator.end;
-            }
+            let (child, before) = by_key_with_rank(&node, &key)?;
+            rank += before;
             node = self.nodes.node(child.node)?;
         }
         let mut at = 0;
         while let Some(entry) = entry_at(&node, at, self.form)? {
-            if node[entry.name.clone()] >= *bytes {
+            if key.compare(&node, entry.name.clone()).is_le() {
                 break;
             }
             rank += 1;
@@ -117,6 +116,10 @@ impl<'a, N: Nodes> Reader<'a, N> {
             }
             return Ok(true);
         }
+        let (mut behind, mut at) = (Vec::new(), 0);
+        if !reverse {
+            (at, *skip) = skip_bare(node, *skip);
+        }
         let mut below = |child: &Child| -> Result<bool, N::Error> {
             if *skip >= child.count {
                 *skip -= child.count;
@@ -124,7 +127,6 @@ impl<'a, N: Nodes> Reader<'a, N> {
             }
             self.walk(&self.nodes.node(child.node)?, level - 1, skip, reverse, visit)
         };
-        let (mut behind, mut at) = (Vec::new(), 0);
         while let Some(child) = child_at(node, at, 0)? {
             at = child.separator.end;
             if reverse {
