@@ -3,8 +3,8 @@
 //! The same on every node: nothing but the entry and the rows is looked at. Replies are for the
 //! clients of the master; where nobody waits for them, reads are not run at all. Commands were checked
 //! before they entered the log, so an error here comes from the state (a wrong type, an overflow);
-//! it is an ordinary reply and has changed nothing. Should a command break that rule, all nodes would meet
-//! its entry again at each start: so none stops there, see [`ApplyError::HalfDone`].
+//! it is an ordinary reply and has changed nothing, unless it is a script's result. Should a command break that rule,
+//! all nodes would meet its entry again at each start: so none stops there, see [`ApplyError::HalfDone`].
 
 use bytes::Bytes;
 use resp::Reply;
@@ -15,6 +15,7 @@ use super::charge::{
     TRANSACTION_REPLY_BYTES_MAX, TRANSACTION_STEPS_MAX, of_values,
 };
 use super::outcome::{ASSERT_FAILED, run_read};
+use super::scripting::LuaCall;
 use super::spec::{Kind, Spec};
 use super::table;
 use crate::keyspace::{
@@ -153,6 +154,17 @@ pub fn apply_batch_as(
     rows: &mut dyn RowsMut,
     mode: Mode,
 ) -> Result<Effects, ApplyError> {
+    apply_batch_observed(index, batch, rows, mode, &|_| ())
+}
+
+/// The same, and `on_script` is told of each script that begins, and `None` when it has ended.
+pub fn apply_batch_observed(
+    index: u64,
+    batch: &Bytes,
+    rows: &mut dyn RowsMut,
+    mode: Mode,
+    on_script: &dyn Fn(Option<LuaCall>),
+) -> Result<Effects, ApplyError> {
     let Mode { replies, cluster_version, events, notes_reads, in_parts } = mode;
     let mut batch = Batch::open(batch)?;
     let mut keyspace = Keyspace::begin(rows, index, batch.stamp_ms, batch.seed)?;
@@ -162,6 +174,7 @@ pub fn apply_batch_as(
     let room = Allowance { steps: ENTRY_STEPS_MAX, reply_bytes: ENTRY_REPLY_BYTES_MAX };
     let mut applying = Applying {
         keyspace,
+        on_script,
         in_parts,
         wanted: replies,
         room,
@@ -305,6 +318,7 @@ fn spec_of(call: &Call) -> Option<&'static Spec> {
 /// An entry that is being applied.
 struct Applying<'a> {
     keyspace: Keyspace<'a>,
+    on_script: &'a dyn Fn(Option<LuaCall>),
     /// Each command can be undone, not only transactions that need it anyway.
     in_parts: bool,
     wanted: Replies,
@@ -444,6 +458,13 @@ impl Applying<'_> {
                     }
                     self.results += bytes;
                 }
+                if let Some(script) = LuaCall::of(spec, &call.args) {
+                    (self.on_script)(Some(script));
+                    let reply = apply(keyspace, &call.args);
+                    (self.on_script)(None);
+                    // An error is a result like any other. Whether its commands are half done is checked one by one.
+                    return Ok(Ran::Replied(reply?));
+                }
                 let changes = keyspace.changes();
                 let reply = apply(keyspace, &call.args)?;
                 if let Some(removal) = keyspace.take_replies_later() {
@@ -489,7 +510,7 @@ const TRY_LATER: &str =
 const TOO_LARGE: &str =
     "ERR the results of the transaction come to more than 512 MiB; nothing was done";
 
-const HALF_DONE: &str =
+pub(super) const HALF_DONE: &str =
     "ERR a fault of this server: the command failed half way; all of it was undone";
 
 fn asserts(call: &Call) -> bool {

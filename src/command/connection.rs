@@ -18,6 +18,8 @@ pub enum Connection {
     Client,
     ReadOnly,
     ReadWrite,
+    ScriptKill,
+    FunctionKill,
     Multi,
     Exec,
     Discard,

@@ -73,6 +73,7 @@ pub use range::{KeyRange, after_prefix, next_key};
 pub use removals::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};
 pub use removing::Removed;
 pub use script_limits::ScriptLimits;
+pub use scripts::script_count;
 pub use streams::{
     Consumer, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId, StreamState,
 };

@@ -1,23 +1,68 @@
-//! Scripts that all nodes know by their names.
+//! Scripts that all nodes know by their names, and what a view knows of the script that reads it.
 //!
 //! ```text
 //! row:    space 0, tag `S`, SHA1 in hexadecimal digits
 //! value:  the script
+//! row:    space 0, tag `Q`; not there without scripts
+//! value:  how many there are, u64 big-endian
 //! ```
+
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
 use super::{Keyspace, ReadError, View};
-use crate::store::StoreError;
+use crate::store::{Rows, StoreError};
 
 const PREFIX: [u8; 5] = [0, 0, 0, 0, b'S'];
 const PREFIX_END: [u8; 5] = [0, 0, 0, 0, b'S' + 1];
+const COUNT_ROW: [u8; 5] = [0, 0, 0, 0, b'Q'];
+
+/// The script that reads a view.
+#[derive(Default)]
+pub(super) struct ScriptState {
+    /// Which of its commands runs, from 1; 0: none.
+    pub command: Cell<u64>,
+    killed: RefCell<Option<Arc<AtomicBool>>>,
+}
+
+/// How many scripts are loaded.
+pub fn script_count(rows: &dyn Rows) -> Result<u64, StoreError> {
+    let Some(row) = rows.get(&COUNT_ROW)? else { return Ok(0) };
+    let damaged = |_| StoreError::Damaged(format!("the count of scripts {row:?}"));
+    row[..].try_into().map(u64::from_be_bytes).map_err(damaged)
+}
 
 fn row(name: &[u8]) -> Vec<u8> {
     [&PREFIX, name].concat()
 }
 
 impl View<'_> {
+    /// Runs a script's command with this number, from 1. Each has a [`View::seed`] of its own.
+    pub fn for_script<T>(&self, command: u64, run: impl FnOnce() -> T) -> T {
+        self.script.command.set(command);
+        let result = run();
+        self.script.command.set(0);
+        result
+    }
+
+    /// Whether the command that reads is a script's.
+    pub fn is_for_script(&self) -> bool {
+        self.script.command.get() > 0
+    }
+
+    /// The next script on this view ends once this is true.
+    pub fn set_kill_flag(&self, killed: Arc<AtomicBool>) {
+        self.script.killed.replace(Some(killed));
+    }
+
+    /// See [`View::set_kill_flag`].
+    pub fn take_kill_flag(&self) -> Option<Arc<AtomicBool>> {
+        self.script.killed.take()
+    }
+
     /// The script of this name.
     pub fn script(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.spend(1)?;
@@ -27,8 +72,14 @@ impl View<'_> {
 
 impl Keyspace<'_> {
     /// From now on the script has this name.
-    pub fn keep_script(&mut self, name: &[u8], script: &Bytes) {
-        self.rows.put(&row(name), script.clone());
+    pub fn keep_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
+        let row = row(name);
+        if self.rows.get(&row)?.is_none() {
+            let count = script_count(&*self.rows)? + 1;
+            self.rows.put(&COUNT_ROW, count.to_be_bytes().to_vec().into());
+            self.rows.put(&row, script.clone());
+        }
+        Ok(())
     }
 
     /// No script has a name any more.
@@ -39,6 +90,7 @@ impl Keyspace<'_> {
             true
         })?;
         names.iter().for_each(|row| self.rows.delete(row));
+        self.rows.delete(&COUNT_ROW);
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use super::allowance::{Allowance, Exceeded, ReadError, steps_of};
 use super::header::is_past;
 use super::meta::{Database, LogClock, Meta};
 use super::removals::{Removal, hider};
+use super::scripts::ScriptState;
 use super::{
     ChannelMessage, ClusterRecord, Header, KeyRange, PREFIX_BYTES, Stored, TAG_KEY, Version,
     prefix, with_key_row,
@@ -35,6 +36,8 @@ pub struct View<'a> {
     seed: u64,
     /// See [`View::latest`]; `None`: as the rows say.
     latest: Option<Option<Version>>,
+    /// Within an entry: what is kept aside until its end.
+    entry: Option<(&'a Meta, &'a [Removal])>,
     /// Unfinished ones of this database.
     removals: Vec<Removal>,
     due: Cell<bool>,
@@ -48,6 +51,7 @@ pub struct View<'a> {
     pub(super) published: RefCell<Vec<ChannelMessage>>,
     /// See [`View::note_read`].
     pub(super) read_by_script: RefCell<Vec<Bytes>>,
+    pub(super) script: ScriptState,
 }
 
 impl<'a> View<'a> {
@@ -82,6 +86,7 @@ impl<'a> View<'a> {
         let (stop, latest) = (None, None);
         View {
             latest,
+            entry: None,
             rows,
             database,
             clock_ms,
@@ -97,7 +102,30 @@ impl<'a> View<'a> {
             misses,
             published: RefCell::default(),
             read_by_script: RefCell::default(),
+            script: ScriptState::default(),
         }
+    }
+
+    /// Reads another database at the same moment. What that costs and meets counts for this view.
+    pub fn in_database<T>(
+        &self,
+        database: u8,
+        read: impl FnOnce(&View) -> T,
+    ) -> Result<T, StoreError> {
+        let mut other = match self.entry {
+            Some((meta, removals)) => {
+                let database = meta.databases[usize::from(database)];
+                View::of(self.rows, database, self.clock(), self.now_ms, self.seed, removals)
+            }
+            None => View::open(self.rows, database, self.now_ms, self.seed)?,
+        };
+        (other.latest, other.stop) = (self.latest, self.stop);
+        other.allow(self.left());
+        let result = read(&other);
+        self.allow(other.left());
+        self.due.set(self.due.get() || other.due.get());
+        self.exceeded.set(other.exceeded().or(self.exceeded()));
+        Ok(result)
     }
 
     /// The log's clock as of the last entry.
@@ -178,6 +206,11 @@ impl<'a> View<'a> {
         View { latest: Some(latest), ..self }
     }
 
+    /// The same with all databases as an unfinished entry has them.
+    pub(super) fn among(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
+        View { entry: Some((meta, removals)), ..self }
+    }
+
     /// No change that this view shows is newer, and whatever comes into being later will say so
     /// ([`Header::born`]); `None`: it will not, since the cluster is not upgraded yet.
     pub fn latest(&self) -> Result<Option<Version>, StoreError> {
@@ -191,7 +224,7 @@ impl<'a> View<'a> {
 
     /// What anything random is derived from: the same for the same entry on every node.
     pub fn seed(&self) -> u64 {
-        self.seed
+        self.seed ^ (self.script.command.get() << 32)
     }
 
     /// The current time of the log, in ms since the epoch; what remaining lifetimes count from.

@@ -274,6 +274,7 @@ impl<'a> Keyspace<'a> {
         let database = self.meta.databases[self.database];
         View::of(rows, database, self.clock(), clock_ms, seed, &self.removals)
             .up_to(self.upgraded.then_some(self.version))
+            .among(&self.meta, &self.removals)
     }
 
     /// The key, if it is there. The row of one that is expired or hidden is deleted.

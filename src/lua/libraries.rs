@@ -50,7 +50,7 @@ impl Engine {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(Err(reply)),
         };
-        let ended = self.limited(limits, |engine, _| {
+        let ended = self.limited(limits, None, |engine, _| {
             let (load, run) = (&engine.load_library, &engine.run);
             let (fine, value): (bool, Value) = run.call((Nil, Nil, Nil, load, compiled))?;
             match value {

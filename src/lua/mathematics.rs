@@ -1,5 +1,5 @@
 //! Lua's `math` where the C library's results depend on processor and version, and its random numbers as Redis has
-//! them: the same in each run, unless the script gives a seed.
+//! them: from the host's seed, unless the script gives one.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -13,21 +13,36 @@ type OfOne = fn(f64) -> f64;
 
 /// The generator of `lrand48`, 48 bits.
 #[derive(Clone, Default)]
-pub struct Random(Rc<Cell<u64>>);
+pub struct Random {
+    state: Rc<Cell<u64>>,
+    is_drawn: Rc<Cell<bool>>,
+}
 
 const MASK: u64 = (1 << 48) - 1;
 /// Numbers are from 0 to this.
 const RANDOM_MAX: f64 = 2_147_483_647.0;
 
 impl Random {
+    /// Begins a run. Seeds that are close give first numbers that are not.
+    pub fn begin(&self, seed: u64) {
+        self.seed((seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as i32);
+        self.is_drawn.set(false);
+    }
+
+    /// Whether this run has taken a number.
+    pub fn is_drawn(&self) -> bool {
+        self.is_drawn.get()
+    }
+
     /// As `srand48` does.
-    pub fn seed(&self, seed: i32) {
-        self.0.set((u64::from(seed as u32) << 16 | 0x330e) & MASK);
+    fn seed(&self, seed: i32) {
+        self.state.set((u64::from(seed as u32) << 16 | 0x330e) & MASK);
     }
 
     fn next(&self) -> u64 {
-        let next = self.0.get().wrapping_mul(0x5_deec_e66d).wrapping_add(0xb) & MASK;
-        self.0.set(next);
+        let next = self.state.get().wrapping_mul(0x5_deec_e66d).wrapping_add(0xb) & MASK;
+        self.state.set(next);
+        self.is_drawn.set(true);
         next >> 17
     }
 }

@@ -18,6 +18,8 @@ mod structs;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use mlua::chunk::ChunkMode;
@@ -43,6 +45,7 @@ const BYTES_OF_INSTRUCTION: u64 = 16;
 const STACK_SEARCHED_MAX: usize = 20;
 /// What the prelude makes of Lua's own error, so that no script catches it.
 const OUT_OF_MEMORY: &str = "ERR not enough memory";
+const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 /// Compiled scripts that a state keeps.
 const COMPILED_MAX: usize = 1000;
 /// What [`Bug::ScriptOrderOfNode`] puts before a script.
@@ -58,6 +61,11 @@ pub trait Host {
 
     /// What `math.random` begins with: another one for each run, the same on every node.
     fn seed(&self) -> u64;
+
+    /// The script ends with an error once this is true. None that runs on all nodes has one.
+    fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
+        None
+    }
 }
 
 /// A script must not go on.
@@ -226,6 +234,11 @@ impl Engine {
         self.compile_script(&name_of(script), script).map(drop)
     }
 
+    /// Whether the last run has called `math.random`.
+    pub fn drew_random(&self) -> bool {
+        self.random.is_drawn()
+    }
+
     /// Runs a program. An error of it is a reply as well.
     pub fn run(
         &mut self,
@@ -247,13 +260,15 @@ impl Engine {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(reply),
         };
-        let ended = self.limited(limits, |engine, stop| {
+        let killed = host.kill_flag();
+        let ended = self.limited(limits, killed.clone(), |engine, stop| {
             engine.run_with(program, &compiled, keys, arguments, stop, host)
         })?;
         match ended {
             Ok(Ended::Value(reply)) => Ok(reply),
             Ok(Ended::OutOfMemory) => Err(Stop::Memory),
             Ok(Ended::Error { text, at }) => {
+                let text = if is_set(killed.as_deref()) { KILLED } else { &text };
                 let name = match program {
                     Program::Script { name, .. } => String::from_utf8_lossy(name),
                     Program::Function { name, .. } => name.into(),
@@ -269,12 +284,13 @@ impl Engine {
     fn limited<R>(
         &mut self,
         limits: Limits,
+        killed: Option<Arc<AtomicBool>>,
         run: impl FnOnce(&Engine, &Cell<Option<Stop>>) -> mlua::Result<R>,
     ) -> Result<mlua::Result<R>, Stop> {
-        self.random.seed(0);
+        self.random.begin(0);
         self.resp3.set(false);
         let stop = Rc::new(Cell::new(None));
-        self.count_instructions(limits.instructions, stop.clone());
+        self.count_instructions(limits.instructions, killed, stop.clone());
         // What is there already does not count.
         let memory_bytes = self.lua.used_memory() + limits.memory_bytes;
         let _ = self.lua.set_memory_limit(memory_bytes);
@@ -289,16 +305,22 @@ impl Engine {
     }
 
     /// Has the script stopped after so many instructions. Counts from here, on every node.
-    fn count_instructions(&self, instructions: u64, stop: Rc<Cell<Option<Stop>>>) {
+    fn count_instructions(
+        &self,
+        instructions: u64,
+        killed: Option<Arc<AtomicBool>>,
+        stop: Rc<Cell<Option<Stop>>>,
+    ) {
         self.instructions_left.set(instructions);
         let (left, control) = (self.instructions_left.clone(), self.control.clone());
         let triggers = HookTriggers::new().every_nth_instruction(INSTRUCTIONS_AT_ONCE);
         let hook = self.lua.set_global_hook(triggers, move |_, _| {
             left.set(left.get().saturating_sub(u64::from(INSTRUCTIONS_AT_ONCE)));
-            if left.get() > 0 {
+            if left.get() == 0 {
+                stop.set(Some(Stop::Instructions));
+            } else if !is_set(killed.as_deref()) {
                 return Ok(VmState::Continue);
             }
-            stop.set(Some(Stop::Instructions));
             control.raw_set("stopped", true)?;
             Err(mlua::Error::runtime("stopped"))
         });
@@ -320,7 +342,7 @@ impl Engine {
         stop: &Cell<Option<Stop>>,
         host: &mut dyn Host,
     ) -> mlua::Result<Ended<Reply>> {
-        self.random.seed((host.seed() ^ noise(Bug::ScriptSeedOfNode)) as i32);
+        self.random.begin(host.seed() ^ noise(Bug::ScriptSeedOfNode));
         let strings = |strings: &[Bytes]| -> mlua::Result<Table> {
             let table = self.lua.create_table_with_capacity(strings.len(), 0)?;
             for string in strings {
@@ -362,6 +384,10 @@ impl Engine {
             }
         })
     }
+}
+
+fn is_set(flag: Option<&AtomicBool>) -> bool {
+    flag.is_some_and(|flag| flag.load(Ordering::Relaxed))
 }
 
 /// How a run ended by itself.

@@ -13,7 +13,9 @@ use super::environment::{Answers, Applied, ApplyJob, InstalledHead, News, OnNews
 use super::heads::{HeadDirectory, HeadFileError};
 use super::keepers::Keepers;
 use super::message::HeadName;
-use crate::command::apply::{ApplyError, CountedLater, Effects, Mode, Replies, apply_batch_as};
+use crate::command::apply::{
+    ApplyError, CountedLater, Effects, Mode, Replies, apply_batch_observed,
+};
 use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published};
 use crate::paxos::{Entry, Index, Value};
 use crate::planted::{Bug, plants};
@@ -270,7 +272,10 @@ impl Applier {
         mode: Mode,
     ) -> Result<Effects, ApplyError> {
         match &entry.value {
-            Value::Batch(batch) => return apply_batch_as(entry.index.0, batch, rows, mode),
+            Value::Batch(batch) => {
+                let on_script = |call| self.tell(News::Script(call));
+                return apply_batch_observed(entry.index.0, batch, rows, mode, &on_script);
+            }
             Value::Establish { members } => change_members(rows, |known| {
                 known.resize(known.len().max(members.len()), 0);
                 for (known, new) in known.iter_mut().zip(members) {

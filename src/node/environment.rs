@@ -15,6 +15,7 @@ use super::message::{HeadChunk, HeadName, NodeMessage};
 use super::refusal::Refusal;
 use super::status::Status;
 use crate::command::apply::CountedLater;
+use crate::command::scripting::LuaCall;
 use crate::keyspace::{Changed, Filled, Identity, Published};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
@@ -47,6 +48,8 @@ pub enum News {
     Published(Vec<Published>),
     /// These keys have changed. Whoever changed them is answered after the call. Whose the entry's items are.
     Changed(Changed, Keepers),
+    /// This script of the log begins, or the one that ran has ended.
+    Script(Option<LuaCall>),
 }
 
 /// To be called once.

@@ -32,6 +32,7 @@ pub struct Parameters {
     keepalive_s: AtomicI64,
     acl_log_entries_max: AtomicI64,
     hz: AtomicI64,
+    busy_threshold_ms: AtomicI64,
     /// See [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
     /// Nodes answer as those of a Redis cluster. From the config file, said once.
@@ -52,6 +53,7 @@ impl Default for Parameters {
             keepalive_s: AtomicI64::new(KEEPALIVE_DEFAULT_S),
             acl_log_entries_max: AtomicI64::new(128),
             hz: AtomicI64::new(10),
+            busy_threshold_ms: AtomicI64::new(5000),
             encodings: ENCODINGS.map(AtomicI64::new),
             cluster_enabled: AtomicBool::new(true),
             clients_allowed: AtomicU64::new(0),
@@ -95,6 +97,11 @@ impl Parameters {
     pub fn keepalive(&self) -> Option<Duration> {
         let seconds = u64::try_from(self.keepalive_s.load(Ordering::Relaxed)).unwrap_or(0);
         (seconds > 0).then_some(Duration::from_secs(seconds))
+    }
+
+    /// Who would wait for a script that has run for so long is answered BUSY; 0: never.
+    pub fn busy_threshold_ms(&self) -> u64 {
+        u64::try_from(self.busy_threshold_ms.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
     /// Entries that ACL LOG keeps.
@@ -175,6 +182,16 @@ const fn encoding<const AT: usize>(name: &'static str) -> Setting {
     )
 }
 
+const fn busy_threshold(name: &'static str) -> Setting {
+    number(
+        name,
+        0,
+        i64::MAX,
+        |facts| facts.parameters.busy_threshold_ms().to_string(),
+        |it| &it.busy_threshold_ms,
+    )
+}
+
 fn nothing(_: &Facts) -> String {
     String::new()
 }
@@ -213,6 +230,7 @@ static SETTINGS: &[Setting] = &[
     fixed("appendfsync", |_| "always".to_owned()),
     fixed("appendonly", yes),
     fixed("bind", |facts| info::host_and_port(&facts.node.address).0.to_owned()),
+    busy_threshold("busy-reply-threshold"),
     // As a soft limit it is what connections do: so much may wait for so many seconds. Messages have a hard one.
     fixed("client-output-buffer-limit", |_| {
         let limits = super::limits::ConnectionLimits::default();
@@ -263,6 +281,7 @@ static SETTINGS: &[Setting] = &[
     encoding::<4>("list-max-listpack-size"),
     encoding::<4>("list-max-ziplist-size"),
     immutable("logfile", nothing),
+    busy_threshold("lua-time-limit"),
     fixed("masterauth", nothing),
     fixed("masteruser", nothing),
     Setting {

@@ -26,6 +26,11 @@ pub enum Refusal {
     Misconf(Cow<'static, str>),
     /// Nodes are missing without which nothing can be acknowledged.
     NoReplicas(Cow<'static, str>),
+    /// It would wait for a script that has run for longer than `busy-reply-threshold`.
+    Busy {
+        /// FCALL rather than EVAL.
+        is_function: bool,
+    },
     /// It was proposed, and then mastership was lost or the deadline passed.
     Uncertain,
 }
@@ -43,6 +48,10 @@ impl Refusal {
             Refusal::Loading => "LOADING this node is not ready yet".into(),
             Refusal::Misconf(reason) => format!("MISCONF {reason}").into(),
             Refusal::NoReplicas(reason) => format!("NOREPLICAS {reason}").into(),
+            Refusal::Busy { is_function } => format!(
+                "BUSY Redis is busy running a script. You can only call {} KILL or SHUTDOWN NOSAVE.",
+                if *is_function { "FUNCTION" } else { "SCRIPT" }
+            ).into(),
             Refusal::Uncertain => {
                 "UNCERTAIN the master was lost before it could tell: the update may have been \
                  applied, now or later, or not"

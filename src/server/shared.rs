@@ -338,6 +338,7 @@ impl Shared {
             News::HeadEnded => self.waiters.tell(Awaited::HeadEnded),
             News::RemovalEnded => self.waiters.tell(Awaited::RemovalEnded),
             News::Filled(filled, then) => self.blocked.filled(&filled, then),
+            News::Script(call) => self.scripts.running.set_in_log(call, self.now_us()),
             News::Swapped => self.blocked.swapped(),
             News::Published(published) => self.publishing.tell(&published),
             News::Changed(changed, keepers) => self.tracking.changed(&changed, &keepers),

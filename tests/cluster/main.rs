@@ -29,6 +29,7 @@ mod quorum;
 mod ranges;
 mod redirect;
 mod restart;
+mod scripts;
 mod sentinel_events;
 mod several_databases;
 mod signals;

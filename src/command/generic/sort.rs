@@ -241,7 +241,8 @@ fn sorted(view: &View, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
     }
     let elements = view.elements(&stored)?;
     let range = call.range(elements.count() as usize);
-    if call.keeps_order && kind == Type::Set && call.destination.is_some() {
+    if call.keeps_order && kind == Type::Set && (call.destination.is_some() || view.is_for_script())
+    {
         // A set has no order that could be kept.
         (call.keeps_order, call.by_bytes, call.by) = (false, true, None);
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::run::{Job, run_from_log, run_on_view, run_read_only, with_engine};
+use super::run::{Job, MAY_WRITE, run_from_log, run_on_view, run_read_only, with_engine};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, integer};
 use crate::keyspace::{Keyspace, View};
@@ -36,6 +36,9 @@ impl<'a> Call<'a> {
 
     fn job(&self, name: &'a Name, script: &'a [u8], read_only: bool) -> Result<Job<'a>, Reply> {
         let (says_so, text) = header_of(script)?;
+        if read_only && !says_so && script.starts_with(b"#!") {
+            return Err(Reply::error(MAY_WRITE));
+        }
         Ok(Job {
             program: Program::Script { name, text },
             keys: self.keys,
@@ -56,7 +59,9 @@ fn header_of(script: &[u8]) -> Result<(bool, &[u8]), Reply> {
         Some("lua") => {}
         other => {
             let engine = other.unwrap_or_default();
-            return Err(Reply::error(format!("ERR Unexpected engine in script shebang: {engine}")));
+            return Err(Reply::error(format!(
+                "ERR Unexpected engine in script shebang: #!{engine}"
+            )));
         }
     }
     let mut read_only = false;

@@ -1,28 +1,42 @@
 //! The commands of a script.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::apply::NOT_COUNTED;
+use crate::command::apply::{HALF_DONE, NOT_COUNTED};
 use crate::command::connection::Connection;
 use crate::command::outcome::{Failure, Read, run_read};
-use crate::command::parse::{command_bytes, parse_db};
-use crate::command::spec::{Behaviour, Flag, Kind, Spec};
+use crate::command::parse::{NOT_AN_INTEGER, command_bytes, integer, parse_db, shown, wrong_arity};
+use crate::command::spec::{Behaviour, Flag, Group, Kind, Spec};
 use crate::command::table;
-use crate::keyspace::{Keyspace, LogClock, View};
+use crate::keyspace::{Allowance, Keyspace, LogClock, View};
 use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
+/// The row of a command, or of a subcommand where one is named.
+fn known(args: &[Bytes]) -> Option<&'static Spec> {
+    table::find_call(args).filter(|spec| spec.more.subcommands.is_empty() || args.len() == 1)
+}
+
 /// The row of a command that a script may call.
 fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
-    let spec = table::find_call(args);
+    let spec = known(args);
     let spec = spec.ok_or_else(|| Reply::error("ERR Unknown Redis command called from script"))?;
     if spec.check_arity(args).is_err() {
         return Err(Reply::error("ERR Wrong number of args calling Redis command from script"));
     }
     if spec.has(Flag::NoScript) || spec.does(Behaviour::AnswersLater) {
         return Err(Reply::error("ERR This Redis command is not allowed from script"));
+    }
+    if spec.group == Group::Stream && spec.waits(args).is_some() {
+        let name = shown(&args[0]);
+        return Err(Reply::error(format!(
+            "ERR {name} command is not allowed with BLOCK option from scripts"
+        )));
     }
     Ok(spec)
 }
@@ -34,6 +48,14 @@ fn of_session(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
     match (command, &args[1..]) {
         (Connection::Ping, []) => Reply::Simple("PONG".into()),
         (Connection::Ping | Connection::Echo, [text]) => Reply::Bulk(text.clone()),
+        (Connection::Ping, _) => wrong_arity("ping"),
+        // Nothing of a script is on other nodes for certain before it has ended.
+        (Connection::Wait, [count, timeout_ms]) => match (integer(count), integer(timeout_ms)) {
+            (None, _) => NOT_AN_INTEGER,
+            (_, None) => Reply::error("ERR timeout is not an integer or out of range"),
+            (_, Some(..0)) => Reply::error("ERR timeout is negative"),
+            _ => Reply::Integer(0),
+        },
         // It stands still while the script runs.
         (Connection::Time, _) => {
             let now_ms = clock.real_ms(clock.now_ms) + noise(Bug::ScriptTimeOfNode);
@@ -45,6 +67,10 @@ fn of_session(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
         }
         _ => Reply::error("ERR This Redis command is not allowed from script"),
     }
+}
+
+fn select(args: &[Bytes], choose: impl FnOnce(u8)) -> Reply {
+    parse_db(&args[1]).map(choose).err().unwrap_or(Reply::OK)
 }
 
 /// What the commands of a script may still write.
@@ -91,7 +117,9 @@ pub(super) struct FromLog<'k, 'a> {
     keyspace: &'k mut Keyspace<'a>,
     read_only: bool,
     writable: Writable,
-    failure: Option<StoreError>,
+    /// How many it has called.
+    commands: u64,
+    failure: Option<Failure>,
 }
 
 impl<'k, 'a> FromLog<'k, 'a> {
@@ -100,11 +128,17 @@ impl<'k, 'a> FromLog<'k, 'a> {
         read_only: bool,
         written_bytes: u64,
     ) -> FromLog<'k, 'a> {
-        FromLog { keyspace, read_only, writable: Writable { bytes: written_bytes }, failure: None }
+        FromLog {
+            keyspace,
+            read_only,
+            writable: Writable { bytes: written_bytes },
+            commands: 0,
+            failure: None,
+        }
     }
 
-    /// The store could not answer: the node stops.
-    pub(super) fn take_failure(&mut self) -> Option<StoreError> {
+    /// Why it was stopped, unless that was for writing too much.
+    pub(super) fn take_failure(&mut self) -> Option<Failure> {
         self.failure.take()
     }
 
@@ -121,15 +155,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
             }
             Kind::Read(read) => {
                 self.keyspace.note_read(spec.keys_of(args));
-                read_for_script(spec, read, &self.keyspace.view(), args)
+                let view = self.keyspace.view();
+                view.for_script(self.commands, || read_for_script(spec, read, &view, args))
             }
-            Kind::Connection(Connection::Select) => Ok(match parse_db(&args[1]) {
-                Ok(db) => {
-                    self.keyspace.select(db);
-                    Reply::OK
-                }
-                Err(error) => error,
-            }),
+            Kind::Connection(Connection::Select) => Ok(select(args, |db| self.keyspace.select(db))),
             Kind::Connection(command) => Ok(match command.message(args) {
                 Some(_) if self.read_only => Reply::error(READ_ONLY),
                 Some(message) => {
@@ -152,10 +181,16 @@ impl Host for FromLog<'_, '_> {
             Ok(spec) => spec,
             Err(reply) => return Ok(reply),
         };
+        self.commands += 1;
+        let changes = self.keyspace.changes();
         let reply = self.run(spec, &args).map_err(|error| {
-            self.failure = Some(error);
+            self.failure = Some(error.into());
             Stopped
         })?;
+        if matches!(reply, Reply::Error(_)) && self.keyspace.changes() != changes {
+            self.failure = Some(Reply::error(HALF_DONE).into());
+            return Err(Stopped);
+        }
         if spec.is_write() || spec.publishes() {
             self.writable.take(&args)?;
         }
@@ -176,16 +211,50 @@ pub(super) struct OnView<'v, 'a> {
     view: &'v View<'a>,
     read_only: bool,
     writable: Writable,
+    /// What SELECT has chosen.
+    database: Option<u8>,
+    /// How many it has called.
+    commands: u64,
     why: Option<Why>,
 }
 
 impl<'v, 'a> OnView<'v, 'a> {
     pub(super) fn new(view: &'v View<'a>, read_only: bool, written_bytes: u64) -> OnView<'v, 'a> {
-        OnView { view, read_only, writable: Writable { bytes: written_bytes }, why: None }
+        OnView {
+            view,
+            read_only,
+            writable: Writable { bytes: written_bytes },
+            database: None,
+            commands: 0,
+            why: None,
+        }
     }
 
     pub(super) fn why(self) -> Option<Why> {
         self.why
+    }
+
+    /// Runs a command in the selected database; `None` is a command's way to say that it writes.
+    fn look(
+        &mut self,
+        run: impl FnOnce(&View) -> Result<Option<Reply>, Failure>,
+    ) -> Result<Reply, Stopped> {
+        self.commands += 1;
+        let run = |view: &View| view.for_script(self.commands, || run(view));
+        let reply_bytes = self.view.left().reply_bytes;
+        let result = match self.database {
+            Some(database) => {
+                self.view.in_database(database, run).unwrap_or_else(|error| Err(error.into()))
+            }
+            None => run(self.view),
+        };
+        // What the script keeps of a reply counts as its memory.
+        self.view.allow(Allowance { reply_bytes, ..self.view.left() });
+        match self.view.exceeded().map_or(result, |what| Err(Failure::Exceeded(what))) {
+            Ok(Some(reply)) | Err(Failure::Refused(reply)) => Ok(reply),
+            Ok(None) => Err(self.stop(Why::Writes)),
+            Err(failure) => Err(self.stop(Why::Failed(failure))),
+        }
     }
 
     fn stop(&mut self, why: Why) -> Stopped {
@@ -195,6 +264,10 @@ impl<'v, 'a> OnView<'v, 'a> {
 }
 
 impl Host for OnView<'_, '_> {
+    fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
+        self.view.take_kill_flag()
+    }
+
     fn seed(&self) -> u64 {
         self.view.seed()
     }
@@ -210,32 +283,25 @@ impl Host for OnView<'_, '_> {
                 if let Err(reply) = check(&args) {
                     return Ok(reply);
                 }
-                match spec.more.idle.map(|idle| idle(self.view, &args)) {
-                    Some(Ok(Some(reply)) | Err(Failure::Refused(reply))) => Ok(reply),
-                    Some(Err(failure)) => Err(self.stop(Why::Failed(failure))),
-                    Some(Ok(None)) | None => Err(self.stop(Why::Writes)),
-                }
+                self.look(|view| spec.more.idle.map_or(Ok(None), |idle| idle(view, &args)))
             }
             Kind::Read(read) => {
                 self.view.note_read(spec.keys_of(&args));
-                let reply = read_for_script(spec, read, self.view, &args);
-                if let Some(what) = self.view.exceeded() {
-                    return Err(self.stop(Why::Failed(Failure::Exceeded(what))));
-                }
-                reply.map_err(|error| self.stop(Why::Failed(Failure::Store(error))))
+                self.look(|view| Ok(Some(read_for_script(spec, read, view, &args)?)))
             }
-            Kind::Connection(Connection::Select) => Err(self.stop(Why::Writes)),
+            Kind::Connection(Connection::Select) => {
+                Ok(select(&args, |db| self.database = Some(db)))
+            }
             Kind::Connection(command) => {
                 let Some(message) = command.message(&args) else {
-                    return Ok(of_session(command, &args, self.view.clock()));
+                    // The last entry may be long ago.
+                    let clock = LogClock { now_ms: self.view.now_ms(), ..self.view.clock() };
+                    return Ok(of_session(command, &args, clock));
                 };
                 if self.read_only {
                     return Ok(Reply::error(READ_ONLY));
                 }
-                // The log has the error for a script that publishes too much.
-                if self.writable.take(&args).is_err() {
-                    return Err(self.stop(Why::Writes));
-                }
+                self.writable.take(&args)?;
                 self.view.publish(message);
                 Ok(NOT_COUNTED)
             }

@@ -14,12 +14,32 @@ use resp::Reply;
 
 pub use self::eval::check;
 use self::eval::{Call, eval, eval_ro, evalsha, evalsha_ro, named_writes_nothing, writes_nothing};
+use super::connection::Connection;
 use super::outcome::Outcome;
 use super::parse::{SYNTAX, is};
 use super::spec::access::{CHANGE, READ};
-use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Keyspace, View};
 use crate::lua;
+
+/// A call of a script or a function.
+#[derive(Clone, Debug)]
+pub struct LuaCall {
+    /// FCALL rather than EVAL.
+    pub is_function: bool,
+    /// The whole command.
+    pub args: Vec<Bytes>,
+}
+
+impl LuaCall {
+    /// `None`: this command runs no Lua.
+    pub fn of(spec: &Spec, args: &[Bytes]) -> Option<LuaCall> {
+        spec.runs_lua().then(|| LuaCall {
+            is_function: spec.does(Behaviour::RunsFunction),
+            args: args.to_vec(),
+        })
+    }
+}
 
 const BY_TEXT: More =
     More { idle: Some(writes_nothing), behaviours: &[Behaviour::RunsScript], ..More::NONE };
@@ -130,7 +150,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "sha1 ...",
         summary: "Answers of each whether it is known.",
         complexity: "O(N), N: the scripts asked for",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::AsksForScripts], ..More::NONE },
     },
     Spec {
         name: "script|flush",
@@ -149,14 +169,14 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "script|kill",
         arity: 2,
-        kind: read_kind!(kill),
+        kind: Kind::Connection(Connection::ScriptKill),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::NoScript, Flag::AllowBusy],
         group: Group::Scripting,
         since: "2.6.0",
         syntax: "",
-        summary: "Answers that no script runs: one that takes too long ends by itself.",
+        summary: "Ends the script that runs for long on this node, unless it is in the log.",
         complexity: "O(1)",
         more: More::NONE,
     },
@@ -199,7 +219,7 @@ const HELP: &[&str] = &[
     "FLUSH [ASYNC|SYNC]",
     "    Forget all scripts, on all nodes.",
     "KILL",
-    "    Answer that no script runs.",
+    "    End the script that runs for long, unless it is in the log.",
     "LOAD <script>",
     "    Keep a script without running it, on all nodes.",
     "HELP",
@@ -217,7 +237,7 @@ fn script_text(args: &[Bytes]) -> Result<&Bytes, Reply> {
 
 fn load(keyspace: &mut Keyspace, script: &Bytes) -> Outcome {
     let name = lua::name_of(script);
-    keyspace.keep_script(&name, script);
+    keyspace.keep_script(&name, script)?;
     Ok(Reply::bulk(name.to_vec()))
 }
 
@@ -241,10 +261,6 @@ fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
 fn flush(keyspace: &mut Keyspace, (): ()) -> Outcome {
     keyspace.forget_scripts()?;
     Ok(Reply::OK)
-}
-
-fn kill(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::error("NOTBUSY No scripts in execution right now."))
 }
 
 fn debug(_: &View, _: &[Bytes]) -> Outcome {

@@ -9,7 +9,6 @@ use super::host::{FromLog, OnView, Why};
 use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Keyspace, ScriptLimits, View};
 use crate::lua::{Engine, Limits, Program, Stop};
-use crate::store::StoreError;
 
 /// Of the memory that a script may use, the part that it may use in a state that others have used before. The whole
 /// decides; the part only has to be reached by whatever reaches the whole, although the state has garbage of others in it
@@ -17,6 +16,10 @@ use crate::store::StoreError;
 const MEMORY_PART: usize = 4;
 /// Instructions for one step of an allowance, about as long.
 const INSTRUCTIONS_OF_STEP: u64 = 200;
+
+/// For EVAL_RO and FCALL_RO of what has flags, and not `no-writes`.
+pub(super) const MAY_WRITE: &str =
+    "ERR Can not execute a script with write flag using *_ro command.";
 
 thread_local! {
     static ENGINE: RefCell<Option<Engine>> = const { RefCell::new(None) };
@@ -67,21 +70,22 @@ fn exceeded(stop: Stop, limits: ScriptLimits) -> Reply {
     })
 }
 
-/// Runs it in a part of its own, which is undone if it does not end by itself or answers an error.
+/// Runs it in a part of its own, which is undone if it does not end by itself. What it wrote before an error of its
+/// own stays, as in Redis.
 fn attempt(
     engine: &mut Engine,
     keyspace: &mut Keyspace,
     job: &Job,
     limits: Limits,
     written_bytes: u64,
-) -> Result<Result<Reply, Stop>, StoreError> {
+) -> Result<Result<Reply, Stop>, Failure> {
     let database = keyspace.selected();
     keyspace.begin_part();
     let mut host = FromLog::new(keyspace, job.read_only, written_bytes);
     let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
     let failure = host.take_failure();
     match ended {
-        Ok(Reply::Error(_)) | Err(_) => keyspace.undo_part(),
+        Err(_) => keyspace.undo_part(),
         Ok(_) => keyspace.keep_part(),
     }
     keyspace.select(database);
@@ -95,25 +99,32 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     let whole = of_lua(allowed);
     let limits = Limits { instructions: instructions.min(whole.instructions), ..whole };
     let mut host = OnView::new(view, job.read_only, allowed.written_bytes);
-    let ended =
-        with_engine(|engine| engine.run(job.program, job.keys, job.arguments, limits, &mut host));
+    let (ended, drew_random) = with_engine(|engine| {
+        let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
+        (ended, engine.drew_random())
+    });
+    if ended.is_err() {
+        view.take_published();
+    }
     match (ended, host.why()) {
+        // The log draws anew. Were only those runs repeated that write, a write with chance p would have p squared.
+        (Ok(reply), _) if drew_random && !job.read_only && !matches!(reply, Reply::Error(_)) => {
+            Ok(None)
+        }
         (Ok(reply), _) => Ok(Some(reply)),
         (Err(_), Some(Why::Writes)) => Ok(None),
         (Err(_), Some(Why::Failed(failure))) => Err(failure),
-        // More may be allowed on another thread.
-        (Err(Stop::Instructions), None) => {
-            view.spend(u64::MAX)?;
-            Ok(None)
+        (Err(stop), None) => {
+            if stop == Stop::Instructions && limits.instructions < whole.instructions {
+                // It was the view's limit: more may be allowed on another thread.
+                view.spend(u64::MAX)?;
+            }
+            Err(exceeded(stop, allowed).into())
         }
-        (Err(stop), None) => Err(exceeded(stop, allowed).into()),
     }
 }
 
 /// Runs what is read-only.
 pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
-    match run_on_view(view, job)? {
-        Some(reply) => Ok(reply),
-        None => Ok(exceeded(Stop::Instructions, view.script_limits()?)),
-    }
+    Ok(run_on_view(view, job)?.expect("the writes of a read-only script are refused"))
 }

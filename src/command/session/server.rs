@@ -146,7 +146,7 @@ pub static COMMANDS: &[Spec] = &[
         "wait",
         3,
         Connection::Wait,
-        &[NoScript],
+        &[],
         (Group::Generic, "3.0.0"),
         "numreplicas timeout",
         "Waits until more nodes than this one have all updates so far on disk; answers how many.",

@@ -57,6 +57,10 @@ pub enum Behaviour {
     RunsNamedScript,
     /// or that of a function.
     RunsFunction,
+    /// It answers of each name whether there is such a script; the session adds those that only this node has seen.
+    AsksForScripts,
+    /// The first field of its reply is the function that runs on this node, which the session fills in.
+    ShowsRunningFunction,
     /// It forgets all scripts.
     ForgetsScripts,
     /// Nodes of the first version do not know it, unlike others of its group.

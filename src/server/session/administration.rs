@@ -45,7 +45,7 @@ impl Session {
                 return Some(Reply::error("ERR CLIENT REPLY is not allowed in transactions"));
             }
         }
-        None
+        self.refused_as_busy(spec, backend)
     }
 
     fn may_debug(&self, backend: &dyn Backend) -> bool {

@@ -80,6 +80,8 @@ impl Session {
                 }
                 Err(error) => error,
             },
+            Connection::ScriptKill => self.shared.scripts.running.kill(false),
+            Connection::FunctionKill => self.shared.scripts.running.kill(true),
             Connection::Quit => Reply::OK,
             Connection::Reset => self.reset(),
             Connection::Client => self.client(args, backend),

@@ -15,7 +15,7 @@ use bytes::{Bytes, BytesMut};
 use resp::{Reply, Request};
 
 use super::ahead::{Answer, Run};
-use super::{Gathered, Retry, Session, Taken, for_a_read};
+use super::{Gathered, Retry, Session, Taken, for_a_read, scripts};
 use crate::command::batch;
 use crate::command::outcome::Read;
 use crate::command::parse::integer;
@@ -113,6 +113,7 @@ impl Session {
             }
         };
         let (db, seed, signals) = (self.db, self.random.u64(..), self.signals.clone());
+        let shared = spec.runs_lua().then(|| self.shared.clone());
         let mut looked_up = (0, 0);
         let mut ahead = std::mem::take(&mut self.ahead);
         let alone = requests.len() == 1
@@ -127,6 +128,7 @@ impl Session {
             if let Some(run) = &run {
                 run.touch(&view);
             }
+            let _listed = scripts::list(shared.as_deref(), spec, args, &view, allowance);
             let reply = read(&view, call)?;
             script_reads.iter().for_each(|reads| reads.track(&view, allowance));
             looked_up = view.hits_and_misses();
@@ -149,7 +151,7 @@ impl Session {
                 let reply = self.with_cursor(reply);
                 self.emit(reply, out)
             }
-            Ok(reply) => self.emit(reply, out),
+            Ok(reply) => self.emit(self.with_local_scripts(spec, args, reply), out),
             Err(no_result) => {
                 let key = spec.keys_of(args).next();
                 self.without_result(no_result, key.map(|key| &key[..]), out, backend)
@@ -214,6 +216,7 @@ impl Session {
                 self.retry = retry;
                 return Err(NoResult::Long);
             }
+            self.check_busy(&self.shared.scripts.running.on_view).map_err(NoResult::Refused)?;
             let viewed =
                 backend.with_rows_for_long(&mut |rows| result = Some(read(rows, now_ms, LONG)));
             view_index = viewed.map_err(NoResult::Refused)?;
@@ -233,7 +236,7 @@ impl Session {
         if !met.due {
             return Ok(value);
         }
-        match backend.may_write() {
+        match self.may_write(backend) {
             Ok(()) => (),
             Err(Refusal::Misconf(_) | Refusal::NoReplicas(_)) => return Ok(value),
             Err(refusal) => return Err(NoResult::Refused(refusal)),

@@ -1,12 +1,30 @@
 //! Scripts and functions: which way a call takes, and what only this node knows of them.
 
 use bytes::{Bytes, BytesMut};
+use resp::Reply;
 
+use super::read::LONG;
 use super::{Session, Taken};
+use crate::command::connection::Connection;
 use crate::command::outcome::Check;
-use crate::command::spec::{Behaviour, Spec};
-use crate::keyspace::View;
-use crate::server::Backend;
+use crate::command::scripting::LuaCall;
+use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::keyspace::{Allowance, View};
+use crate::server::scripts::running::{Listed, Slot};
+use crate::server::{Backend, Refusal, Shared};
+
+/// Lists a call that is about to run on a view, if it is a script's and may take long. `shared` is there for scripts only:
+/// other reads are not to pay for its count of references.
+pub(super) fn list<'a>(
+    shared: Option<&'a Shared>,
+    spec: &Spec,
+    args: &[Bytes],
+    view: &View,
+    allowance: Allowance,
+) -> Option<Listed<'a>> {
+    let shared = shared.filter(|_| allowance == LONG)?;
+    Some(shared.scripts.running.begin_on_view(LuaCall::of(spec, args)?, view, shared.now_us()))
+}
 
 impl Session {
     /// A script that may write. It is a read until it does, also where updates are refused.
@@ -18,7 +36,7 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        let is_tried = match backend.may_write() {
+        let is_tried = match self.may_write(backend) {
             Ok(()) => !self.shared.scripts.writers.contains(&args[1], self.shared.now_us()),
             Err(_) => self.read_only || backend.lease(u64::MAX).is_ok(),
         };
@@ -32,6 +50,54 @@ impl Session {
             self.shared.scripts.writers.add(&args[1], self.shared.now_us());
         }
         self.write(spec, check, args, out, backend)
+    }
+
+    /// Refuses who would wait for the script that runs there, if it has run for long.
+    pub(super) fn check_busy(&self, slot: &Slot) -> Result<(), Refusal> {
+        let threshold_ms = self.shared.parameters.busy_threshold_ms();
+        slot.busy(threshold_ms, || self.shared.now_us()).map_or(Ok(()), Err)
+    }
+
+    /// Whether an update has a chance, and no long script before it.
+    pub(super) fn may_write(&self, backend: &dyn Backend) -> Result<(), Refusal> {
+        backend.may_write()?;
+        self.check_busy(&self.shared.scripts.running.in_log)
+    }
+
+    /// BUSY for what needs the log in any case. A script by itself may turn out to be a read.
+    pub(super) fn refused_as_busy(&self, spec: &Spec, backend: &dyn Backend) -> Option<Reply> {
+        let needs_log = match (&self.transaction, spec.kind) {
+            (Some(transaction), Kind::Connection(Connection::Exec)) => transaction.has_write(),
+            (transaction, _) => spec.is_write() && (transaction.is_some() || !spec.runs_lua()),
+        };
+        let busy =
+            needs_log.then(|| self.check_busy(&self.shared.scripts.running.in_log))?.err()?;
+        // A replica applies the script, too, and says where the master is.
+        backend.may_write().is_ok().then(|| busy.reply(None))
+    }
+
+    /// A read's reply with what the rows do not know of scripts.
+    pub(super) fn with_local_scripts(
+        &self,
+        spec: &Spec,
+        args: &[Bytes],
+        mut reply: Reply,
+    ) -> Reply {
+        let scripts = &self.shared.scripts;
+        match &mut reply {
+            Reply::Array(known) if spec.does(Behaviour::AsksForScripts) => {
+                for (known, name) in known.iter_mut().zip(&args[2..]) {
+                    if scripts.seen.find(name).is_some() {
+                        *known = Reply::Integer(1);
+                    }
+                }
+            }
+            Reply::Map(fields) if spec.does(Behaviour::ShowsRunningFunction) => {
+                fields[0].1 = scripts.running.function(self.shared.now_us());
+            }
+            _ => {}
+        }
+        reply
     }
 
     /// EVAL for an EVALSHA of a script that this node has seen and the log does not know.

@@ -19,7 +19,7 @@ pub(super) use self::layout::Layout;
 use super::accounting::Fate;
 use super::own_replies::OwnReplies;
 use super::read::{BRIEF, Met, NoResult};
-use super::{Gathered, Session, Taken, discovery, subscribing};
+use super::{Gathered, Session, Taken, discovery, scripts, subscribing};
 use crate::command::batch;
 use crate::command::charge::{TRANSACTION_CHARGE_MAX, of_many};
 use crate::command::connection::Connection;
@@ -215,6 +215,9 @@ impl Session {
             self.watches.clear();
             return self.refuse_transaction(&refusal, &transaction, out);
         }
+        if transaction.queue.iter().any(|queued| queued.spec.does(Behaviour::ForgetsScripts)) {
+            self.shared.scripts.seen.forget();
+        }
         let watch =
             |(db, key, version): (u8, &Bytes, _)| batch::Watch { db, key: key.clone(), version };
         let mut watches: Vec<batch::Watch> = self.watches.iter().map(watch).collect();
@@ -265,6 +268,8 @@ impl Session {
         let watches = std::mem::take(&mut self.watches);
         let (start, seed, signals) = (self.db, self.random.u64(..), self.signals.clone());
         self.track(transaction.queue.iter().map(|queued| (queued.spec, &queued.args[..])));
+        let runs_lua = transaction.queue.iter().any(|queued| queued.spec.runs_lua());
+        let shared = runs_lua.then(|| self.shared.clone());
         let result = self.view(backend, &mut |rows, now_ms, allowance| {
             let mut views = Views::new(rows, now_ms, seed, allowance, &signals.killed);
             for (db, key, watched) in watches.iter() {
@@ -282,7 +287,11 @@ impl Session {
                     (Kind::Read(_), Err(reply)) => Some(reply.clone()),
                     (Kind::Read(read), Ok(prepared)) => {
                         let args = if prepared.is_empty() { args } else { prepared };
-                        Some(views.read(db, |view| run_read(read, view, args))?)
+                        Some(views.read(db, |view| {
+                            let _listed =
+                                scripts::list(shared.as_deref(), spec, args, view, allowance);
+                            run_read(read, view, args)
+                        })?)
                     }
                     (Kind::Connection(Connection::Select), _) => {
                         db = parse_db(&args[1]).unwrap_or(db);
@@ -315,7 +324,9 @@ impl Session {
                         (Some(reply), _) if queued.spec.does(Behaviour::HasCursor) => {
                             self.with_cursor(reply)
                         }
-                        (Some(reply), _) => reply,
+                        (Some(reply), _) => {
+                            self.with_local_scripts(queued.spec, &queued.args, reply)
+                        }
                         (None, Kind::Connection(command)) => {
                             own.bound(self.local_reply(command, &queued.args, backend))
                         }

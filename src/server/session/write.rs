@@ -21,7 +21,7 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        if let Err(refusal) = backend.may_write() {
+        if let Err(refusal) = self.may_write(backend) {
             let key = spec.keys_of(args).next();
             return self.emit(self.refuse(&refusal, key.map(|key| &key[..])), out);
         }

@@ -8,7 +8,7 @@ use std::fmt::Display;
 use bytes::Bytes;
 
 use crate::command::parse::is;
-use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms};
+use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
 use crate::server::discovery::replication;
 use crate::server::messages::subscriptions::Kind;
 use crate::server::{NodeInfo, Shared, info};
@@ -26,6 +26,7 @@ struct Facts<'a> {
 pub(in crate::server) struct Databases {
     meta: Meta,
     mean_lifetimes_ms: [u64; DATABASES],
+    scripts: u64,
 }
 
 impl Databases {
@@ -42,7 +43,7 @@ impl Databases {
                 *mean = mean_lifetime_ms(rows, database, now_ms)?;
             }
         }
-        Ok(Databases { meta, mean_lifetimes_ms })
+        Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)? })
     }
 }
 
@@ -204,6 +205,7 @@ fn memory(facts: &Facts, add: Add) {
     add("used_memory_overhead", &memory_bytes.saturating_sub(*layers_bytes));
     add("used_memory_dataset", layers_bytes);
     add("used_memory_dataset_perc", &percent(*layers_bytes, *memory_bytes));
+    add("number_of_cached_scripts", &facts.databases.map_or(0, |it| it.scripts));
     for name in ["allocator_allocated", "allocator_active", "allocator_resident"] {
         add(name, memory_bytes);
     }
@@ -313,7 +315,7 @@ fn latencystats(facts: &Facts, add: Add) {
 }
 
 fn keyspace(facts: &Facts, add: Add) {
-    let Some(Databases { meta, mean_lifetimes_ms }) = facts.databases else { return };
+    let Some(Databases { meta, mean_lifetimes_ms, .. }) = facts.databases else { return };
     let databases = meta.databases.iter().zip(mean_lifetimes_ms).enumerate();
     for (number, (database, mean_ms)) in databases.filter(|(_, (database, _))| database.keys > 0) {
         let (keys, expires) = (database.keys, database.keys_with_deadline);

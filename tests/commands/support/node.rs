@@ -74,8 +74,14 @@ impl Backend for OneNode {
     }
 
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
-        self.0.lock().long_reads += 1;
-        self.with_rows(read)
+        let mut node = self.0.lock();
+        node.long_reads += 1;
+        node.views += 1;
+        // It holds nothing up: its reader may look at the clock.
+        let (rows, index) = (node.rows.clone(), node.index);
+        drop(node);
+        read(&rows);
+        Ok(index)
     }
 
     fn is_in_order(&self) -> bool {

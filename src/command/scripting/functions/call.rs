@@ -6,7 +6,7 @@ use resp::Reply;
 use super::library::body_of;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::integer;
-use crate::command::scripting::run::{Job, run_from_log, run_on_view, run_read_only};
+use crate::command::scripting::run::{Job, MAY_WRITE, run_from_log, run_on_view, run_read_only};
 use crate::keyspace::{Keyspace, View};
 use crate::lua::Program;
 
@@ -80,8 +80,7 @@ pub(in super::super) fn fcall_ro(view: &View, args: &[Bytes]) -> Outcome {
     let call = Call::parse(args)?;
     let found = Found::find(view, call.function)?;
     if !found.read_only {
-        let text = "ERR Can not execute a script with write flag using *_ro command.";
-        return Err(Reply::error(text).into());
+        return Err(Reply::error(MAY_WRITE).into());
     }
     run_read_only(view, &found.job(&call))
 }

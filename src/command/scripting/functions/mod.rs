@@ -13,12 +13,13 @@ use self::call::{Call, fcall, fcall_ro, writes_nothing};
 use self::change::{
     Load, Restore, bytes_of_dump, delete, flush, flush_mode, library_name, load, restore,
 };
+use crate::command::connection::Connection;
 use crate::command::glob;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{is, shown};
 use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{
-    Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
+    Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind,
 };
 use crate::keyspace::{Function, View};
 use crate::rdb;
@@ -140,9 +141,9 @@ static SUBCOMMANDS: &[Spec] = &[
         group: Group::Scripting,
         since: "7.0.0",
         syntax: "",
-        summary: "Counts libraries and functions.",
+        summary: "Shows the function that runs, and counts libraries and functions.",
         complexity: "O(N), N: all functions",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::ShowsRunningFunction], ..More::NONE },
     },
     Spec {
         name: "function|dump",
@@ -175,14 +176,14 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "function|kill",
         arity: 2,
-        kind: read_kind!(kill),
+        kind: Kind::Connection(Connection::FunctionKill),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::NoScript, Flag::AllowBusy],
         group: Group::Scripting,
         since: "7.0.0",
         syntax: "",
-        summary: "Answers that no function runs: one that takes too long ends by itself.",
+        summary: "Ends the function that runs for long on this node, unless it is in the log.",
         complexity: "O(1)",
         more: More::NONE,
     },
@@ -211,7 +212,7 @@ const HELP: &[&str] = &[
     "FLUSH [ASYNC|SYNC]",
     "    Remove all libraries, on all nodes.",
     "KILL",
-    "    Answer that no function runs.",
+    "    End the function that runs for long, unless it is in the log.",
     "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
     "    Describe the libraries whose names match, or all.",
     "LOAD [REPLACE] <function-code>",
@@ -219,7 +220,7 @@ const HELP: &[&str] = &[
     "RESTORE <serialized-value> [FLUSH|APPEND|REPLACE]",
     "    Add what DUMP answered. FLUSH: in place of all libraries; REPLACE: of those with the same names.",
     "STATS",
-    "    Count libraries and functions.",
+    "    Show the function that runs, and count libraries and functions.",
     "HELP",
     "    Print this help.",
 ];
@@ -295,8 +296,4 @@ fn dump(view: &View, _: &[Bytes]) -> Outcome {
         view.answer(code.len())?;
     }
     Ok(Reply::Bulk(rdb::encode_libraries(libraries.iter().map(|(_, code)| code))))
-}
-
-fn kill(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::error("NOTBUSY No scripts in execution right now."))
 }

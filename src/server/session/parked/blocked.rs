@@ -11,11 +11,12 @@ use resp::Reply;
 use super::super::read::{Met, NoResult};
 use super::super::{Session, Taken, for_a_read};
 use super::Parked;
-use crate::command::outcome::{Failure, Read};
+use crate::command::outcome::{Failure, Read, settle};
 use crate::command::spec::{Kind, Spec};
 use crate::command::stream::reading::with_last_ids;
 use crate::keyspace::View;
 use crate::server::blocked::Found;
+use crate::server::session::scripts;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
 use crate::server::{Backend, Refusal};
 use crate::store::StoreError;
@@ -245,13 +246,19 @@ impl Session {
         backend: &dyn Backend,
     ) -> Result<Option<Reply>, NoResult> {
         let Some(idle) = spec.more.idle else { return Ok(None) };
-        let db = self.db;
+        let (db, seed) = (self.db, self.random.u64(..));
+        let shared = spec.runs_lua().then(|| self.shared.clone());
         let (mut published, script_reads) = (Vec::new(), self.script_reads());
         let reply = self.view(backend, &mut |rows, now_ms, allowance| {
-            let view = View::open(rows, db, now_ms, 0)?.allowing(allowance);
+            let view = View::open(rows, db, now_ms, seed)?.allowing(allowance);
+            let _listed = scripts::list(shared.as_deref(), spec, args, &view, allowance);
             let reply = match idle(&view, args) {
                 Ok(reply) => reply,
                 Err(Failure::Refused(reply)) => Some(reply),
+                // A script that is too much for any view would hold up all updates in the log.
+                Err(failure @ Failure::Exceeded(_)) if spec.runs_lua() => {
+                    Some(settle(Err(failure))?)
+                }
                 // Where more is allowed, it is tried again; otherwise the log will tell.
                 Err(Failure::Exceeded(_)) => None,
                 Err(Failure::Store(error)) => return Err(error),

@@ -40,7 +40,6 @@ const MEMORY: &[Field] = &[
     ("used_memory_vm_eval", "0"),
     ("used_memory_lua_human", "0B"),
     ("used_memory_scripts_eval", "0"),
-    ("number_of_cached_scripts", "0"),
     ("number_of_functions", "0"),
     ("number_of_libraries", "0"),
     ("used_memory_vm_functions", "0"),

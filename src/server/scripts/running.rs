@@ -1,0 +1,122 @@
+//! The scripts that run on this node at this moment, for BUSY, SCRIPT KILL and FUNCTION STATS.
+//!
+//! There are two at most: the log applies one at a time, and long reads take turns. Scripts on a brief view end within
+//! milliseconds and are not listed.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use resp::Reply;
+
+use crate::command::scripting::LuaCall;
+use crate::keyspace::View;
+use crate::server::Refusal;
+
+const UNKILLABLE: &str = "UNKILLABLE Sorry the script already executed write commands against the \
+    dataset. You can either wait the script termination or kill the server in a hard way using the \
+    SHUTDOWN NOSAVE command.";
+
+struct Run {
+    call: LuaCall,
+    began_us: u64,
+    /// `None`: all nodes run it, and must come to the same end.
+    killed: Option<Arc<AtomicBool>>,
+}
+
+impl Run {
+    fn busy(&self) -> Refusal {
+        Refusal::Busy { is_function: self.call.is_function }
+    }
+}
+
+/// Where one script runs at a time.
+#[derive(Default)]
+pub struct Slot {
+    run: Mutex<Option<Run>>,
+    /// Spares updates the lock.
+    is_taken: AtomicBool,
+}
+
+impl Slot {
+    fn set(&self, run: Option<Run>) {
+        self.is_taken.store(run.is_some(), Ordering::Relaxed);
+        *self.run.lock() = run;
+    }
+
+    /// What those are told who would wait for a script that has run for so long; 0: they wait.
+    pub fn busy(&self, threshold_ms: u64, now_us: impl Fn() -> u64) -> Option<Refusal> {
+        if threshold_ms == 0 || !self.is_taken.load(Ordering::Relaxed) {
+            return None;
+        }
+        let is_long = |run: &&Run| now_us().saturating_sub(run.began_us) / 1000 >= threshold_ms;
+        self.run.lock().as_ref().filter(is_long).map(Run::busy)
+    }
+}
+
+/// A script is listed until this is dropped.
+pub struct Listed<'a>(&'a Slot);
+
+impl Drop for Listed<'_> {
+    fn drop(&mut self) {
+        self.0.set(None);
+    }
+}
+
+#[derive(Default)]
+pub struct Running {
+    /// Updates wait for it.
+    pub in_log: Slot,
+    /// Other long reads wait for it.
+    pub on_view: Slot,
+}
+
+impl Running {
+    pub fn set_in_log(&self, call: Option<LuaCall>, now_us: u64) {
+        self.in_log.set(call.map(|call| Run { call, began_us: now_us, killed: None }));
+    }
+
+    /// Lists the script that is about to run on this view, and lets it be killed.
+    pub fn begin_on_view(&self, call: LuaCall, view: &View, now_us: u64) -> Listed<'_> {
+        let killed = Arc::new(AtomicBool::new(false));
+        view.set_kill_flag(killed.clone());
+        self.on_view.set(Some(Run { call, began_us: now_us, killed: Some(killed) }));
+        Listed(&self.on_view)
+    }
+
+    /// The first answer that a script has, beginning with the one that can be killed.
+    fn find(&self, answer: impl Fn(&Run) -> Option<Reply>) -> Option<Reply> {
+        [&self.on_view, &self.in_log].iter().find_map(|slot| answer(slot.run.lock().as_ref()?))
+    }
+
+    /// FUNCTION KILL or SCRIPT KILL: each ends its own kind only.
+    pub fn kill(&self, is_function: bool) -> Reply {
+        let reply = self.find(|run| {
+            Some(match &run.killed {
+                None => Reply::error(UNKILLABLE),
+                Some(_) if run.call.is_function != is_function => run.busy().reply(None),
+                Some(killed) => {
+                    killed.store(true, Ordering::Relaxed);
+                    Reply::OK
+                }
+            })
+        });
+        reply.unwrap_or_else(|| Reply::error("NOTBUSY No scripts in execution right now."))
+    }
+
+    /// The function that runs, as FUNCTION STATS shows it.
+    pub fn function(&self, now_us: u64) -> Reply {
+        let reply = self.find(|Run { call, began_us, .. }| {
+            let duration_ms = now_us.saturating_sub(*began_us) / 1000;
+            let command = call.args.iter().cloned().map(Reply::Bulk);
+            call.is_function.then(|| {
+                Reply::Map(vec![
+                    (Reply::bulk("name"), Reply::Bulk(call.args[1].clone())),
+                    (Reply::bulk("command"), Reply::Array(command.collect())),
+                    (Reply::bulk("duration_ms"), Reply::Integer(duration_ms as i64)),
+                ])
+            })
+        });
+        reply.unwrap_or(Reply::Null)
+    }
+}

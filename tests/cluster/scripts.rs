@@ -1,0 +1,127 @@
+//! Scripts that run for long, and scripts that outlive nodes.
+
+use std::thread::{self, JoinHandle};
+
+use arakoon::cli::client::Client;
+use resp::Reply;
+
+use crate::harness::{ANSWER_WITHIN, Cluster, EVENTUALLY, eventually};
+
+const LIBRARY: &str = "#!lua name=library
+    redis.register_function('spin', function() while true do pcall(redis.call, 'ping') end end)
+    redis.register_function('write', function() redis.call('set', 'key', 'new') while true do end end)
+    redis.register_function('count', function() return redis.call('incr', 'count') end)";
+
+fn ask(client: &mut Client, call: &[&str]) -> Reply {
+    client.call(call).expect("an answer")
+}
+
+#[track_caller]
+fn assert_error(reply: Reply, begin: &str) {
+    assert!(matches!(&reply, Reply::Error(text) if text.starts_with(begin)), "{reply:?}");
+}
+
+fn connect(cluster: &Cluster, seat: usize) -> Client {
+    Client::connect(cluster.address(seat), ANSWER_WITHIN).expect("it listens")
+}
+
+/// A cluster whose endless scripts outlast a test, its master, and a client there.
+fn start() -> (Cluster, usize, Client) {
+    let cluster = Cluster::start();
+    cluster.wait_until_whole();
+    let master = cluster.master();
+    let mut client = connect(&cluster, master);
+    eventually("the library is loaded", || {
+        (ask(&mut client, &["FUNCTION", "LOAD", "REPLACE", LIBRARY]) == Reply::bulk("library"))
+            .then_some(())
+    });
+    for (name, value) in [("script-max-instructions", "10000000000"), ("lua-time-limit", "10")] {
+        assert_eq!(ask(&mut client, &["CONFIG", "SET", name, value]), Reply::OK);
+    }
+    assert_eq!(ask(&mut client, &["SET", "key", "old"]), Reply::OK);
+    (cluster, master, client)
+}
+
+fn begin(cluster: &Cluster, seat: usize, call: [&'static str; 3]) -> JoinHandle<Option<Reply>> {
+    let mut client = Client::connect(cluster.address(seat), EVENTUALLY).expect("it listens");
+    thread::spawn(move || client.call(&call).ok())
+}
+
+/// For how long a function has been running, if one is.
+fn running_ms(client: &mut Client) -> Option<i64> {
+    let Reply::Array(stats) = ask(client, &["FUNCTION", "STATS"]) else { panic!("it is refused") };
+    let Reply::Array(running) = &stats[1] else { return None };
+    let Reply::Integer(duration_ms) = running[5] else { panic!("{running:?}") };
+    Some(duration_ms)
+}
+
+#[test]
+fn a_long_script_in_the_log_holds_up_neither_reads_nor_the_mastership() {
+    let (mut cluster, master, mut client) = start();
+    let mut queuing = connect(&cluster, master);
+    ask(&mut queuing, &["MULTI"]);
+    assert_eq!(ask(&mut queuing, &["SET", "key", "queued"]), Reply::QUEUED);
+    let script = begin(&cluster, master, ["FCALL", "write", "0"]);
+    // Each read needs the lease, and only heartbeats renew that.
+    eventually("it has run for several leases", || {
+        assert_eq!(ask(&mut client, &["GET", "key"]), Reply::bulk("old"));
+        running_ms(&mut client).filter(|ms| *ms > 4000)
+    });
+    assert_eq!(
+        ask(&mut client, &["EVAL", "return redis.call('get', 'key')", "0"]),
+        Reply::bulk("old")
+    );
+    assert_error(ask(&mut client, &["SET", "key", "refused"]), "BUSY ");
+    assert_error(ask(&mut client, &["FCALL", "count", "0"]), "BUSY ");
+    assert_error(ask(&mut queuing, &["EXEC"]), "EXECABORT Transaction discarded because of: BUSY ");
+    assert_error(ask(&mut client, &["FUNCTION", "KILL"]), "UNKILLABLE ");
+    assert_error(ask(&mut connect(&cluster, cluster.replica()), &["DEL", "key"]), "MOVED ");
+    assert_eq!(cluster.master_now(), Some(master));
+    cluster.kill_all();
+    assert_eq!(script.join().expect("no panic"), None);
+}
+
+#[test]
+fn a_long_script_that_has_not_written_holds_up_no_update_and_can_be_killed() {
+    let (cluster, master, mut client) = start();
+    let was_killed = |script: JoinHandle<Option<Reply>>| {
+        let reply = script.join().expect("no panic").expect("an answer");
+        assert_error(reply, "ERR Script killed by user with SCRIPT KILL... script: ");
+    };
+    let function = begin(&cluster, master, ["FCALL", "spin", "0"]);
+    eventually("it is past the threshold", || running_ms(&mut client).filter(|ms| *ms > 10));
+    assert_eq!(ask(&mut client, &["SET", "key", "new"]), Reply::OK);
+    assert_error(ask(&mut client, &["EVAL", "for _ = 1, 1e7 do end", "0"]), "BUSY ");
+    assert_error(ask(&mut client, &["SCRIPT", "KILL"]), "BUSY ");
+    assert_eq!(ask(&mut client, &["FUNCTION", "KILL"]), Reply::OK);
+    was_killed(function);
+    for command in ["EVAL", "EVAL_RO"] {
+        let script = begin(&cluster, master, [command, "while true do end", "0"]);
+        eventually("it is killed", || {
+            (ask(&mut client, &["SCRIPT", "KILL"]) == Reply::OK).then_some(())
+        });
+        was_killed(script);
+    }
+    assert_error(ask(&mut client, &["SCRIPT", "KILL"]), "NOTBUSY ");
+}
+
+#[test]
+fn scripts_and_functions_outlive_the_master_and_its_disk() {
+    let (mut cluster, first, mut client) = start();
+    let loaded = ask(&mut client, &["SCRIPT", "LOAD", "return redis.call('get', 'count')"]);
+    let Reply::Bulk(name) = loaded else { panic!("{loaded:?}") };
+    cluster.kill(first);
+    std::fs::remove_dir_all(cluster.dir(first)).expect("it is there");
+    let mut client = connect(&cluster, cluster.master());
+    assert_eq!(ask(&mut client, &["FCALL", "count", "0"]), Reply::Integer(1));
+    cluster.start_node(first);
+    cluster.wait_until_current(first);
+    let mut client = connect(&cluster, first);
+    assert_eq!(ask(&mut client, &["READONLY"]), Reply::OK);
+    for command in ["EVALSHA", "EVALSHA_RO"] {
+        assert_eq!(
+            ask(&mut client, &[command, &String::from_utf8_lossy(&name), "0"]),
+            Reply::bulk("1")
+        );
+    }
+}
