@@ -1,13 +1,16 @@
 //! Replies as Lua values, and back, by the rules of Redis.
 
 use bytes::Bytes;
-use mlua::{Lua, Result, Table, Value};
+use mlua::{Error, Lua, LuaString, Result, Table, Value};
 use resp::Reply;
 
+use super::numbers::to_i64;
 use super::print_number;
 
 /// Tables in tables that become a reply.
 const DEPTH_MAX: usize = 100;
+/// What a part of a reply takes beside its strings; the same number on every node.
+const PART_BYTES: usize = 64;
 
 /// A reply for a script, that asked for RESP3 or did not.
 pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
@@ -19,8 +22,8 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     };
     let array = |replies: Vec<Reply>| -> Result<Value> {
         let table = lua.create_table_with_capacity(replies.len(), 0)?;
-        for reply in replies {
-            table.raw_push(to_lua(lua, reply, resp3)?)?;
+        for (index, reply) in replies.into_iter().enumerate() {
+            table.raw_set(index + 1, to_lua(lua, reply, resp3)?)?;
         }
         Ok(Value::Table(table))
     };
@@ -75,59 +78,90 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     }
 }
 
-/// What a script returned. Only one that asked for RESP3 answers booleans as such.
-pub fn from_lua(value: Value, resp3: bool, depth: usize) -> Result<Reply> {
-    if depth > DEPTH_MAX {
-        return Ok(Reply::error("ERR reached lua stack limit"));
-    }
-    Ok(match value {
-        Value::String(string) => Reply::Bulk(Bytes::copy_from_slice(&string.as_bytes())),
-        Value::Number(number) => Reply::Integer(number as i64),
-        Value::Integer(number) => Reply::Integer(number),
-        Value::Boolean(truth) if resp3 => Reply::Boolean(truth),
-        Value::Boolean(true) => Reply::Integer(1),
-        Value::Table(table) => from_table(&table, resp3, depth)?,
-        _ => Reply::Null,
-    })
+/// Memory for copies of a script's values: in Lua one string or table may be in many places at no cost.
+pub struct Room {
+    pub bytes: usize,
 }
 
-fn from_table(table: &Table, resp3: bool, depth: usize) -> Result<Reply> {
-    let text = |value: &Value| match value {
-        Value::String(string) => {
-            let text = String::from_utf8_lossy(&string.as_bytes()).into_owned();
-            Some(text.replace(['\r', '\n'], " "))
+impl Room {
+    fn take(&mut self, bytes: usize) -> Result<()> {
+        let left = self.bytes.checked_sub(bytes);
+        self.bytes = left.ok_or_else(|| Error::MemoryError("not enough memory".to_owned()))?;
+        Ok(())
+    }
+
+    pub fn copy(&mut self, string: &LuaString) -> Result<Bytes> {
+        let bytes = string.as_bytes();
+        self.take(bytes.len())?;
+        Ok(Bytes::copy_from_slice(&bytes))
+    }
+}
+
+/// What a script returned. Only one that asked for RESP3 answers booleans as such.
+pub fn from_lua(value: Value, resp3: bool, bytes_max: usize) -> Result<Reply> {
+    Returned { resp3, room: Room { bytes: bytes_max } }.value(value, 0)
+}
+
+struct Returned {
+    resp3: bool,
+    room: Room,
+}
+
+impl Returned {
+    fn value(&mut self, value: Value, depth: usize) -> Result<Reply> {
+        self.room.take(PART_BYTES)?;
+        Ok(match value {
+            _ if depth > DEPTH_MAX => Reply::error("ERR reached lua stack limit"),
+            Value::String(string) => Reply::Bulk(self.room.copy(&string)?),
+            Value::Number(number) => Reply::Integer(to_i64(number)),
+            Value::Integer(number) => Reply::Integer(number),
+            Value::Boolean(truth) if self.resp3 => Reply::Boolean(truth),
+            Value::Boolean(true) => Reply::Integer(1),
+            Value::Table(table) => self.table(&table, depth + 1)?,
+            _ => Reply::Null,
+        })
+    }
+
+    /// A field that is a string, as one line.
+    fn line(&mut self, table: &Table, field: &str) -> Result<Option<String>> {
+        let Value::String(string) = table.raw_get(field)? else { return Ok(None) };
+        Ok(Some(String::from_utf8_lossy(&self.room.copy(&string)?).replace(['\r', '\n'], " ")))
+    }
+
+    fn table(&mut self, table: &Table, depth: usize) -> Result<Reply> {
+        if let Some(error) = self.line(table, "err")? {
+            return Ok(Reply::error(error));
         }
-        _ => None,
-    };
-    if let Some(error) = text(&table.raw_get("err")?) {
-        return Ok(Reply::error(error));
-    }
-    if let Some(status) = text(&table.raw_get("ok")?) {
-        return Ok(Reply::Simple(status.into()));
-    }
-    if let Value::Number(number) = table.raw_get("double")? {
-        return Ok(Reply::Double(number));
-    }
-    if let Value::Table(map) = table.raw_get("map")? {
-        let pairs = map.pairs::<Value, Value>().map(|pair| {
-            let (key, value) = pair?;
-            Ok((from_lua(key, resp3, depth + 1)?, from_lua(value, resp3, depth + 1)?))
-        });
-        return Ok(Reply::Map(pairs.collect::<Result<_>>()?));
-    }
-    if let Value::Table(set) = table.raw_get("set")? {
-        let members = set.pairs::<Value, Value>().map(|pair| from_lua(pair?.0, resp3, depth + 1));
-        return Ok(Reply::Set(members.collect::<Result<_>>()?));
-    }
-    if let Value::Table(verbatim) = table.raw_get("verbatim_string")? {
-        let string: mlua::LuaString = verbatim.raw_get("string")?;
-        return Ok(Reply::Verbatim("txt", Bytes::copy_from_slice(&string.as_bytes())));
-    }
-    let mut parts = Vec::new();
-    loop {
-        match table.raw_get(parts.len() + 1)? {
-            Value::Nil => return Ok(Reply::Array(parts)),
-            part => parts.push(from_lua(part, resp3, depth + 1)?),
+        if let Some(status) = self.line(table, "ok")? {
+            return Ok(Reply::Simple(status.into()));
         }
+        match table.raw_get("double")? {
+            Value::Number(number) => return Ok(Reply::Double(number)),
+            Value::Integer(number) => return Ok(Reply::Double(number as f64)),
+            _ => {}
+        }
+        if let Some(digits) = self.line(table, "big_number")? {
+            return Ok(Reply::bulk(digits));
+        }
+        if let Value::Table(verbatim) = table.raw_get("verbatim_string")?
+            && let Some(format) = self.line(&verbatim, "format")?
+            && let Value::String(string) = verbatim.raw_get("string")?
+        {
+            let format = if format == "mkd" { "mkd" } else { "txt" };
+            return Ok(Reply::Verbatim(format, self.room.copy(&string)?));
+        }
+        if let Value::Table(map) = table.raw_get("map")? {
+            let pairs = map.pairs::<Value, Value>().map(|pair| {
+                let (key, value) = pair?;
+                Ok((self.value(key, depth)?, self.value(value, depth)?))
+            });
+            return Ok(Reply::Map(pairs.collect::<Result<_>>()?));
+        }
+        if let Value::Table(set) = table.raw_get("set")? {
+            let members = set.pairs::<Value, Value>().map(|pair| self.value(pair?.0, depth));
+            return Ok(Reply::Set(members.collect::<Result<_>>()?));
+        }
+        let parts = table.sequence_values().map(|part| self.value(part?, depth));
+        Ok(Reply::Array(parts.collect::<Result<_>>()?))
     }
 }

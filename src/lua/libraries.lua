@@ -2,8 +2,8 @@
 --
 -- While it runs it sees little more than `redis.register_function`. Its functions see what scripts do.
 
-local prelude, shared = ...
-local error, next, select, tostring, type = error, next, select, tostring, type
+local prelude = ...
+local error, next, select, tostring, type = error, next, select, prelude.tostring, type
 local setmetatable, find, lower = setmetatable, string.find, string.lower
 setfenv(1, prelude.globals)
 
@@ -93,7 +93,11 @@ local absent = {
     end,
 }
 local redis = setmetatable({ register_function = register_function }, absent)
-for name, value in next, shared do redis[name] = value end
+for _, name in prelude.ipairs({
+    "log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM",
+}) do
+    redis[name] = prelude.redis[name]
+end
 local redis_outside = prelude.sealed(redis)
 local seen = { redis = redis_outside, server = redis_outside, arakoon_power = prelude.arakoon_power }
 setmetatable(seen, absent)

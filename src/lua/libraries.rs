@@ -3,11 +3,7 @@
 use mlua::{Function, Lua, Nil, Table, Value};
 use resp::Reply;
 
-use super::{Ended, Engine, Limits, Stop, message_of, name_of, redis_functions};
-
-/// What a library may see of `redis` while its code runs.
-const SHARED: [&str; 3] = ["log", "REDIS_VERSION", "REDIS_VERSION_NUM"];
-const LEVELS: [&str; 4] = ["LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"];
+use super::{Ended, Engine, Limits, Stop, message_of, name_of, prelude};
 
 /// A function that a library's code has registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,17 +16,9 @@ pub struct Registered {
     pub flags: u8,
 }
 
-/// The functions of `libraries.lua`, for what `prelude.lua` has made.
-pub(super) fn functions(lua: &Lua, prelude: &Table) -> mlua::Result<Table> {
-    let (all, shared) = (redis_functions(lua, Default::default())?, lua.create_table()?);
-    for name in SHARED {
-        shared.set(name, all.get::<Value>(name)?)?;
-    }
-    for (level, name) in LEVELS.into_iter().enumerate() {
-        shared.set(name, level)?;
-    }
-    let chunk = lua.load(include_str!("libraries.lua")).set_name("=libraries");
-    chunk.call((prelude, shared))
+/// The functions of `libraries.lua`, for what the prelude has made.
+pub(super) fn functions(lua: &Lua, made: &Table) -> mlua::Result<Table> {
+    lua.load(include_str!("libraries.lua")).set_name(prelude::SOURCE).call(made)
 }
 
 impl Engine {
@@ -50,7 +38,7 @@ impl Engine {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(Err(reply)),
         };
-        let ended = self.limited(limits, None, |engine, _| {
+        let ended = self.limited(limits, None, |engine| {
             let (load, run) = (&engine.load_library, &engine.run);
             let (fine, value): (bool, Value) = run.call((Nil, Nil, Nil, load, compiled))?;
             match value {

@@ -6,10 +6,12 @@ use std::rc::Rc;
 
 use mlua::{Function, Lua, Result, Table};
 
+use super::arguments::Arguments;
 use crate::planted::{Bug, noise};
 
 /// Of one number.
 type OfOne = fn(f64) -> f64;
+type OfTwo = fn(f64, f64) -> f64;
 
 /// The generator of `lrand48`, 48 bits.
 #[derive(Clone, Default)]
@@ -66,16 +68,27 @@ pub fn table(lua: &Lua, random: &Random) -> Result<Table> {
         ("tanh", libm::tanh),
     ];
     for (name, compute) in one {
-        table.set(name, lua.create_function(move |_, x: f64| Ok(compute(x)))?)?;
+        table.set(
+            name,
+            lua.create_function(move |lua, values| {
+                Arguments::new(lua, values).number(1).map(compute)
+            })?,
+        )?;
     }
-    table.set("atan2", lua.create_function(|_, (y, x): (f64, f64)| Ok(libm::atan2(y, x)))?)?;
-    table.set("pow", lua.create_function(|_, (x, y): (f64, f64)| Ok(power(x, y)))?)?;
+    let two: [(&str, OfTwo); 2] = [("atan2", libm::atan2), ("pow", power)];
+    for (name, compute) in two {
+        let function = move |lua: &Lua, values| {
+            let mut arguments = Arguments::new(lua, values);
+            Ok(compute(arguments.number(1)?, arguments.number(2)?))
+        };
+        table.set(name, lua.create_function(function)?)?;
+    }
     table.set("random", random_function(lua, random.clone())?)?;
     let random = random.clone();
     table.set(
         "randomseed",
-        lua.create_function(move |_, seed: f64| {
-            random.seed(seed as i64 as i32);
+        lua.create_function(move |lua, values| {
+            random.seed(Arguments::new(lua, values).integer(1)? as i32);
             Ok(())
         })?,
     )?;
@@ -87,15 +100,17 @@ fn power(base: f64, exponent: f64) -> f64 {
 }
 
 fn random_function(lua: &Lua, random: Random) -> Result<Function> {
-    lua.create_function(move |_, (low, high): (Option<f64>, Option<f64>)| {
+    lua.create_function(move |lua, values| {
+        let mut arguments = Arguments::new(lua, values);
         let part = (random.next() % RANDOM_MAX as u64) as f64 / RANDOM_MAX;
-        let (low, high) = match (low, high) {
-            (None, _) => return Ok(part),
-            (Some(high), None) => (1.0, high.trunc()),
-            (Some(low), Some(high)) => (low.trunc(), high.trunc()),
+        let (low, high) = match arguments.count() {
+            0 => return Ok(part),
+            1 => (1.0, arguments.number(1)?.trunc()),
+            2 => (arguments.number(1)?.trunc(), arguments.number(2)?.trunc()),
+            _ => return Err(arguments.error("wrong number of arguments")),
         };
         if low > high {
-            return Err(mlua::Error::runtime("bad argument to 'random' (interval is empty)"));
+            return Err(arguments.bad(arguments.count(), "interval is empty"));
         }
         Ok((part * (high - low + 1.0)).floor() + low)
     })

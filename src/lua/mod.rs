@@ -1,7 +1,7 @@
 //! Lua 5.1 as Redis' scripts have it, with the same result on every node, whatever processor, library or restart.
 //!
 //! A state lives as long as its thread and runs one script after the other; nothing that one does is there for the
-//! next (`prelude.lua`). What a script may use is counted: instructions, so that all nodes stop it at the same
+//! next (`prelude`). What a script may use is counted: instructions, so that all nodes stop it at the same
 //! place, and memory. Commands are the [`Host`]'s business.
 
 mod arguments;
@@ -11,41 +11,40 @@ mod cmsgpack;
 mod convert;
 mod libraries;
 mod mathematics;
+mod meter;
 mod numbers;
 mod output;
+mod patterns;
+mod prelude;
 mod rewrite;
 mod structs;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use mlua::chunk::ChunkMode;
-use mlua::{
-    Function, HookTriggers, Lua, LuaOptions, MultiValue, Nil, StdLib, Table, Value, VmState,
-};
+use mlua::{Function, Lua, LuaOptions, MultiValue, Nil, StdLib, Table, Value};
 use resp::Reply;
 use sha1::{Digest, Sha1};
 
 pub use self::libraries::Registered;
 use self::mathematics::Random;
+use self::meter::Meter;
 use crate::planted::{Bug, noise};
 
 /// The name of a script: the SHA1 of its text, in 40 hexadecimal digits.
 pub type Name = [u8; 40];
 
-/// Instructions between two looks at the limit.
-const INSTRUCTIONS_AT_ONCE: u32 = 10_000;
+/// A command with more arguments gets them in a table: each would take one of mlua's references, which are few.
+const DIRECT_ARGUMENTS_MAX: usize = 1000;
 /// What a command counts as, and so many bytes of its arguments and reply: they take about as long.
 const INSTRUCTIONS_OF_COMMAND: u64 = 1000;
 const BYTES_OF_INSTRUCTION: u64 = 16;
-/// Functions between an error and the script that it is of, at most.
-const STACK_SEARCHED_MAX: usize = 20;
 /// What the prelude makes of Lua's own error, so that no script catches it.
 const OUT_OF_MEMORY: &str = "ERR not enough memory";
-const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 /// Compiled scripts that a state keeps.
 const COMPILED_MAX: usize = 1000;
 /// What [`Bug::ScriptOrderOfNode`] puts before a script.
@@ -58,6 +57,9 @@ pub trait Host {
     /// An error is a reply, which the script may catch. [`Stopped`]: the script ends here, whatever it does; the host
     /// knows why.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped>;
+
+    /// Whether there is such a command.
+    fn knows(&self, args: &[Bytes]) -> bool;
 
     /// What `math.random` begins with: another one for each run, the same on every node.
     fn seed(&self) -> u64;
@@ -120,11 +122,10 @@ pub struct Engine {
     load_library: Function,
     call_function: Function,
     globals: Table,
-    control: Table,
     random: Random,
     resp3: Rc<Cell<bool>>,
     /// What the running script may still use.
-    instructions_left: Rc<Cell<u64>>,
+    meter: Rc<Meter>,
     /// Functions by their names. In a table of Lua's, since references from here are few: how many a script can have
     /// must not depend on the scripts before it.
     compiled: Table,
@@ -163,27 +164,12 @@ impl Engine {
         let libraries = StdLib::TABLE | StdLib::STRING | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::new().catch_rust_panics(false))?;
         let (random, resp3) = (Random::default(), Rc::new(Cell::new(false)));
-        let rust = lua.create_table()?;
-        rust.set("math", mathematics::table(&lua, &random)?)?;
-        rust.set("redis", redis_functions(&lua, resp3.clone())?)?;
-        rust.set("place", lua.create_function(|lua, ()| Ok(place_in_script(lua)))?)?;
-        let rewrite = |lua: &Lua, text: mlua::LuaString| {
-            lua.create_string(rewrite::rewrite(&text.as_bytes()))
-        };
-        rust.set("rewrite", lua.create_function(rewrite)?)?;
-        rust.set("caught_text", lua.create_function(arguments::caught_text)?)?;
-        let libraries = lua.create_table()?;
-        libraries.set("bit", bits::table(&lua)?)?;
-        libraries.set("struct", structs::table(&lua)?)?;
-        libraries.set("cmsgpack", cmsgpack::table(&lua)?)?;
-        libraries.set("cjson", cjson::table(&lua)?)?;
-        rust.set("libraries", libraries)?;
-        let prelude = lua.load(include_str!("prelude.lua")).set_name("=prelude");
-        let made: Table = prelude.call(rust)?;
+        let meter = Meter::new(&lua)?;
+        let made = prelude::run(&lua, &meter, &random, resp3.clone())?;
         let libraries = libraries::functions(&lua, &made)?;
         let globals: Table = made.get("globals")?;
         lua.set_globals(globals.clone())?;
-        let (run, control) = (made.get("run")?, made.get("control")?);
+        let run = made.get("run")?;
         let compiled = lua.create_table()?;
         Ok(Engine {
             lua,
@@ -191,10 +177,9 @@ impl Engine {
             load_library: libraries.get("load")?,
             call_function: libraries.get("call")?,
             globals,
-            control,
             random,
             resp3,
-            instructions_left: Rc::default(),
+            meter,
             compiled,
             compiled_count: 0,
         })
@@ -260,15 +245,14 @@ impl Engine {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(reply),
         };
-        let killed = host.kill_flag();
-        let ended = self.limited(limits, killed.clone(), |engine, stop| {
-            engine.run_with(program, &compiled, keys, arguments, stop, host)
+
+        let ended = self.limited(limits, host.kill_flag(), |engine| {
+            engine.run_with(program, &compiled, keys, arguments, limits, host)
         })?;
         match ended {
             Ok(Ended::Value(reply)) => Ok(reply),
             Ok(Ended::OutOfMemory) => Err(Stop::Memory),
             Ok(Ended::Error { text, at }) => {
-                let text = if is_set(killed.as_deref()) { KILLED } else { &text };
                 let name = match program {
                     Program::Script { name, .. } => String::from_utf8_lossy(name),
                     Program::Function { name, .. } => name.into(),
@@ -285,52 +269,31 @@ impl Engine {
         &mut self,
         limits: Limits,
         killed: Option<Arc<AtomicBool>>,
-        run: impl FnOnce(&Engine, &Cell<Option<Stop>>) -> mlua::Result<R>,
-    ) -> Result<mlua::Result<R>, Stop> {
+        run: impl FnOnce(&Engine) -> mlua::Result<Ended<R>>,
+    ) -> Result<mlua::Result<Ended<R>>, Stop> {
         self.random.begin(0);
         self.resp3.set(false);
-        let stop = Rc::new(Cell::new(None));
-        self.count_instructions(limits.instructions, killed, stop.clone());
+        self.meter.begin(&self.lua, limits.instructions, killed);
         // What is there already does not count.
         let memory_bytes = self.lua.used_memory() + limits.memory_bytes;
         let _ = self.lua.set_memory_limit(memory_bytes);
-        let ended = run(self, &stop);
+        let ended = run(self);
         let _ = self.lua.set_memory_limit(0);
-        self.lua.remove_global_hook();
-        match (stop.get(), ended) {
+        let ended = match (self.meter.end(&self.lua), ended) {
             (Some(stop), _) => Err(stop),
             (None, Err(mlua::Error::MemoryError(_))) => Err(Stop::Memory),
             (None, ended) => Ok(ended),
+        };
+        // A stack that has overflowed has another limit from then on, and much garbage would be room for the next script.
+        let is_spoilt = match &ended {
+            Ok(Ok(Ended::Value(_))) | Err(Stop::Host) => false,
+            Ok(Ok(Ended::Error { .. })) => self.meter.control.raw_get("stopped").unwrap_or(true),
+            _ => true,
+        };
+        if is_spoilt || self.lua.used_memory() > limits.memory_bytes {
+            *self = Engine::new();
         }
-    }
-
-    /// Has the script stopped after so many instructions. Counts from here, on every node.
-    fn count_instructions(
-        &self,
-        instructions: u64,
-        killed: Option<Arc<AtomicBool>>,
-        stop: Rc<Cell<Option<Stop>>>,
-    ) {
-        self.instructions_left.set(instructions);
-        let (left, control) = (self.instructions_left.clone(), self.control.clone());
-        let triggers = HookTriggers::new().every_nth_instruction(INSTRUCTIONS_AT_ONCE);
-        let hook = self.lua.set_global_hook(triggers, move |_, _| {
-            left.set(left.get().saturating_sub(u64::from(INSTRUCTIONS_AT_ONCE)));
-            if left.get() == 0 {
-                stop.set(Some(Stop::Instructions));
-            } else if !is_set(killed.as_deref()) {
-                return Ok(VmState::Continue);
-            }
-            control.raw_set("stopped", true)?;
-            Err(mlua::Error::runtime("stopped"))
-        });
-        hook.expect("a hook can be set");
-    }
-
-    /// Counts a command with so many bytes in its arguments and its reply as instructions.
-    fn spend(&self, bytes: usize) {
-        let spent = INSTRUCTIONS_OF_COMMAND + bytes as u64 / BYTES_OF_INSTRUCTION;
-        self.instructions_left.set(self.instructions_left.get().saturating_sub(spent));
+        ended
     }
 
     fn run_with(
@@ -339,7 +302,7 @@ impl Engine {
         compiled: &Function,
         keys: &[Bytes],
         arguments: &[Bytes],
-        stop: &Cell<Option<Stop>>,
+        limits: Limits,
         host: &mut dyn Host,
     ) -> mlua::Result<Ended<Reply>> {
         self.random.begin(host.seed() ^ noise(Bug::ScriptSeedOfNode));
@@ -353,24 +316,31 @@ impl Engine {
         let (keys, arguments) = (strings(keys)?, strings(arguments)?);
         let host = RefCell::new(host);
         self.lua.scope(|scope| {
-            let call = scope.create_function(|lua, args: MultiValue| {
-                let args = match arguments_of(args) {
-                    Ok(args) => args,
-                    Err(error) => return failed(lua, error),
-                };
-                let bytes: usize = args.iter().map(Bytes::len).sum();
-                let reply = host.borrow_mut().command(args);
-                self.spend(bytes + reply.as_ref().map_or(0, Reply::memory_bytes));
-                match reply {
-                    Ok(Reply::Error(text)) => failed(lua, &text),
-                    Ok(reply) => Ok((true, convert::to_lua(lua, reply, self.resp3.get())?)),
-                    Err(Stopped) => {
-                        stop.set(Some(Stop::Host));
-                        self.control.raw_set("stopped", true)?;
-                        Err(mlua::Error::runtime("stopped"))
+            let call = scope.create_function(
+                |lua, (only_checks, count, args): (bool, usize, MultiValue)| {
+                    let args = match arguments_of(count, args, limits)? {
+                        Ok(args) => args,
+                        Err(error) => return failed(lua, error),
+                    };
+                    if only_checks {
+                        return match host.borrow().knows(&args) {
+                            true => Ok((true, Nil)),
+                            false => {
+                                failed(lua, "ERR Invalid command passed to redis.acl_check_cmd()")
+                            }
+                        };
                     }
-                }
-            })?;
+                    let bytes: usize = args.iter().map(Bytes::len).sum();
+                    let reply = host.borrow_mut().command(args);
+                    let reply = reply.map_err(|Stopped| self.meter.stop(Stop::Host))?;
+                    let bytes = (bytes + reply.memory_bytes()) as u64;
+                    self.meter.spend(INSTRUCTIONS_OF_COMMAND + bytes / BYTES_OF_INSTRUCTION)?;
+                    match reply {
+                        Reply::Error(text) => failed(lua, &text),
+                        reply => Ok((true, convert::to_lua(lua, reply, self.resp3.get())?)),
+                    }
+                },
+            )?;
             let (fine, value): (bool, Value) = match program {
                 Program::Script { .. } => self.run.call((call, keys, arguments, compiled))?,
                 Program::Function { name, .. } => {
@@ -379,15 +349,12 @@ impl Engine {
                 }
             };
             match fine {
-                true => convert::from_lua(value, self.resp3.get(), 0).map(Ended::Value),
+                true => convert::from_lua(value, self.resp3.get(), limits.memory_bytes)
+                    .map(Ended::Value),
                 false => Ended::failed(value),
             }
         })
     }
-}
-
-fn is_set(flag: Option<&AtomicBool>) -> bool {
-    flag.is_some_and(|flag| flag.load(Ordering::Relaxed))
 }
 
 /// How a run ended by itself.
@@ -422,22 +389,6 @@ impl<R> Ended<R> {
     }
 }
 
-/// Where in a script its innermost function is: the script's source, and the line.
-fn place_in_script(lua: &Lua) -> (Option<String>, Option<usize>) {
-    for level in 1..STACK_SEARCHED_MAX {
-        let place = lua.inspect_stack(level, |debug| {
-            let source = debug.source().source.map(|source| source.into_owned());
-            (source.filter(|source| source.starts_with("@user_")), debug.current_line())
-        });
-        match place {
-            Some((Some(source), line)) => return (Some(source[1..].to_owned()), line),
-            Some((None, _)) => {}
-            None => break,
-        }
-    }
-    (None, None)
-}
-
 /// A command's error: a table, raised or returned by the prelude.
 fn failed(lua: &Lua, text: &str) -> mlua::Result<(bool, Value)> {
     let table = lua.create_table_with_capacity(0, 4)?;
@@ -445,59 +396,30 @@ fn failed(lua: &Lua, text: &str) -> mlua::Result<(bool, Value)> {
     Ok((false, Value::Table(table)))
 }
 
-/// Strings, and numbers as text.
-fn arguments_of(args: MultiValue) -> Result<Vec<Bytes>, &'static str> {
-    if args.is_empty() {
-        return Err("ERR Please specify at least one argument for this redis.call() call");
+/// Strings, and numbers as text. The inner error is the command's.
+fn arguments_of(
+    count: usize,
+    mut given: MultiValue,
+    limits: Limits,
+) -> mlua::Result<Result<Vec<Bytes>, &'static str>> {
+    if count == 0 {
+        return Ok(Err("ERR Please specify at least one argument for this redis lib call"));
     }
-    let argument = |value: Value| match value {
-        Value::String(string) => Ok(Bytes::copy_from_slice(&string.as_bytes())),
-        Value::Number(number) => Ok(Bytes::from(print_number(number))),
-        Value::Integer(number) => Ok(Bytes::from(number.to_string())),
-        _ => Err("ERR Lua redis lib command arguments must be strings or integers"),
-    };
-    args.into_iter().map(argument).collect()
-}
-
-fn redis_functions(lua: &Lua, resp3: Rc<Cell<bool>>) -> mlua::Result<Table> {
-    let table = lua.create_table()?;
-    let sha1hex = |lua: &Lua, mut args: MultiValue| {
-        let [text] = args.make_contiguous() else {
-            return Err(mlua::Error::runtime("wrong number of arguments"));
+    let (mut args, mut room) =
+        (Vec::with_capacity(count), convert::Room { bytes: limits.memory_bytes });
+    for position in 1..=count {
+        let value = match given.front() {
+            Some(Value::Table(all)) if count > DIRECT_ARGUMENTS_MAX => all.raw_get(position)?,
+            _ => given.pop_front().unwrap_or(Nil),
         };
-        let text = lua.coerce_string(text.clone())?;
-        let name = name_of(&text.map(|text| text.as_bytes().to_vec()).unwrap_or_default());
-        lua.create_string(name)
-    };
-    table.set("sha1hex", lua.create_function(move |lua, args| sha1hex(lua, args))?)?;
-    table.set(
-        "setresp",
-        lua.create_function(move |_, version: Value| {
-            match version {
-                Value::Number(2.0) | Value::Integer(2) => resp3.set(false),
-                Value::Number(3.0) | Value::Integer(3) => resp3.set(true),
-                _ => return Err(mlua::Error::runtime("RESP version must be 2 or 3.")),
-            }
-            Ok(())
-        })?,
-    )?;
-    table.set(
-        "log",
-        lua.create_function(|_, args: MultiValue| {
-            let mut args = args.into_iter();
-            let (level, text) = (args.next(), args.filter_map(|it| it.to_string().ok()));
-            let text = text.collect::<Vec<_>>().join(" ");
-            match level {
-                Some(Value::Number(3.0) | Value::Integer(3)) => tracing::warn!("script: {text}"),
-                _ => tracing::debug!("script: {text}"),
-            }
-            Ok(())
-        })?,
-    )?;
-    table.set("acl_check_cmd", lua.create_function(|_, _: MultiValue| Ok(true))?)?;
-    table.set("REDIS_VERSION", "7.2.6")?;
-    table.set("REDIS_VERSION_NUM", 0x0007_0206)?;
-    Ok(table)
+        args.push(match value {
+            Value::String(string) => room.copy(&string)?,
+            Value::Number(number) => Bytes::from(print_number(number)),
+            Value::Integer(number) => Bytes::from(number.to_string()),
+            _ => return Ok(Err("ERR Lua redis lib command arguments must be strings or integers")),
+        });
+    }
+    Ok(Ok(args))
 }
 
 /// The first line of an error, without what Lua puts around it.

@@ -2,13 +2,14 @@
 //!
 //! Lua computes `a ^ b` of numbers itself, with the C library's `pow`, whose last bit depends on processor and version,
 //! and nothing can be put in its place. So `a ^ b` becomes `a ^ arakoon_power ^ b`: the operator groups from the
-//! right, and that value's metamethod is asked both times (`prelude.lua`).
+//! right, and that value's metamethod is asked both times (`prelude/main.lua`).
 //!
-//! `return redis.call(..)` becomes `return (redis.call(..))`: otherwise the script's own frame would be gone when the
-//! command fails, and with it the line that the error is to name.
+//! `return redis.call(..)` becomes `return (redis.call(..))`, and so with its like: otherwise the script's own
+//! frame would be gone when the command fails, and with it the line that the error is to name.
 
 const POWER: &[u8] = b"^ arakoon_power ^";
-const CALLS: [&[u8]; 4] = [b"redis.call(", b"redis.pcall(", b"server.call(", b"server.pcall("];
+const FUNCTIONS: [&[u8]; 7] =
+    [b"call(", b"pcall(", b"acl_check_cmd(", b"log(", b"set_repl(", b"setresp(", b"sha1hex("];
 
 /// The script with both replaced.
 pub fn rewrite(script: &[u8]) -> Vec<u8> {
@@ -45,7 +46,7 @@ pub fn rewrite(script: &[u8]) -> Vec<u8> {
                 let length = rest.iter().take_while(|byte| is_word(**byte)).count();
                 let behind = &rest[length..];
                 let blanks = behind.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
-                let called = CALLS.iter().any(|call| behind[blanks..].starts_with(call));
+                let called = is_call(&behind[blanks..]);
                 if &rest[..length] == b"return" && called {
                     out.extend_from_slice(&rest[..length + blanks]);
                     out.push(b'(');
@@ -61,6 +62,12 @@ pub fn rewrite(script: &[u8]) -> Vec<u8> {
         at += skipped;
     }
     out
+}
+
+/// Whether a call of one of [`FUNCTIONS`] begins there.
+fn is_call(text: &[u8]) -> bool {
+    let function = text.strip_prefix(b"redis.").or_else(|| text.strip_prefix(b"server."));
+    function.is_some_and(|function| FUNCTIONS.iter().any(|name| function.starts_with(name)))
 }
 
 fn is_word(byte: u8) -> bool {

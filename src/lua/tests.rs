@@ -4,6 +4,10 @@ use super::*;
 struct Echo;
 
 impl Host for Echo {
+    fn knows(&self, args: &[Bytes]) -> bool {
+        args[0] != "unknown"
+    }
+
     fn seed(&self) -> u64 {
         0
     }
@@ -76,6 +80,12 @@ fn values_are_converted_as_in_redis() {
         ("return -2^2", Reply::Integer(-4)),
         ("return tostring({}) .. tostring(redis.call)", bulk("table: 0x0function: 0x0")),
         ("return select('#', unpack({1,2,3}))", Reply::Integer(3)),
+        ("return {double=2}", Reply::Double(2.0)),
+        ("return select(2, pcall(redis.call, 'fail'))", bulk("WRONGTYPE no")),
+        (
+            "local t = {} for i = 1, 7999 do t[i] = 'x' .. i end return #redis.call('a', 'b', unpack(t))",
+            Reply::Integer(8001),
+        ),
         ("return _G.KEYS[1]", bulk("k1")),
     ] {
         assert_eq!(run(script), reply, "{script}");
@@ -94,6 +104,14 @@ fn errors_say_where_they_come_from() {
             "ERR user_script:1: Script attempted to access nonexistent global variable 'nosuch'",
             1,
         ),
+        (
+            "return redis.acl_check_cmd('unknown')",
+            "ERR Invalid command passed to redis.acl_check_cmd()",
+            1,
+        ),
+        ("redis.log(9, 'x')", "ERR Invalid debug level.", 1),
+        ("redis.set_repl()", "ERR redis.set_repl() requires one argument.", 1),
+        ("\nstring.find('', '[')", "ERR user_script:2: malformed pattern (missing ']')", 2),
         ("x = 1", "ERR user_script:1: Attempt to modify a readonly table", 1),
         ("string.x = 1", "ERR user_script:1: Attempt to modify a readonly table", 1),
         ("redis.call({})", "ERR Lua redis lib command arguments must be strings or integers", 1),
@@ -151,6 +169,7 @@ fn a_script_that_is_stopped_cannot_go_on() {
     assert_eq!(run_in(&mut engine, "return 1"), Ok(Reply::Integer(1)));
 }
 
+mod isolation;
 mod libraries;
 
 #[test]

@@ -172,6 +172,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
 }
 
 impl Host for FromLog<'_, '_> {
+    fn knows(&self, args: &[Bytes]) -> bool {
+        known(args).is_some()
+    }
+
     fn seed(&self) -> u64 {
         self.keyspace.view().seed()
     }
@@ -264,6 +268,10 @@ impl<'v, 'a> OnView<'v, 'a> {
 }
 
 impl Host for OnView<'_, '_> {
+    fn knows(&self, args: &[Bytes]) -> bool {
+        known(args).is_some()
+    }
+
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
         self.view.take_kill_flag()
     }
