@@ -31,6 +31,8 @@ impl Compared {
                 Compared::Unordered
             }
             b"scan" | b"hscan" | b"sscan" | b"zscan" => Compared::Scan,
+            // Without keys, a script's arguments are the command that it relays.
+            b"eval" if args.len() > 3 && args[2] == "0" => Compared::of(&args[3..]),
             b"ttl" | b"pttl" => Compared::Lifetime,
             b"xinfo" if args.len() > 2 && args[1].eq_ignore_ascii_case(b"groups") => {
                 Compared::Groups

@@ -351,6 +351,9 @@ fn random_on_collections(random: &mut fastrand::Rng) -> Vec<Bytes> {
 
 /// A command that is usually right in form, sometimes with a word too many or too few.
 pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
+    if random.u8(..10) == 0 {
+        return random_script(random);
+    }
     if random.bool() {
         return random_on_collections(random);
     }
@@ -536,4 +539,33 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
         _ => (),
     }
     words.into_iter().map(|word| Bytes::from_static(word.as_bytes())).collect()
+}
+
+/// Their arguments are a command, and they answer what it does.
+const RELAYS: &[&str] = &[
+    "return redis.call(unpack(ARGV))",
+    "return redis.pcall(unpack(ARGV))",
+    "redis.setresp(3) return redis.call(unpack(ARGV))",
+];
+
+/// Of two keys and a value.
+const SCRIPTS: &[&str] = &[
+    "redis.call('set', KEYS[1], ARGV[1]) return redis.call('incr', KEYS[2])",
+    "redis.call('append', KEYS[1], 'x') return redis.error_reply('NOT ' .. ARGV[1] .. '.')",
+    "redis.call('del', KEYS[1])\nerror(ARGV[1])",
+    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[2]) end",
+    "return { pcall(redis.call, 'incrby', KEYS[1], ARGV[1]) }",
+    "return cjson.encode({ redis.call('mget', unpack(KEYS)), tonumber(ARGV[1]) })",
+    "return cmsgpack.pack(KEYS, ARGV[1]:match('^(%-?)(%d*)'))",
+    "redis.call('select', 1) return redis.call('exists', KEYS[1])",
+    "#!lua flags=no-writes\nreturn redis.call('del', KEYS[1])",
+];
+
+fn random_script(random: &mut fastrand::Rng) -> Vec<Bytes> {
+    if random.bool() {
+        let relay = ["eval", pick(random, RELAYS), "0"].map(Bytes::from);
+        return [relay.to_vec(), random_on_collections(random)].concat();
+    }
+    let parts = [&["eval", "eval", "eval_ro"], SCRIPTS, &["2"], KEYS, KEYS, VALUES];
+    parts.map(|words| Bytes::from(pick(random, words))).to_vec()
 }
