@@ -61,6 +61,8 @@ pub enum Behaviour {
     AsksForScripts,
     /// The first field of its reply is the function that runs on this node, which the session fills in.
     ShowsRunningFunction,
+    /// It may give the name of a function to other code.
+    LoadsFunctions,
     /// It forgets all scripts.
     ForgetsScripts,
     /// Nodes of the first version do not know it, unlike others of its group.

@@ -28,6 +28,10 @@ impl Writers {
         writers.insert(hash, now_us);
     }
 
+    pub fn forget(&self) {
+        self.0.lock().clear();
+    }
+
     pub fn contains(&self, script: &[u8], now_us: u64) -> bool {
         let hash = hash(script);
         self.0.lock().get(&hash).is_some_and(|at_us| now_us < at_us + WRITES_AGAIN_WITHIN_US)

@@ -215,9 +215,7 @@ impl Session {
             self.watches.clear();
             return self.refuse_transaction(&refusal, &transaction, out);
         }
-        if transaction.queue.iter().any(|queued| queued.spec.does(Behaviour::ForgetsScripts)) {
-            self.shared.scripts.seen.forget();
-        }
+        transaction.queue.iter().for_each(|queued| self.shared.scripts.before_update(queued.spec));
         let watch =
             |(db, key, version): (u8, &Bytes, _)| batch::Watch { db, key: key.clone(), version };
         let mut watches: Vec<batch::Watch> = self.watches.iter().map(watch).collect();

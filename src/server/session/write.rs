@@ -42,9 +42,7 @@ impl Session {
             }
             backend.put_in_order();
         }
-        if spec.does(Behaviour::ForgetsScripts) {
-            self.shared.scripts.seen.forget();
-        }
+        self.shared.scripts.before_update(spec);
         batch::encode_level(&mut self.items, spec.level(args));
         batch::encode_command(&mut self.items, self.db, args);
         self.count += 1;

@@ -87,7 +87,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "[REPLACE] function-code",
         summary: "Adds a library on all nodes and answers its name.",
         complexity: "O(N), N: bytes of the library",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::LoadsFunctions], ..More::NONE },
     },
     Spec {
         name: "function|delete",
@@ -171,7 +171,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
         summary: "Adds the libraries that FUNCTION DUMP answered, here or in Redis: all or none.",
         complexity: "O(N), N: bytes of the libraries",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::LoadsFunctions], ..More::NONE },
     },
     Spec {
         name: "function|kill",
