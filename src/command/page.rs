@@ -29,7 +29,10 @@ const OLD_NAMES: &[(&str, &str)] = &[
     ("expect_progress_possible", "AK.PROGRESS"),
     ("statistics", "AK.STATS, INFO"),
     ("version", "HELLO, INFO"),
-    ("user functions", "none"),
+    (
+        "user functions",
+        "`FUNCTION LOAD` and `FCALL`, or `EVAL`: Lua that reads and writes atomically on the server",
+    ),
 ];
 
 /// The page `docs/commands.md`; `examples`: a script of Arakoon's own commands with its replies.
