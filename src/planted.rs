@@ -157,11 +157,11 @@ pub fn plant(bug: Option<Bug>) {
 /// this fault is switched on.
 #[inline]
 pub fn noise(bug: Bug) -> u64 {
-    match plants(bug) {
+    if plants(bug) {
         #[cfg(feature = "planted-bugs")]
-        true => NOISE.replace(NOISE.get() + 1),
-        _ => 0,
+        return NOISE.replace(NOISE.get() + 1);
     }
+    0
 }
 
 /// Whether this fault is switched on. Always false in a release.

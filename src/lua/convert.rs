@@ -37,7 +37,8 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
         Reply::Null | Reply::NullArray => Ok(Value::Boolean(false)),
         Reply::Array(replies) | Reply::Push(replies) => array(replies),
         Reply::Set(replies) if resp3 => {
-            let set = lua.create_table_with_capacity(0, replies.len())?;
+            // A table that grows by itself has its keys in the order that it has in Redis.
+            let set = lua.create_table()?;
             for reply in replies {
                 set.raw_set(to_lua(lua, reply, true)?, true)?;
             }
@@ -45,7 +46,7 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
         }
         Reply::Set(replies) => array(replies),
         Reply::Map(pairs) | Reply::Keyed(pairs) if resp3 => {
-            let map = lua.create_table_with_capacity(0, pairs.len())?;
+            let map = lua.create_table()?;
             for (key, value) in pairs {
                 map.raw_set(to_lua(lua, key, true)?, to_lua(lua, value, true)?)?;
             }

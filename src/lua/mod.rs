@@ -414,7 +414,8 @@ fn arguments_of(
         };
         args.push(match value {
             Value::String(string) => room.copy(&string)?,
-            Value::Number(number) => Bytes::from(print_number(number)),
+            // The sum has no negative zero.
+            Value::Number(number) => Bytes::from(print_number(number + 0.0)),
             Value::Integer(number) => Bytes::from(number.to_string()),
             _ => return Ok(Err("ERR Lua redis lib command arguments must be strings or integers")),
         });

@@ -80,6 +80,8 @@ fn values_are_converted_as_in_redis() {
         ("return -2^2", Reply::Integer(-4)),
         ("return tostring({}) .. tostring(redis.call)", bulk("table: 0x0function: 0x0")),
         ("return select('#', unpack({1,2,3}))", Reply::Integer(3)),
+        ("return redis.call('x', tonumber('-0'))[2]", bulk("0")),
+        ("return rawget(redis, 'call') == redis.call", Reply::Integer(1)),
         ("return {double=2}", Reply::Double(2.0)),
         ("return select(2, pcall(redis.call, 'fail'))", bulk("WRONGTYPE no")),
         (

@@ -17,20 +17,20 @@ use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
-/// The row of a command, or of a subcommand where one is named.
-fn known(args: &[Bytes]) -> Option<&'static Spec> {
-    table::find_call(args).filter(|spec| spec.more.subcommands.is_empty() || args.len() == 1)
-}
-
 /// The row of a command that a script may call.
 fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
-    let spec = known(args);
-    let spec = spec.ok_or_else(|| Reply::error("ERR Unknown Redis command called from script"))?;
+    let spec = table::find_call(args);
+    let spec = spec.ok_or_else(|| Reply::error(UNKNOWN))?;
+    if !spec.more.subcommands.is_empty() && args.len() > 1 {
+        // No such subcommand. Of those that a session answers, scripts get none anyway.
+        let is_of_session = matches!(spec.kind, Kind::Connection(_));
+        return Err(Reply::error(if is_of_session { NOT_ALLOWED } else { UNKNOWN }));
+    }
     if spec.check_arity(args).is_err() {
         return Err(Reply::error("ERR Wrong number of args calling Redis command from script"));
     }
     if spec.has(Flag::NoScript) || spec.does(Behaviour::AnswersLater) {
-        return Err(Reply::error("ERR This Redis command is not allowed from script"));
+        return Err(Reply::error(NOT_ALLOWED));
     }
     if spec.group == Group::Stream && spec.waits(args).is_some() {
         let name = shown(&args[0]);
@@ -41,6 +41,8 @@ fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
     Ok(spec)
 }
 
+const UNKNOWN: &str = "ERR Unknown Redis command called from script";
+const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
 /// What a session would answer, where that is the same on every node.
@@ -65,7 +67,7 @@ fn of_session(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
         (Connection::Info, _) => {
             Reply::bulk("# Server\r\nredis_version:7.2.6\r\nredis_mode:standalone\r\n")
         }
-        _ => Reply::error("ERR This Redis command is not allowed from script"),
+        _ => Reply::error(NOT_ALLOWED),
     }
 }
 
@@ -173,7 +175,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 
 impl Host for FromLog<'_, '_> {
     fn knows(&self, args: &[Bytes]) -> bool {
-        known(args).is_some()
+        table::find_call(args).is_some()
     }
 
     fn seed(&self) -> u64 {
@@ -269,7 +271,7 @@ impl<'v, 'a> OnView<'v, 'a> {
 
 impl Host for OnView<'_, '_> {
     fn knows(&self, args: &[Bytes]) -> bool {
-        known(args).is_some()
+        table::find_call(args).is_some()
     }
 
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {

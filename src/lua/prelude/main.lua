@@ -21,7 +21,7 @@ local redis = rust.parts.redis(rust, base, globals)
 rust.parts.strings(rust, base, globals)
 
 for _, name in pairs({
-    "assert", "error", "getfenv", "ipairs", "rawequal", "rawget", "select", "tonumber", "type", "unpack", "_VERSION",
+    "assert", "error", "getfenv", "ipairs", "rawequal", "select", "tonumber", "type", "unpack", "_VERSION",
 }) do
     base[name] = _G[name]
 end

@@ -10,7 +10,7 @@ local READONLY = "Attempt to modify a readonly table"
 local CHECKED_AGAIN_KEYS_MAX = 32
 local ORDERED = { string = true, number = true, boolean = true }
 
--- Scripts get empty tables in place of lasting ones. These are they, with what `pairs` shows of each.
+-- Scripts get empty tables in place of lasting ones. These are they, with what `pairs` and `rawget` show of each.
 local contents_of = {}
 
 local function readonly()
@@ -37,7 +37,7 @@ local strong = {
 }
 
 base.setmetatable = function(t, ...)
-    if contents_of[t] then error(READONLY, 2) end
+    if contents_of[t] then error(READONLY, 0) end
     local meta = ...
     if type(meta) == "table" then
         if rawget(meta, "__mode") then rawset(meta, "__mode", nil) end
@@ -50,6 +50,10 @@ base.getmetatable = function(...)
     local meta = getmetatable(...)
     if meta == strong or meta == false and contents_of[...] then return nil end
     return meta
+end
+
+base.rawget = function(t, ...)
+    return rawget(contents_of[t] or t, ...)
 end
 
 base.rawset = function(t, ...)

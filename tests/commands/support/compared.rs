@@ -91,10 +91,14 @@ pub fn same(theirs: &Reply, ours: &Reply) -> bool {
 
 fn without_consumers(reply: Reply) -> Reply {
     let Reply::Array(mut groups) = reply else { return reply };
+    let name = Reply::bulk("consumers");
     for group in &mut groups {
         match group {
-            Reply::Array(fields) => drop(fields.drain(2..4)),
-            Reply::Map(fields) => drop(fields.remove(1)),
+            Reply::Array(fields) => {
+                *fields =
+                    fields.chunks(2).filter(|field| field[0] != name).flatten().cloned().collect();
+            }
+            Reply::Map(fields) => fields.retain(|field| field.0 != name),
             _ => (),
         }
     }
