@@ -562,11 +562,12 @@ impl<'a> Keyspace<'a> {
     }
 
     fn empty(&mut self, database: usize) {
+        // Also of an empty one, as in Redis: clients may keep that a key is not there.
+        self.note_all_changed();
         if self.meta.databases[database].keys == 0 {
             return;
         }
         self.swapped = true;
-        self.note_all_changed();
         let old = self.meta.databases[database].space;
         self.meta.databases[database] = Database::empty(self.meta.take_space());
         self.retire_unless_counted(old);
