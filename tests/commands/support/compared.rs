@@ -58,10 +58,12 @@ impl Compared {
                 theirs == ours
             }
             (Compared::Scan, Reply::Array(theirs), Reply::Array(ours)) => {
-                theirs.len() == 2
-                    && ours.len() == 2
-                    && theirs[0] == ours[0]
-                    && Compared::Unordered.same(&theirs[1], &ours[1])
+                let ([cursor, page], [our_cursor, our_page]) = (&theirs[..], &ours[..]) else {
+                    return false;
+                };
+                // A part of Redis' hash table is in an order that differs with each start.
+                *cursor != Reply::bulk("0")
+                    || cursor == our_cursor && Compared::Unordered.same(page, our_page)
             }
             (Compared::Lifetime, Reply::Integer(theirs), Reply::Integer(ours)) => {
                 theirs == ours || *theirs > 0 && *ours > 0 && theirs.abs_diff(*ours) < APART_MS
