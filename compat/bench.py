@@ -9,7 +9,9 @@
     compat/bench --keys 10000000            throughput, memory and start with many keys
     compat/bench --background               p99.9 beside heads, draining, and expiry
     compat/bench --delay 1ms                a network with that round trip between the nodes
-    compat/bench --types                    collections, streams and scripts: speed, memory, large keys
+    compat/bench --types                    collections, streams and scripts beside Redis
+    compat/bench --sizes                    large keys beside small ones
+    compat/bench --memory                   memory and disk for a million keys or elements
     compat/bench --waiting                  what large commands cost others; subscribers, clients that wait
     compat/bench --all                      all of these
     compat/bench --short                    a quick look, never a verdict
@@ -31,7 +33,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, plot, report
+from speed import by_size, by_type, experiments, held_up, memory, plot, report
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -40,7 +42,7 @@ KILLS = 20
 
 def parse():
     parser = argparse.ArgumentParser(
-        description=__doc__.splitlines()[0], epilog="Without any of the first nine: --redis.")
+        description=__doc__.splitlines()[0], epilog="Without any of those up to --all: --redis.")
     add = parser.add_argument
     add("--redis", action="store_true", help="all loads beside Redis")
     add("--etcd", action="store_true", help="beside three nodes of etcd")
@@ -50,6 +52,8 @@ def parse():
     add("--background", action="store_true", help="p99.9 beside heads, draining, and expiry")
     add("--delay", type=milliseconds, metavar="TIME", help="a round trip between the nodes, such as 1ms")
     add("--types", action="store_true", help="collections, streams and scripts")
+    add("--sizes", action="store_true", help="large keys beside small ones")
+    add("--memory", action="store_true", help="what a million keys or elements take")
     add("--waiting", action="store_true", help="what large commands cost others; clients that only wait")
     add("--all", action="store_true", help="all of these")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
@@ -57,7 +61,7 @@ def parse():
     add("--only", default="", metavar="TEXT",
         help='beside Redis, only loads with this in their names, such as "400 clients"')
     add("--engine", choices=["sled", "fjall"], default="sled")
-    add("--cache", default="64MiB", help="each node's cache [64MiB]")
+    add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
     add("--repetitions", type=int, default=5)
     add("--seconds", type=int, default=5, help="of each measurement [5]")
     add("--short", action="store_true", help="one repetition of 2 s each")
@@ -70,13 +74,13 @@ def parse():
     arguments = parser.parse_args()
     if arguments.all:
         arguments.redis = arguments.etcd = arguments.background = True
-        arguments.types = arguments.waiting = True
+        arguments.types = arguments.sizes = arguments.memory = arguments.waiting = True
         arguments.gap = arguments.gap or KILLS
         arguments.follower = "all"
         arguments.keys = arguments.keys or MANY_KEYS
         arguments.delay = arguments.delay or 1.0
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background
-              or arguments.delay or arguments.types or arguments.waiting)
+              or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting)
     if not (arguments.etcd or others):
         arguments.redis = True
     if not experiments.loads_named(arguments.only):
@@ -145,8 +149,10 @@ def measure(arguments):
         results["tables"] = []
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
-            results["tables"] += [by_size.by_size(setting, experiments.say),
-                                  by_size.memory(setting, experiments.say)]
+        if arguments.sizes:
+            results["tables"] += [by_size.by_size(setting, experiments.say)]
+        if arguments.memory:
+            results["tables"] += [memory.of_a_million(setting)]
         if arguments.waiting:
             results["tables"] += [held_up.by_large_commands(setting, experiments.say),
                                   held_up.by_waiting_clients(setting, experiments.say)]

@@ -82,7 +82,6 @@ class Cluster:
         machines that run this build and test at once. `delay_us`: of the network between the nodes, one way."""
         self.program = program
         self.directory = tempfile.TemporaryDirectory(prefix="arakoon-compat-", dir=parent)
-        root = Path(self.directory.name)
         ports = free_ports(6)
         self.nodes = [f"127.0.0.1:{port}" for port in ports[:3]]
         self.relay = Relay(delay_us, ports[3:]) if delay_us else None
@@ -93,8 +92,8 @@ class Cluster:
                 text += (
                     f'[[node]]\nname = "n{seat + 1}"\nclient = "{self.nodes[seat]}"\n'
                     f'peer = "127.0.0.1:{port}"\ndir = "n{seat + 1}"\n'
-                    f'engine = "{engine}"\ncache = "{cache}"\n'
-                )
+                    f'engine = "{engine}"\n'
+                ) + (f'cache = "{cache}"\n' if cache != "default" else "")
             self.config(own).write_text(text)
         self.processes = [None] * 3
         for seat in range(3):

@@ -1,12 +1,11 @@
-"""Large keys beside small ones, and what a million elements take."""
+"""Large keys beside small ones."""
 
 import random
-import shutil
+import statistics
 import time
 
 from speed.load import VALUE_BYTES
-from speed.processes import cpu_seconds, resident_bytes, settle
-from speed.servers import Redis
+from speed.processes import cpu_seconds, settle
 from speed.wire import command, connect, once
 
 VALUE = "x" * VALUE_BYTES
@@ -17,10 +16,8 @@ COST_MAX, STREAM_RATE_MIN = 3, 0.8
 # Elements in one command that fills a key.
 AT_ONCE = 10_000
 ADD_ENTRIES = "for i = ARGV[1], ARGV[2] do redis.call('xadd', KEYS[1], '1-' .. i, 'field', i) end"
-# What a node takes by itself on a machine of 24 GiB with three: a cache that does not hold the key is not the question.
-CACHE = "1GiB"
 # Commands that are sent together, and how many such blocks there are.
-BLOCK, BLOCKS = 1000, 50
+BLOCK, BLOCKS = 500, 100
 
 
 def fill(connection, count, words):
@@ -62,9 +59,17 @@ COMMANDS = {
     "LINDEX": "lindex KEY:list N",
     "LSET": "lset KEY:list N VALUE",
     "LPUSH": "lpush KEY:list VALUE",
-    "XADD": "xadd KEY:stream * field VALUE",
+    "LINSERT": "linsert KEY:list after VALUE VALUE",
     "XRANGE of 10": "xrange KEY:stream 1-N + count 10",
     "XREADGROUP": "xreadgroup group group one count 1 streams KEY:stream >",
+    "XADD": "xadd KEY:stream * field VALUE",
+}
+# Behind each block, so that keys keep their size and a group has something to read.
+BEHIND = {
+    "lpush": f"ltrim KEY:list {BLOCK} -1",
+    "linsert": f"ltrim KEY:list {BLOCK} -1",
+    "xreadgroup": "xgroup destroy KEY:stream group; xgroup create KEY:stream group 1-FROM",
+    "xadd": "xtrim KEY:stream maxlen SIZE",
 }
 SIZES = {"small": (SMALL, SMALL_STREAM), "large": (LARGE, LARGE_STREAM)}
 
@@ -72,7 +77,7 @@ SIZES = {"small": (SMALL, SMALL_STREAM), "large": (LARGE, LARGE_STREAM)}
 def by_size(setting, say):
     """One element of a collection of a million beside one of a hundred; the same of streams. What counts is the
     master's processor time, for streams the rate."""
-    cluster = setting.arakoon(cache=CACHE)
+    cluster = setting.arakoon(cache="default")
     rows = []
     try:
         with connect(cluster.address()) as connection:
@@ -89,7 +94,7 @@ def by_size(setting, say):
                 connection.sendall(command(*words.split()) + command("ping"))
                 answered(connection, words)
             for name, words in COMMANDS.items():
-                seen = [side(setting, cluster, connection, words, size) for size in SIZES]
+                seen = both_sizes(setting, cluster, connection, words)
                 (small_us, small_rate), (large_us, large_rate) = seen
                 cost, rate = large_us / small_us, large_rate / small_rate
                 passes = rate >= STREAM_RATE_MIN if name.startswith("X") else cost <= COST_MAX
@@ -101,37 +106,43 @@ def by_size(setting, say):
             "headings": [f"Blocks of {BLOCK:,}", "small: us", "large: us", "Ratio", "small: /s", "large: /s", "Ratio", ""],
             "rows": rows,
             "notes": f"Processor time of the master for a command. Collections have {SMALL} and {LARGE:,} elements, "
-                     f"streams {SMALL_STREAM:,} and {LARGE_STREAM:,} entries; caches of {CACHE}. Wanted: at most {COST_MAX} times the time, "
+                     f"streams {SMALL_STREAM:,} and {LARGE_STREAM:,} entries; default caches. Wanted: at most {COST_MAX} times the time, "
                      f"for streams at least {STREAM_RATE_MIN} of the rate.",
         }
     finally:
         cluster.stop()
 
 
-def side(setting, cluster, connection, words, size):
-    """The master's processor time for a command, in us, and how many were answered in a second: medians of turns."""
-    choose, (elements, entries) = random.Random(1), SIZES[size]
-    stream = "stream" in words
+def blocks_of(words, size):
+    choose, stream = random.Random(1), "stream" in words
+    count = SIZES[size][stream]
 
-    def one():
-        number = str(choose.randrange(entries if stream else elements) + stream)
-        return command(*(it.replace("KEY", size).replace("N12", number.zfill(12)).replace("VALUE", VALUE)
-                         .replace("N", number) for it in words.split()))
+    def one(line):
+        number = str(choose.randrange(count) + stream)
+        values = {"KEY": size, "N12": number.zfill(12), "N": number, "VALUE": VALUE, "SIZE": count,
+                  "FROM": choose.randrange(max(1, count - BLOCK))}
+        for name, value in values.items():
+            line = line.replace(name, str(value))
+        return command(*line.split())
 
-    blocks = [b"".join(one() for _ in range(BLOCK)) + command("ping") for _ in range(BLOCKS)]
-    master, turns = [cluster.parts()["master"], []]
+    behind = [it for it in BEHIND.get(words.split()[0], "").split(";") if it]
+    return [b"".join(map(one, [*[words] * BLOCK, *behind, "ping"])) for _ in range(BLOCKS)]
+
+
+def both_sizes(setting, cluster, connection, words):
+    """For each size the master's processor time for a command, in us, and how many were answered in a second: medians
+    of turns, which alternate."""
+    master, sides = cluster.parts()["master"], [(blocks_of(words, size), []) for size in SIZES]
     for _ in range(setting.repetitions):
-        if words.startswith("xreadgroup"):
-            once(connection, "xgroup", "setid", f"{size}:stream", "group", f"1-{choose.randrange(entries)}")
-        began, cpu, done = time.monotonic(), cpu_seconds(master), 0
-        while time.monotonic() < began + setting.seconds:
-            connection.sendall(blocks[done % BLOCKS])
-            answered(connection, words)
-            done += 1
-        turns.append(((cpu_seconds(master) - cpu) * 1e6, time.monotonic() - began, done * BLOCK))
-    middle = setting.repetitions // 2
-    return (sorted(cpu_us / count for cpu_us, _, count in turns)[middle],
-            sorted(count / elapsed for _, elapsed, count in turns)[middle])
+        for blocks, turns in sides:
+            began, cpu, done = time.monotonic(), cpu_seconds(master), 0
+            while time.monotonic() < began + setting.seconds:
+                connection.sendall(blocks[done % BLOCKS])
+                answered(connection, words)
+                done += 1
+            count = done * BLOCK
+            turns.append(((cpu_seconds(master) - cpu) * 1e6 / count, count / (time.monotonic() - began)))
+    return [[statistics.median(it) for it in zip(*turns)] for _, turns in sides]
 
 
 def answered(connection, words):
@@ -153,40 +164,3 @@ def fill_stream(connection, key, count):
     for first in range(1, count + 1, AT_ONCE):
         last = min(first + AT_ONCE, count + 1) - 1
         once(connection, "eval", ADD_ENTRIES, 1, key, first, last)
-
-
-def memory(setting, say):
-    """What a million elements take, in memory and on disk."""
-    directory, rows = setting.directory / "memory", []
-    for kind in ("hash", "list", "set", "sorted"):
-        cells = ["sorted set" if kind == "sorted" else kind]
-        directory.mkdir()
-        for start in (lambda: Redis(directory / "redis"), setting.arakoon):
-            server = start()
-            try:
-                pids = [pid for pids in server.parts().values() for pid in pids][:1]
-                before = resident_bytes(pids[0])
-                with connect(server.address()) as connection:
-                    fill(connection, LARGE, elements_of(kind, "key"))
-                settle([pid for pids in server.parts().values() for pid in pids], 60)
-                cells += [mib(resident_bytes(pids[0]) - before), mib(disk_bytes(server, directory))]
-            finally:
-                server.stop()
-        shutil.rmtree(directory)
-        rows.append(cells)
-        say("  ".join(cells))
-    return {
-        "title": "A million elements", "headings": ["Type", "Redis: memory MiB", "disk MiB", "one node: memory MiB", "disk MiB"],
-        "rows": rows,
-        "notes": f"Values of {VALUE_BYTES} bytes in hashes and lists, members of 19 in sets. Memory of a node is mostly its "
-                 "cache and changes that are not in the engine yet; its disk has log, head and store.",
-    }
-
-
-def disk_bytes(server, directory):
-    root = server.data(0) if hasattr(server, "data") else directory
-    return sum(path.stat().st_blocks * 512 for path in root.rglob("*") if path.is_file())
-
-
-def mib(size):
-    return f"{size / 2**20:,.0f}"

@@ -40,7 +40,7 @@ def beside_redis(setting, in_turns):
     servers = []
     try:
         servers += [Redis(directory / "redis")]
-        servers += [setting.arakoon()]
+        servers += [setting.arakoon(cache="default")]
         for server in servers:
             with connect(server.address()) as connection:
                 names = [once(connection, "script", "load", script, lines=2).split()[1].decode()

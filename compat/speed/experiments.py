@@ -147,10 +147,11 @@ def over_a_network(setting, delay_ms):
         for cluster in (far, near):
             load.fill(cluster.address())
         sync_ms = 1000 / syncs_per_second(setting.directory)
-        rows = {"steady": [], "far": [], "near": []}
+        rows = {"steady": [], "steady_near": [], "far": [], "near": []}
         for repetition in range(setting.repetitions):
             settle(all_pids([far, near]), setting.settle_s)
             rows["steady"].append(measure(load, far, steady, [near], setting.errors_allowed))
+            rows["steady_near"].append(measure(load, near, steady, [far], setting.errors_allowed))
             sides = [("far", far, near), ("near", near, far)]
             for name, cluster, other in sides if repetition % 2 == 0 else reversed(sides):
                 settle(all_pids([far, near]), setting.settle_s)

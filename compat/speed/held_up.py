@@ -9,7 +9,7 @@ import time
 from speed.by_size import LARGE, elements_of, fill
 from speed.processes import cpu_seconds, settle
 from speed.servers import Redis, stop_all
-from speed.wire import command, connect, once
+from speed.wire import command, connect, once, reply_to
 
 KEYS_AT_ONCE = 100_000
 SUBSCRIBERS, MESSAGES = 10_000, 200
@@ -42,11 +42,14 @@ class Others:
 
 def longest_ms(address, commands):
     """For others, while each of these is done."""
+    # Encoded beforehand: the other client's thread would wait for the interpreter meanwhile.
+    requests = [(words[0], command(*words)) for words in commands]
     with connect(address) as connection:
         others = Others(address)
         time.sleep(0.2)
-        for words in commands:
-            once(connection, *words)
+        for name, request in requests:
+            connection.sendall(request)
+            reply_to(connection, name)
         return others.stop()
 
 
@@ -56,7 +59,7 @@ def by_large_commands(setting, say):
     servers, rows = [], []
     try:
         servers += [Redis(directory / "redis")]
-        servers += [setting.arakoon()]
+        servers += [setting.arakoon(cache="default")]
         pairs = [it for number in range(KEYS_AT_ONCE) for it in (f"many:{number}", "x" * 100)]
         for server in servers:
             with connect(server.address()) as connection:

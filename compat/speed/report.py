@@ -185,6 +185,7 @@ def over_a_network(network, setting):
          mark(p50_ms <= p50_max)],
         ["the same: p99 ms", f"{p99_ms:.2f}", f"at most {P99_TIMES_P50 * p50_max:.2f}",
          mark(p99_ms <= P99_TIMES_P50 * p50_max)],
+        ["the same without the delay: p50 ms", f"{median(network['steady_near'], 'p50_us') / 1000:.2f}", "", ""],
         ["SET, 50 clients, pipeline 16: /s, of those without the delay", f"{far / near:.2f}",
          f"at least {NETWORK_RATIO}", mark(far / near >= NETWORK_RATIO)],
     ]

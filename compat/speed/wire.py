@@ -32,12 +32,17 @@ def exchange(connection, commands):
 def once(connection, *words, lines=1):
     """One command with a reply of so many lines."""
     connection.sendall(command(*words))
+    return reply_to(connection, words[0], lines)
+
+
+def reply_to(connection, name, lines=1):
+    """The reply of the command that was sent; an error ends the run."""
     reply = b""
     while reply.count(b"\r\n") < lines:
         more = connection.recv(1 << 16)
         if not more:
-            raise SystemExit(f"the server closed the connection after {words[0]}")
+            raise SystemExit(f"the server closed the connection after {name}")
         reply += more
         if reply.startswith(b"-"):
-            raise SystemExit(f"{words[0]}: {reply.decode()}")
+            raise SystemExit(f"{name}: {reply.decode()}")
     return reply
