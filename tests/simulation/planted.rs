@@ -263,8 +263,9 @@ pub fn of(seed: u64, name: &str) -> Plan {
 /// simulator finds them elsewhere, from here on.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
-        Bug::AcceptsLowerBallot => 95,
-        Bug::NominatesWhileServing => 26,
+        Bug::AcceptsLowerBallot => 153,
+        Bug::PromisesDuringLease => 127,
+        Bug::NominatesWhileServing => 95,
         _ => 0,
     }
 }
