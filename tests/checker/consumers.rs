@@ -359,7 +359,7 @@ impl Consumers {
     }
 }
 
-fn is_without_group(reply: &Reply) -> bool {
+pub fn is_without_group(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if text.starts_with("NOGROUP"))
 }
 

@@ -486,6 +486,13 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
 
 /// What the replies to an operation's requests say together.
 pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
+    // A pipeline is not atomic: where making the group was refused or is uncertain, the read may find none.
+    if let (Kind::Job(Job::Take { .. }), [made, read]) = (kind, &replies[..])
+        && consumers::is_without_group(read)
+        && !matches!(heard(kind, vec![made.clone()]), Heard::Reply(_))
+    {
+        return Heard::Refused { master: None };
+    }
     let read = matches!(kind, Kind::Watch { .. });
     let mut last = Reply::Null;
     for reply in replies {

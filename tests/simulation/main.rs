@@ -28,7 +28,7 @@ const SEEDS: std::ops::Range<u64> = 0..300;
 
 /// Seeds that once failed, and why. Changes to the simulator deal their chances anew, so each fault
 /// is also kept in another way: see `docs/testing.md`.
-const ONCE_FAILED: [(u64, &str); 15] = [
+const ONCE_FAILED: [(u64, &str); 16] = [
     (8539, "a life number was had twice"),
     (8577, "a life below one that was never admitted was not told so"),
     (35, "a new master's wall clock, half an hour wrong, became the log's"),
@@ -44,6 +44,7 @@ const ONCE_FAILED: [(u64, &str); 15] = [
     (393, "a view from before the mastership was answered once it had begun"),
     (149, "a handover by force to a node that was not there held updates back for ever"),
     (5526, "the check of the log's clock counted time that nodes kept under a later leader"),
+    (719, "the checker expected a group although XGROUP CREATE had not been acknowledged"),
 ];
 
 #[test]
