@@ -57,7 +57,10 @@ impl Reply {
             }
             Reply::Double(value) if resp3 => put_line(out, b',', format_double(*value).as_bytes()),
             Reply::Decimal(digits) if resp3 => put_line(out, b',', digits.as_bytes()),
-            Reply::Decimal(digits) => put_bulk(out, b'$', digits.as_bytes()),
+            Reply::BigNumber(digits) if resp3 => put_line(out, b'(', digits.as_bytes()),
+            Reply::Decimal(digits) | Reply::BigNumber(digits) => {
+                put_bulk(out, b'$', digits.as_bytes())
+            }
             Reply::Double(value) => put_bulk(out, b'$', format_double(*value).as_bytes()),
             Reply::Boolean(true) => {
                 out.extend_from_slice(if resp3 { b"#t\r\n" } else { b":1\r\n" })
@@ -66,10 +69,9 @@ impl Reply {
                 out.extend_from_slice(if resp3 { b"#f\r\n" } else { b":0\r\n" });
             }
             Reply::Verbatim(format, bytes) if resp3 => {
-                assert_eq!(format.len(), 3, "a verbatim format has three letters: {format:?}");
                 put_length(out, b'=', bytes.len() + 4);
                 out.reserve(bytes.len() + 6);
-                out.extend_from_slice(format.as_bytes());
+                out.extend_from_slice(format);
                 out.put_u8(b':');
                 out.extend_from_slice(bytes);
                 out.extend_from_slice(b"\r\n");
@@ -165,9 +167,14 @@ mod tests {
             (Reply::Double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"),
             (Reply::Decimal("1.50".to_owned()), "$4\r\n1.50\r\n", ",1.50\r\n"),
             (Reply::Double(f64::NEG_INFINITY), "$4\r\n-inf\r\n", ",-inf\r\n"),
+            (Reply::BigNumber("12".to_owned()), "$2\r\n12\r\n", "(12\r\n"),
             (Reply::Boolean(true), ":1\r\n", "#t\r\n"),
             (Reply::Boolean(false), ":0\r\n", "#f\r\n"),
-            (Reply::Verbatim("txt", Bytes::from_static(b"hi")), "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"),
+            (
+                Reply::Verbatim(*b"txt", Bytes::from_static(b"hi")),
+                "$2\r\nhi\r\n",
+                "=6\r\ntxt:hi\r\n",
+            ),
         ] {
             assert_eq!(encoded(&reply, Protocol::Resp2), resp2);
             assert_eq!(encoded(&reply, Protocol::Resp3), resp3);

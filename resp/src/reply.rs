@@ -45,7 +45,9 @@ pub enum Reply {
     /// `#t`; an integer in RESP2.
     Boolean(bool),
     /// Text with a three-letter format (`txt`, `mkd`); a bulk string in RESP2.
-    Verbatim(&'static str, Bytes),
+    Verbatim([u8; 3], Bytes),
+    /// An integer of any size, by its digits; a bulk string in RESP2.
+    BigNumber(String),
     /// Out-of-band data; an array in RESP2.
     Push(Vec<Reply>),
 }
@@ -73,6 +75,7 @@ impl Reply {
         let content: usize = match self {
             Reply::Bulk(bytes) | Reply::Verbatim(_, bytes) => bytes.len(),
             Reply::Simple(text) | Reply::Error(text) => text.len(),
+            Reply::BigNumber(digits) => digits.len(),
             Reply::Array(replies) | Reply::Set(replies) | Reply::Push(replies) => all(replies),
             Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::Keyed(pairs) => {
                 pairs.iter().map(|(one, other)| one.memory_bytes() + other.memory_bytes()).sum()

@@ -2,14 +2,13 @@
 //!
 //! Aggregates are kept on a stack of their own while their items arrive, so nesting is bounded and
 //! nothing is parsed twice. Left out: streamed strings and aggregates, which Redis never sends.
-//! Attributes are dropped. What `Reply` has no word for keeps its text: a big number and a verbatim
-//! text of an unknown format become bulk strings.
+//! Attributes are dropped.
 
 use std::borrow::Cow;
 
 use bytes::{Buf, Bytes, BytesMut};
 use redis_protocol::resp3;
-use redis_protocol::resp3::types::{BytesFrame, VerbatimStringFormat};
+use redis_protocol::resp3::types::BytesFrame;
 
 use crate::number::parse_integer;
 use crate::reply::Reply;
@@ -166,6 +165,11 @@ impl ReplyDecoder {
                     let bytes = buffer.split_to(length).freeze();
                     buffer.advance(2);
                     Reply::Bulk(bytes)
+                } else if let (b'=', &[a, b, c, b':', ..]) = (kind, &buffer[end + 2..whole - 2]) {
+                    Reply::Verbatim(
+                        [a, b, c],
+                        buffer.split_to(whole).freeze().slice(end + 6..whole - 2),
+                    )
                 } else {
                     decode_single(&buffer.split_to(whole).freeze())?
                 }
@@ -262,14 +266,8 @@ fn decode_single(bytes: &Bytes) -> Result<Reply, ReplyDecodeError> {
         BytesFrame::Null => Ok(Reply::Null),
         BytesFrame::Boolean { data, .. } => Ok(Reply::Boolean(data)),
         BytesFrame::Double { data, .. } => Ok(Reply::Double(data)),
-        BytesFrame::BigNumber { data, .. } => Ok(Reply::Bulk(data)),
+        BytesFrame::BigNumber { data, .. } => Ok(Reply::BigNumber(take_text(&data).into_owned())),
         BytesFrame::BlobError { data, .. } => Ok(Reply::Error(take_text(&data))),
-        BytesFrame::VerbatimString { data, format: VerbatimStringFormat::Text, .. } => {
-            Ok(Reply::Verbatim("txt", data))
-        }
-        BytesFrame::VerbatimString { data, format: VerbatimStringFormat::Markdown, .. } => {
-            Ok(Reply::Verbatim("mkd", data))
-        }
         _ => Err(Malformed("a value of RESP3")),
     }
 }

@@ -57,7 +57,7 @@ fn any_reply() -> impl Strategy<Value = Reply> {
         Just(Reply::NullArray),
         any::<f64>().prop_filter("equal to itself", |v| !v.is_nan()).prop_map(Reply::Double),
         any::<bool>().prop_map(Reply::Boolean),
-        bytes().prop_map(|text| Reply::Verbatim("txt", text)),
+        bytes().prop_map(|text| Reply::Verbatim(*b"txt", text)),
     ];
     leaf.prop_recursive(4, 30, 5, |inner| {
         let items = || prop::collection::vec(inner.clone(), 0..5);
@@ -74,7 +74,7 @@ fn any_reply() -> impl Strategy<Value = Reply> {
 fn attributes_big_numbers_and_blob_errors_are_understood() {
     let bytes = b"|1\r\n+ttl\r\n:3\r\n*2\r\n(123456789012345678901234567890\r\n!5\r\nERR x\r\n";
     let expected = Reply::Array(vec![
-        Reply::bulk(&b"123456789012345678901234567890"[..]),
+        Reply::BigNumber("123456789012345678901234567890".to_owned()),
         Reply::error("ERR x"),
     ]);
     assert_eq!(decode_pieces([&bytes[..]]), Ok(vec![expected]));

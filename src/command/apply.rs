@@ -192,11 +192,12 @@ pub fn apply_batch_observed(
     let mut first = true;
     let mut next = Next::default();
     while next.read(&mut batch, &mut applying.keyspace)? {
-        for NextItem { level, item, spec } in next.items.drain(..) {
+        for NextItem { level, script_seed, item, spec } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
                 applying.keyspace.next_item();
             }
             applying.level = level;
+            applying.keyspace.seed_scripts(script_seed);
             applying.keyspace.bound(level >= LEVEL_BOUNDED);
             let asked_for = matches!(item, Item::Command(_) | Item::Transaction { .. });
             applying.keyspace.act_for(asked_for.then_some(replies.len() as u32));
@@ -265,6 +266,7 @@ struct Next {
 
 struct NextItem {
     level: u8,
+    script_seed: Option<u64>,
     item: Item,
     /// Of a command by itself, if it is known.
     spec: Option<&'static Spec>,
@@ -284,7 +286,8 @@ impl Next {
                 }
                 Item::Clock { .. } | Item::Head | Item::Cluster(_) | Item::RealTime { .. } => {}
             }
-            self.items.push(NextItem { level: batch.level(), item, spec });
+            let (level, script_seed) = (batch.level(), batch.script_seed());
+            self.items.push(NextItem { level, script_seed, item, spec });
         }
         if self.rows.len() > 1 {
             keyspace.expect(&self.rows);

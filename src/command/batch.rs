@@ -12,6 +12,7 @@
 //!   6 short clock: expired_keys_max u16
 //!   7 cluster:     string, a `ClusterRecord`
 //!   8 real time:   by how much the log's clock is ahead of it, in ms: i64
+//!   9 seed:        u64 for its scripts, then an item of kind 1 or 2; behind the level, if there is one
 //! arguments:   number, then as many strings; the first is the command's name
 //! string:      number of bytes, then the bytes
 //! ```
@@ -39,6 +40,7 @@ const LEVEL: u8 = 5;
 const SHORT_CLOCK: u8 = 6;
 const CLUSTER: u8 = 7;
 const REAL_TIME: u8 = 8;
+const SEED: u8 = 9;
 
 /// Expired keys that a clock item deletes, unless it says fewer.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
@@ -127,6 +129,13 @@ pub fn encode_level(out: &mut BytesMut, level: u8) {
         out.put_u8(LEVEL);
         out.put_u8(level);
     }
+}
+
+/// Appends the seed with which the scripts of the item that follows were tried on a view. Were the log to draw anew, a
+/// write with a chance of p would have p squared.
+pub fn encode_seed(out: &mut BytesMut, seed: u64) {
+    out.put_u8(SEED);
+    out.put_u64(seed);
 }
 
 /// Appends a command.
@@ -256,6 +265,11 @@ impl Batch {
     pub fn level(&self) -> u8 {
         self.items.level
     }
+
+    /// Of the item that was read last, see [`encode_seed`].
+    pub fn script_seed(&self) -> Option<u64> {
+        self.items.script_seed
+    }
 }
 
 /// Encoded items being read, as a session wrote them.
@@ -264,12 +278,13 @@ pub struct Items {
     rest: Bytes,
     left: u32,
     level: u8,
+    script_seed: Option<u64>,
 }
 
 impl Items {
     /// Reads `count` items without a batch's header.
     pub fn new(items: Bytes, count: u32) -> Items {
-        Items { rest: items, left: count, level: 1 }
+        Items { rest: items, left: count, level: 1, script_seed: None }
     }
 
     /// The next item; `None` after the last.
@@ -288,6 +303,12 @@ impl Items {
             if self.level > LEVEL_MAX {
                 return Err(BatchError::UnknownLevel(self.level));
             }
+            kind = self.u8()?;
+        }
+        self.script_seed = None;
+        if kind == SEED {
+            let seed = self.rest.try_get_u64();
+            self.script_seed = Some(seed.map_err(|_| BatchError::Damaged("cut short in a seed"))?);
             kind = self.u8()?;
         }
         let item = match kind {

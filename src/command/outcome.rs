@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::keyspace::{Exceeded, Keyspace, ReadError, View};
+use crate::keyspace::{Allowance, Exceeded, Keyspace, ReadError, View};
 use crate::store::StoreError;
 
 /// Runs a read.
@@ -67,7 +67,11 @@ pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
 /// Runs a read and takes what its reply costs off what its view allows.
 pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreError> {
     let before = view.left();
-    let reply = read(view, args)?;
+    within_allowance(read(view, args)?, view, before)
+}
+
+/// Takes a reply off what its view allowed before; the error for that if it is too large.
+pub fn within_allowance(reply: Reply, view: &View, before: Allowance) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
         Err(ReadError::Exceeded(what)) => Ok(exceeded(what)),
         Err(ReadError::Store(error)) => Err(error),

@@ -100,7 +100,7 @@ impl Collection<'_, '_> {
         seek: Seek,
         action: Action,
     ) -> Result<Option<Found>, StoreError> {
-        let rows = &*self.keyspace.rows;
+        let rows = &self.keyspace.rows;
         let changed = self.trees[tree].change(form, seek, action, rows, &mut self.cache)?;
         self.changed |= changed.any();
         self.bytes = self.bytes.saturating_add_signed(changed.bytes);
@@ -131,8 +131,9 @@ impl Collection<'_, '_> {
             return Ok(());
         }
         let (place, next_node) = (self.cache.place(), self.cache.next_node());
-        std::mem::replace(&mut self.cache, Cache::new(place, next_node)).write(self.keyspace.rows);
-        let (rows, mut gone) = (&*self.keyspace.rows, NodeList::default());
+        std::mem::replace(&mut self.cache, Cache::new(place, next_node))
+            .write(&mut self.keyspace.rows);
+        let (rows, mut gone) = (&self.keyspace.rows, NodeList::default());
         let removed = places.end - places.start;
         self.trees[tree].remove_range(form, places, rows, &mut self.cache, &mut gone)?;
         self.keyspace.bury_below(place, &gone);
@@ -151,7 +152,7 @@ impl Collection<'_, '_> {
         form: Form,
         read: impl FnOnce(Reader<Changing>) -> Result<R, StoreError>,
     ) -> Result<R, StoreError> {
-        let nodes = Changing { rows: &*self.keyspace.rows, cache: &self.cache };
+        let nodes = Changing { rows: &self.keyspace.rows, cache: &self.cache };
         let Root { level, node } = &self.trees[tree];
         read(Reader { nodes: &nodes, form, level: *level, root: node.look() })
     }
@@ -350,7 +351,7 @@ impl Collection<'_, '_> {
             ..
         } = self;
         let (Place { space, id }, next_node) = (cache.place(), cache.next_node());
-        cache.write(keyspace.rows);
+        cache.write(&mut keyspace.rows);
         if news > 0 {
             keyspace.tell(key, news);
         }

@@ -22,7 +22,7 @@ use super::{Keyspace, key_row};
 use crate::keyspace::Stored;
 use crate::keyspace::tree::{Content, Id, NodeList, Place};
 use crate::planted::{Bug, plants};
-use crate::store::{Rows, StoreError};
+use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'G'];
 const QUEUE_BYTES: usize = 24;
@@ -141,7 +141,7 @@ impl Keyspace<'_> {
         let mut left = DELETED_PER_CLOCK_MAX;
         while left > 0 && self.meta.dead.first < self.meta.dead.next {
             let number = self.meta.dead.first;
-            let (place, mut nodes) = Dead::entry(self.rows, number)?;
+            let (place, mut nodes) = Dead::entry(&self.rows, number)?;
             // Otherwise the nodes have gone with the space.
             let mut databases = self.meta.databases.iter();
             let is_there = databases.any(|database| database.space == place.space);

@@ -10,7 +10,7 @@ use super::{
     DATABASES, Header, Keyspace, PREFIX_BYTES, Stored, TAG_DEADLINE, TAG_FIELD_DEADLINE, Type,
     deadline_row, index_row, key_row, prefix,
 };
-use crate::store::StoreError;
+use crate::store::{Rows, RowsMut, StoreError};
 
 /// A deleted field counts as so many keys, since nodes of three trees change: an estimate, not measured. All nodes
 /// must have the same number.

@@ -12,7 +12,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::{Keyspace, ReadError, View};
-use crate::store::StoreError;
+use crate::store::{RowsMut, StoreError};
 
 const LIBRARY: u8 = b'B';
 const FUNCTION: u8 = b'U';

@@ -37,6 +37,7 @@ mod allowance;
 mod changed;
 mod cluster;
 mod collection;
+mod counted;
 mod dead;
 mod elements;
 mod expiring;

@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use super::header::is_past;
 use super::{ChannelMessage, Header, Keyspace, Published, Type};
-use crate::store::{Rows, StoreError};
+use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'N'];
 

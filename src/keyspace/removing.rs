@@ -3,7 +3,7 @@
 use super::removals::{BOUND_BYTES_MAX, KEPT_MS, REMOVALS_MAX, Removal, hider, put_finished};
 use super::{Header, KeyRange, Keyspace, PREFIX_BYTES, Version, next_key, with_key_row};
 use crate::planted::{Bug, plants};
-use crate::store::StoreError;
+use crate::store::{Rows, RowsMut, StoreError};
 
 /// How a range was deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,7 +147,7 @@ impl Keyspace<'_> {
         if finished && removal.bounded {
             self.removals.remove(place);
             self.rows.delete(&Removal::row(removal.version));
-            put_finished(self.rows, &removal)?;
+            put_finished(&mut self.rows, &removal)?;
         } else {
             self.removals[place] = removal;
             self.put_removal(place);

@@ -8,7 +8,7 @@
 use std::ops::RangeInclusive;
 
 use super::{Keyspace, View};
-use crate::store::{Rows, StoreError};
+use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'X'];
 const MIB: u64 = 1 << 20;
@@ -65,7 +65,7 @@ impl View<'_> {
 impl Keyspace<'_> {
     /// What a script may use now.
     pub fn script_limits(&self) -> Result<ScriptLimits, StoreError> {
-        ScriptLimits::read(&*self.rows)
+        ScriptLimits::read(&self.rows)
     }
 
     /// From here on scripts may use this on all nodes.

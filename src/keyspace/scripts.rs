@@ -13,8 +13,9 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
+use super::counted::Held;
 use super::{Keyspace, ReadError, View};
-use crate::store::{Rows, StoreError};
+use crate::store::{Rows, RowsMut, StoreError};
 
 const PREFIX: [u8; 5] = [0, 0, 0, 0, b'S'];
 const PREFIX_END: [u8; 5] = [0, 0, 0, 0, b'S' + 1];
@@ -71,11 +72,54 @@ impl View<'_> {
 }
 
 impl Keyspace<'_> {
+    /// Runs a script, and undoes it if that fails. Unlike an undone part it uses up no versions and ids either: how
+    /// often a script is attempted, and how far it gets, differs between nodes.
+    pub fn attempt<T, E>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
+        let (database, counters) =
+            (self.database, (self.version, self.collections, self.expired_fields));
+        self.begin_part();
+        self.rows.held = Some(Held::default());
+        let result = run(self);
+        self.rows.held = None;
+        if result.is_ok() {
+            self.keep_part();
+        } else {
+            self.undo_part();
+            (self.version, self.collections, self.expired_fields) = counters;
+        }
+        self.database = database;
+        result
+    }
+
+    /// The work of the entry so far, in steps of an [`super::Allowance`]. What a script that may write adds to it is
+    /// the same on every node.
+    pub fn steps(&self) -> u64 {
+        self.rows.steps.get()
+    }
+
+    /// Of the long values that the running script has written, each as it is now: a short command can make one.
+    pub fn held_bytes(&self) -> u64 {
+        self.rows.held.as_ref().map_or(0, |held| held.bytes as u64)
+    }
+
+    /// The seed of the next item's first script that may write; each further one has the next number. `None`: they have
+    /// the entry's.
+    pub fn seed_scripts(&mut self, seed: Option<u64>) {
+        self.script_seed = seed;
+    }
+
+    /// See [`Keyspace::seed_scripts`].
+    pub fn next_script_seed(&mut self) -> u64 {
+        let seed = self.script_seed.unwrap_or_else(|| self.view().seed());
+        self.script_seed = Some(seed.wrapping_add(1));
+        seed
+    }
+
     /// From now on the script has this name.
     pub fn keep_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
         let row = row(name);
         if self.rows.get(&row)?.is_none() {
-            let count = script_count(&*self.rows)? + 1;
+            let count = script_count(&self.rows)? + 1;
             self.rows.put(&COUNT_ROW, count.to_be_bytes().to_vec().into());
             self.rows.put(&row, script.clone());
         }

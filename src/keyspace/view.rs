@@ -33,7 +33,7 @@ pub struct View<'a> {
     /// Of the log's clock before real time.
     ahead_ms: i64,
     now_ms: u64,
-    seed: u64,
+    seed: Cell<u64>,
     /// See [`View::latest`]; `None`: as the rows say.
     latest: Option<Option<Version>>,
     /// Within an entry: what is kept aside until its end.
@@ -42,6 +42,8 @@ pub struct View<'a> {
     removals: Vec<Removal>,
     due: Cell<bool>,
     left: Cell<Allowance>,
+    /// Within an entry: see [`super::Keyspace::steps`].
+    spent: Option<&'a Cell<u64>>,
     /// The reader shall do no more.
     stop: Option<&'a AtomicBool>,
     exceeded: Cell<Option<Exceeded>>,
@@ -92,10 +94,11 @@ impl<'a> View<'a> {
             clock_ms,
             ahead_ms,
             now_ms,
-            seed,
+            seed: Cell::new(seed),
             removals,
             due,
             left,
+            spent: None,
             stop,
             exceeded,
             hits,
@@ -115,9 +118,9 @@ impl<'a> View<'a> {
         let mut other = match self.entry {
             Some((meta, removals)) => {
                 let database = meta.databases[usize::from(database)];
-                View::of(self.rows, database, self.clock(), self.now_ms, self.seed, removals)
+                View::of(self.rows, database, self.clock(), self.now_ms, self.seed.get(), removals)
             }
-            None => View::open(self.rows, database, self.now_ms, self.seed)?,
+            None => View::open(self.rows, database, self.now_ms, self.seed.get())?,
         };
         (other.latest, other.stop) = (self.latest, self.stop);
         other.allow(self.left());
@@ -172,6 +175,7 @@ impl<'a> View<'a> {
         let Some(steps) = left.steps.checked_sub(steps).filter(|_| !stopped) else {
             return Err(self.exceed(Exceeded::Steps));
         };
+        self.spent.inspect(|spent| spent.update(|spent| spent + (left.steps - steps)));
         self.left.set(Allowance { steps, ..left });
         Ok(())
     }
@@ -211,6 +215,16 @@ impl<'a> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
 
+    /// The same, which adds the steps that it takes to these.
+    pub(super) fn counting(self, spent: &'a Cell<u64>) -> View<'a> {
+        View { spent: Some(spent), ..self }
+    }
+
+    /// From now on anything random is derived from this.
+    pub fn reseed(&self, seed: u64) {
+        self.seed.set(seed);
+    }
+
     /// No change that this view shows is newer, and whatever comes into being later will say so
     /// ([`Header::born`]); `None`: it will not, since the cluster is not upgraded yet.
     pub fn latest(&self) -> Result<Option<Version>, StoreError> {
@@ -224,7 +238,7 @@ impl<'a> View<'a> {
 
     /// What anything random is derived from: the same for the same entry on every node.
     pub fn seed(&self) -> u64 {
-        self.seed ^ (self.script.command.get() << 32)
+        self.seed.get() ^ (self.script.command.get() << 32)
     }
 
     /// The current time of the log, in ms since the epoch; what remaining lifetimes count from.

@@ -1,8 +1,11 @@
 //! Changing the keyspace, as one log entry does.
 
+use std::cell::Cell;
+
 use bytes::{Bytes, BytesMut};
 
 use super::changed::Touching;
+use super::counted::Counted;
 use super::dead::Dead;
 use super::meta::{DATABASES, Database, LogClock, Meta};
 use super::removals::{Removal, hider};
@@ -21,7 +24,7 @@ const EXPECTED_AT_ONCE: usize = 64;
 /// The keyspace while one log entry is applied. [`Keyspace::finish`] must be called at the end:
 /// counts and clock are kept aside until then.
 pub struct Keyspace<'a> {
-    pub(super) rows: &'a mut dyn RowsMut,
+    pub(super) rows: Counted<'a>,
     pub(super) meta: Meta,
     pub(super) database: usize,
     pub(super) version: Version,
@@ -38,6 +41,8 @@ pub struct Keyspace<'a> {
     upgraded: bool,
     /// What anything random in the entry is derived from.
     seed: u64,
+    /// See [`Keyspace::seed_scripts`].
+    pub(super) script_seed: Option<u64>,
     /// For new values.
     room: BytesMut,
     /// Collections that may have got an id.
@@ -95,7 +100,7 @@ impl<'a> Keyspace<'a> {
         let (upgraded, room, collections) = (false, BytesMut::new(), 0);
         let dead_before = meta.dead;
         Ok(Keyspace {
-            rows,
+            rows: Counted { uncounted: rows, steps: Cell::new(0), held: None },
             meta,
             database,
             version,
@@ -106,6 +111,7 @@ impl<'a> Keyspace<'a> {
             bounded,
             upgraded,
             seed,
+            script_seed: None,
             room,
             collections,
             dead_before,
@@ -138,7 +144,7 @@ impl<'a> Keyspace<'a> {
 
     /// See [`ClusterRecord::adopt`].
     pub fn adopt_cluster(&mut self, record: &ClusterRecord) -> Result<(), StoreError> {
-        record.adopt(self.rows)
+        record.adopt(&mut self.rows)
     }
 
     /// From here on the log's clock counts as so far ahead of real time.
@@ -268,13 +274,14 @@ impl<'a> Keyspace<'a> {
     /// The selected database as it is now.
     pub fn view(&self) -> View<'_> {
         let clock_ms = self.meta.clock_ms;
-        let rows: &dyn Rows = &*self.rows;
+        let rows: &dyn Rows = &*self.rows.uncounted;
         // Another one for each item.
         let seed = self.seed.wrapping_add(u64::from(self.version.place));
         let database = self.meta.databases[self.database];
         View::of(rows, database, self.clock(), clock_ms, seed, &self.removals)
             .up_to(self.upgraded.then_some(self.version))
             .among(&self.meta, &self.removals)
+            .counting(&self.rows.steps)
     }
 
     /// The key, if it is there. The row of one that is expired or hidden is deleted.
@@ -384,7 +391,7 @@ impl<'a> Keyspace<'a> {
         rooted.id = Id { index: self.version.index, number: self.collections };
         let copy = Place { space: self.now().space, id: rooted.id };
         let mut nodes = Vec::new();
-        content.all_nodes(&*self.rows, place, &mut |node, bytes| nodes.push((node, bytes)))?;
+        content.all_nodes(&self.rows, place, &mut |node, bytes| nodes.push((node, bytes)))?;
         nodes.into_iter().for_each(|(node, bytes)| self.rows.put(&copy.row(node), bytes));
         Ok(content.encode().into())
     }

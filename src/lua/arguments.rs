@@ -4,11 +4,10 @@ use mlua::{Error, Lua, LuaString, MultiValue, Result, Value};
 
 use super::numbers::to_i64;
 
-/// Values that a library may hold at once.
-///
-/// mlua has 8000 references, and compiled scripts take some. It must not depend on how many those are whether a script
-/// succeeds, so this leaves enough for all that a state keeps.
-pub const VALUES_MAX: usize = 6500;
+/// Values that a library may hold at once: Lua's limit for a function of C.
+pub const VALUES_MAX: usize = 8000;
+/// Of the running function as the script called it; what runs at level 0 is wrapped in that.
+const LEVEL: usize = 1;
 
 /// The arguments of one call. Positions begin at 1.
 pub struct Arguments<'a> {
@@ -29,8 +28,7 @@ impl<'a> Arguments<'a> {
         self.values.len()
     }
 
-    /// The value at a position, which is none for other functions from now on: a copy would need one more of mlua's
-    /// references, which are limited, and it panics when they are all used.
+    /// The value at a position, which is none for other functions from now on.
     pub fn take(&mut self, position: usize) -> Value {
         let value = position.checked_sub(1).and_then(|index| self.values.get_mut(index));
         value.map_or(Value::Nil, std::mem::take)
@@ -84,7 +82,7 @@ impl<'a> Arguments<'a> {
 
     /// The error for an argument that cannot be used.
     pub fn bad(&self, position: usize, text: &str) -> Error {
-        let name = self.lua.inspect_stack(0, |debug| {
+        let name = self.lua.inspect_stack(LEVEL, |debug| {
             let names = debug.names();
             (names.name.map(|name| name.into_owned()), names.name_what == Some("method"))
         });
@@ -108,39 +106,18 @@ impl<'a> Arguments<'a> {
 
 /// An error of the library's function that runs, with the place of its call.
 pub fn error(lua: &Lua, text: &str) -> Error {
-    let place = lua.inspect_stack(1, |debug| {
+    let place = lua.inspect_stack(LEVEL + 1, |debug| {
         let line = debug.current_line().filter(|line| *line > 0)?;
         Some(format!("{}:{line}: ", debug.source().short_src?))
     });
     Error::RuntimeError(format!("{}{text}", place.flatten().unwrap_or_default()))
 }
 
-/// What a script gets to see of an error: its text, where mlua raises an object.
-pub fn caught_text(lua: &Lua, value: Value) -> Result<Value> {
-    let Value::Error(error) = value else { return Ok(value) };
-    let mut cause = &*error;
-    while let Error::CallbackError { cause: inner, .. } = cause {
-        cause = inner;
-    }
-    let text = match cause {
-        Error::RuntimeError(text) => text.clone(),
-        Error::MemoryError(_) => "not enough memory".to_owned(),
-        other => other.to_string(),
-    };
-    lua.create_string(text.lines().next().unwrap_or_default()).map(Value::String)
-}
-
 /// The name of a value's type in Lua.
 pub fn type_name(value: &Value) -> &'static str {
     match value {
-        Value::LightUserData(_) | Value::Error(_) => "userdata",
+        Value::LightUserData(_) => "userdata",
         Value::Integer(_) => "number",
         other => other.type_name(),
     }
-}
-
-/// Whether tables order a key by its address, which differs between nodes.
-pub fn has_address(key: &Value) -> bool {
-    matches!(type_name(key), "table" | "function" | "thread")
-        || matches!(key, Value::UserData(_) | Value::Error(_))
 }

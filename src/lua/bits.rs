@@ -3,6 +3,7 @@
 use mlua::{Lua, MultiValue, Result, Table, Value};
 
 use super::arguments::Arguments;
+use super::interpreter::function;
 
 /// 2^52 + 2^51: added to a number, it leaves the nearest integer in the lowest bits.
 const TO_INTEGER: f64 = 6_755_399_441_055_744.0;
@@ -16,16 +17,16 @@ pub fn table(lua: &Lua) -> Result<Table> {
     let one: [(&str, OfOne); 3] =
         [("tobit", |bits| bits), ("bnot", |bits| !bits), ("bswap", u32::swap_bytes)];
     for (name, compute) in one {
-        let function = move |lua: &Lua, values| {
+        let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             Ok(compute(bits(&mut arguments, 1)?) as i32)
         };
-        table.set(name, lua.create_function(function)?)?;
+        table.set(name, function(lua, body)?)?;
     }
     let all: [(&str, OfTwo); 3] =
         [("band", |a, b| a & b), ("bor", |a, b| a | b), ("bxor", |a, b| a ^ b)];
     for (name, compute) in all {
-        let function = move |lua: &Lua, values| {
+        let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             let first = bits(&mut arguments, 1)?;
             // From the last: of several wrong arguments, that is the one that the error names.
@@ -34,7 +35,7 @@ pub fn table(lua: &Lua) -> Result<Table> {
             });
             result.map(|result: u32| result as i32)
         };
-        table.set(name, lua.create_function(function)?)?;
+        table.set(name, function(lua, body)?)?;
     }
     let shifts: [(&str, OfTwo); 5] = [
         ("lshift", |bits, by| bits << by),
@@ -44,14 +45,14 @@ pub fn table(lua: &Lua) -> Result<Table> {
         ("ror", u32::rotate_right),
     ];
     for (name, compute) in shifts {
-        let function = move |lua: &Lua, values| {
+        let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             let (bits, by) = (bits(&mut arguments, 1)?, bits(&mut arguments, 2)?);
             Ok(compute(bits, by & 31) as i32)
         };
-        table.set(name, lua.create_function(function)?)?;
+        table.set(name, function(lua, body)?)?;
     }
-    table.set("tohex", lua.create_function(to_hex)?)?;
+    table.set("tohex", function(lua, to_hex)?)?;
     Ok(table)
 }
 

@@ -9,13 +9,14 @@ use std::rc::Rc;
 use mlua::{Function, Lua, MultiValue, Result, Table, Value};
 
 use super::arguments::{Arguments, VALUES_MAX};
+use super::interpreter::{VALUE_COST, function, pay};
 
 /// Tables in tables, whatever a script sets. Each may be held with a key.
 const DEPTH_MAX: usize = VALUES_MAX / 2;
 
 /// What a script can set.
 #[derive(Clone, Copy)]
-struct Settings {
+pub struct Settings {
     /// Whether an excessively sparse array becomes an object. Otherwise it is an error.
     sparse_convert: bool,
     /// An array is that if its last index is more than its values times this. 0: never.
@@ -55,32 +56,25 @@ impl Default for Settings {
     }
 }
 
-/// The library. It has one function more than scripts may see: `reset` makes the settings the default ones again,
-/// since what one script sets must not be there for the next.
-pub fn table(lua: &Lua) -> Result<Table> {
-    let settings = Rc::new(Cell::new(Settings::default()));
-    let next = Rc::new(lua.globals().get("next")?);
-    let table = library(lua, next, settings.clone())?;
-    let reset = move |_: &Lua, ()| {
-        settings.set(Settings::default());
-        Ok(())
-    };
-    table.set("reset", lua.create_function(reset)?)?;
-    Ok(table)
+/// The library.
+pub fn table(lua: &Lua, settings: Rc<Cell<Settings>>) -> Result<Table> {
+    library(lua, Rc::new(lua.globals().get("next")?), settings)
 }
 
-/// `next` is Lua's: what scripts have by that name is another.
 fn library(lua: &Lua, next: Rc<Function>, settings: Rc<Cell<Settings>>) -> Result<Table> {
     let table = lua.create_table()?;
     let next_of_new = next.clone();
-    let new = move |lua: &Lua, _: MultiValue| library(lua, next_of_new.clone(), Rc::default());
+    let new = move |lua: &Lua, _: MultiValue| {
+        pay(lua, 100 * VALUE_COST)?;
+        library(lua, next_of_new.clone(), Rc::default())
+    };
     let of = settings.clone();
     let encode = move |lua: &Lua, values| {
         let mut arguments = Arguments::new(lua, values);
         one_argument(&arguments)?;
         encode::encode(lua, &next, of.get(), arguments.take(1))
     };
-    table.set("encode", lua.create_function(encode)?)?;
+    table.set("encode", function(lua, encode)?)?;
     let of = settings.clone();
     let decode = move |lua: &Lua, values| {
         let mut arguments = Arguments::new(lua, values);
@@ -88,7 +82,7 @@ fn library(lua: &Lua, next: Rc<Function>, settings: Rc<Cell<Settings>>) -> Resul
         let text = arguments.string(1)?;
         decode::decode(lua, of.get(), &text.as_bytes())
     };
-    table.set("decode", lua.create_function(decode)?)?;
+    table.set("decode", function(lua, decode)?)?;
     let setters: [(&str, usize, Setter); 7] = [
         ("encode_sparse_array", 3, set_sparse_array),
         ("encode_max_depth", 1, |arguments, settings| {
@@ -121,9 +115,9 @@ fn library(lua: &Lua, next: Rc<Function>, settings: Rc<Cell<Settings>>) -> Resul
             of.set(changed);
             results
         };
-        table.set(name, lua.create_function(setter)?)?;
+        table.set(name, function(lua, setter)?)?;
     }
-    table.set("new", lua.create_function(new)?)?;
+    table.set("new", function(lua, new)?)?;
     table.set("null", Value::NULL)?;
     table.set("_NAME", "cjson")?;
     table.set("_VERSION", "2.1.0")?;

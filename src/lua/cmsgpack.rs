@@ -2,7 +2,8 @@
 
 use mlua::{Function, Lua, LuaString, MultiValue, Result, Table, Value};
 
-use super::arguments::{Arguments, VALUES_MAX, error, has_address, type_name};
+use super::arguments::{Arguments, VALUES_MAX, error};
+use super::interpreter::{VALUE_COST, function, pay};
 use super::numbers::{from_f32, same_bits, to_f32, to_i32, to_i64};
 use super::output::Output;
 
@@ -13,11 +14,11 @@ const DEPTH_WRITTEN_MAX: usize = 16;
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
     let functions: [(&str, Function); 4] = [
-        ("pack", lua.create_function(pack)?),
-        ("unpack", lua.create_function(|lua, values| unpack(Arguments::new(lua, values), 0, 0))?),
+        ("pack", function(lua, pack)?),
+        ("unpack", function(lua, |lua, values| unpack(Arguments::new(lua, values), 0, 0))?),
         (
             "unpack_one",
-            lua.create_function(|lua, values| {
+            function(lua, |lua, values| {
                 let mut arguments = Arguments::new(lua, values);
                 let offset = arguments.integer_or(2, 0)?;
                 unpack(arguments, 1, offset)
@@ -25,7 +26,7 @@ pub fn table(lua: &Lua) -> Result<Table> {
         ),
         (
             "unpack_limit",
-            lua.create_function(|lua, values| {
+            function(lua, |lua, values| {
                 let mut arguments = Arguments::new(lua, values);
                 let (limit, offset) = (arguments.integer(2)?, arguments.integer_or(3, 0)?);
                 unpack(arguments, limit, offset)
@@ -46,7 +47,7 @@ fn pack(lua: &Lua, values: MultiValue) -> Result<LuaString> {
     if values.is_empty() {
         return Err(Arguments::new(lua, values).bad(0, "MessagePack pack needs input."));
     }
-    let mut output = Output::new(lua)?;
+    let mut output = Output::new(lua);
     for value in values {
         write(lua, &mut output, &value, 0)?;
     }
@@ -124,7 +125,7 @@ fn write_length(
 
 /// An array if the keys are the numbers from 1 on without a gap, and so for an empty table.
 fn write_table(lua: &Lua, output: &mut Output, table: &Table, depth: usize) -> Result<()> {
-    let (mut count, mut index_max, mut is_array, mut without_order) = (0_usize, 0, true, None);
+    let (mut count, mut index_max, mut is_array) = (0_usize, 0, true);
     table.for_each(|key: Value, _: bool| {
         count += 1;
         let index = match &key {
@@ -133,17 +134,11 @@ fn write_table(lua: &Lua, output: &mut Output, table: &Table, depth: usize) -> R
         };
         is_array &= index > 0;
         index_max = index_max.max(index);
-        without_order = without_order.or(has_address(&key).then(|| type_name(&key)));
-        Ok(())
+        pay(lua, VALUE_COST)
     })?;
     if is_array && index_max as usize == count {
         write_length(output, count, (0x90, 15), &[0xdc, 0xdd])?;
         return (1..=count).try_for_each(|index| write(lua, output, &table.raw_get(index)?, depth));
-    }
-    if let Some(kind) = without_order
-        && count > 1
-    {
-        return Err(error(lua, &format!("a table with keys of type {kind} has no order")));
     }
     write_length(output, count, (0x80, 15), &[0xde, 0xdf])?;
     table.for_each(|key: Value, value: Value| {
@@ -295,6 +290,7 @@ impl<'a> Reader<'a> {
     }
 
     fn part(&mut self) -> Result<Part> {
+        pay(self.lua, VALUE_COST)?;
         let head = self.number(1)? as u8;
         let value = match head {
             0x00..=0x7f => Value::Integer(i64::from(head)),

@@ -4,16 +4,23 @@ use bytes::Bytes;
 use mlua::{Error, Lua, LuaString, Result, Table, Value};
 use resp::Reply;
 
+use super::interpreter::{Interpreter, VALUE_COST, pay};
 use super::numbers::to_i64;
 use super::print_number;
 
 /// Tables in tables that become a reply.
 const DEPTH_MAX: usize = 100;
-/// What a part of a reply takes beside its strings; the same number on every node.
+/// What a part of a reply or command takes beside its strings; the same number on every node.
 const PART_BYTES: usize = 64;
+
+/// With the capacity that it would grow to by itself, as in Redis: the length of a table with holes depends on it.
+pub fn new_array(lua: &Lua, length: usize) -> Result<Table> {
+    lua.create_table_with_capacity(if length == 0 { 0 } else { length.next_power_of_two() }, 0)
+}
 
 /// A reply for a script, that asked for RESP3 or did not.
 pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
+    pay(lua, VALUE_COST)?;
     let string = |bytes: &[u8]| lua.create_string(bytes).map(Value::String);
     let field = |name: &str, value: Value| -> Result<Value> {
         let table = lua.create_table_with_capacity(0, 1)?;
@@ -21,9 +28,9 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
         Ok(Value::Table(table))
     };
     let array = |replies: Vec<Reply>| -> Result<Value> {
-        let table = lua.create_table_with_capacity(replies.len(), 0)?;
+        let table = new_array(lua, replies.len())?;
         for (index, reply) in replies.into_iter().enumerate() {
-            table.raw_set(index + 1, to_lua(lua, reply, resp3)?)?;
+            table.raw_seti(index + 1, to_lua(lua, reply, resp3)?)?;
         }
         Ok(Value::Table(table))
     };
@@ -69,9 +76,11 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
         Reply::Double(number) => string(print_number(number).as_bytes()),
         Reply::Boolean(truth) if resp3 => Ok(Value::Boolean(truth)),
         Reply::Boolean(truth) => Ok(Value::Number(f64::from(u8::from(truth)))),
+        Reply::BigNumber(digits) if resp3 => field("big_number", string(digits.as_bytes())?),
+        Reply::BigNumber(digits) => string(digits.as_bytes()),
         Reply::Verbatim(format, text) if resp3 => {
             let inner = lua.create_table_with_capacity(0, 2)?;
-            inner.raw_set("format", format)?;
+            inner.raw_set("format", string(&format)?)?;
             inner.raw_set("string", string(&text)?)?;
             field("verbatim_string", Value::Table(inner))
         }
@@ -85,7 +94,11 @@ pub struct Room {
 }
 
 impl Room {
-    fn take(&mut self, bytes: usize) -> Result<()> {
+    pub fn take_part(&mut self) -> Result<()> {
+        self.take(PART_BYTES)
+    }
+
+    pub fn take(&mut self, bytes: usize) -> Result<()> {
         let left = self.bytes.checked_sub(bytes);
         self.bytes = left.ok_or_else(|| Error::MemoryError("not enough memory".to_owned()))?;
         Ok(())
@@ -99,18 +112,21 @@ impl Room {
 }
 
 /// What a script returned. Only one that asked for RESP3 answers booleans as such.
-pub fn from_lua(value: Value, resp3: bool, bytes_max: usize) -> Result<Reply> {
-    Returned { resp3, room: Room { bytes: bytes_max } }.value(value, 0)
+pub fn from_lua(interpreter: &Interpreter, value: Value, resp3: bool) -> Result<Reply> {
+    Returned { interpreter, resp3, room: Room { bytes: interpreter.memory_bytes() } }
+        .value(value, 0)
 }
 
-struct Returned {
+struct Returned<'a> {
+    interpreter: &'a Interpreter,
     resp3: bool,
     room: Room,
 }
 
-impl Returned {
+impl Returned<'_> {
     fn value(&mut self, value: Value, depth: usize) -> Result<Reply> {
-        self.room.take(PART_BYTES)?;
+        self.room.take_part()?;
+        self.interpreter.pay(VALUE_COST)?;
         Ok(match value {
             _ if depth > DEPTH_MAX => Reply::error("ERR reached lua stack limit"),
             Value::String(string) => Reply::Bulk(self.room.copy(&string)?),
@@ -142,13 +158,14 @@ impl Returned {
             _ => {}
         }
         if let Some(digits) = self.line(table, "big_number")? {
-            return Ok(Reply::bulk(digits));
+            return Ok(Reply::BigNumber(digits));
         }
         if let Value::Table(verbatim) = table.raw_get("verbatim_string")?
-            && let Some(format) = self.line(&verbatim, "format")?
+            && let Value::String(format) = verbatim.raw_get("format")?
             && let Value::String(string) = verbatim.raw_get("string")?
         {
-            let format = if format == "mkd" { "mkd" } else { "txt" };
+            let format = format.as_bytes();
+            let format = std::array::from_fn(|at| format.get(at).copied().unwrap_or(b' '));
             return Ok(Reply::Verbatim(format, self.room.copy(&string)?));
         }
         if let Value::Table(map) = table.raw_get("map")? {

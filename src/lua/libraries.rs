@@ -1,12 +1,23 @@
-//! Libraries of functions, see `libraries.lua`.
+//! Libraries of functions: their code registers functions, before each call anew.
+//!
+//! While it runs it sees little more than `redis.register_function`. Its functions see what scripts do.
 
-use mlua::{Function, Lua, Nil, Table, Value};
-use resp::Reply;
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::Rc;
 
-use super::{Ended, Engine, Limits, Stop, message_of, name_of, prelude};
+use mlua::{Function, Lua, MultiValue, Result, Table, Value};
+
+use super::globals::strict;
+use super::interpreter::{Interpreter, VALUE_COST, function, pay};
+use super::redis::{self, refuse};
+
+/// In the order of their bits.
+const FLAGS: [&str; 5] =
+    ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
 /// A function that a library's code has registered.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Registered {
     /// Letters, digits and underscores.
     pub name: String,
@@ -16,55 +27,136 @@ pub struct Registered {
     pub flags: u8,
 }
 
-/// The functions of `libraries.lua`, for what the prelude has made.
-pub(super) fn functions(lua: &Lua, made: &Table) -> mlua::Result<Table> {
-    lua.load(include_str!("libraries.lua")).set_name(prelude::SOURCE).call(made)
+/// The functions of one library.
+#[derive(Default)]
+pub struct Loaded {
+    /// In the order of their registration.
+    pub functions: Vec<Registered>,
+    pub callbacks: Vec<Function>,
+    /// By names in lower case.
+    pub positions: HashMap<String, usize>,
 }
 
-impl Engine {
-    pub(super) fn compile_library(&mut self, code: &[u8]) -> Result<Function, Reply> {
-        self.compile("@user_function", &name_of(code), code).map_err(|error| {
-            Reply::error(format!("ERR Error compiling function: {}", message_of(&error)))
-        })
-    }
+/// Runs the code of libraries.
+pub struct Loader {
+    /// Of all libraries: an empty table, whose metatable shows `while_loading` or the globals.
+    pub environment: Table,
+    metatable: Table,
+    while_loading: Table,
+    /// `None` unless a library's code runs.
+    loading: Rc<RefCell<Option<Loaded>>>,
+}
 
-    /// Runs a library's code and answers the functions that it registers, in their order. The error is the reply.
-    pub fn load_library(
-        &mut self,
-        code: &[u8],
-        limits: Limits,
-    ) -> Result<Result<Vec<Registered>, Reply>, Stop> {
-        let compiled = match self.compile_library(code) {
-            Ok(compiled) => compiled,
-            Err(reply) => return Ok(Err(reply)),
-        };
-        let ended = self.limited(limits, None, |engine| {
-            let (load, run) = (&engine.load_library, &engine.run);
-            let (fine, value): (bool, Value) = run.call((Nil, Nil, Nil, load, compiled))?;
-            match value {
-                Value::Table(functions) if fine => registered(&functions).map(Ended::Value),
-                value => Ended::failed(value),
+impl Loader {
+    pub fn new(lua: &Lua) -> Result<Loader> {
+        let loading = Rc::new(RefCell::new(None));
+        let shared = loading.clone();
+        let register = move |lua: &Lua, values| match &mut *shared.borrow_mut() {
+            Some(loaded) => register(lua, loaded, values),
+            None => {
+                Err(refuse("redis.register_function can only be called on FUNCTION LOAD command"))
             }
-        })?;
-        let text = match ended {
-            Ok(Ended::Value(functions)) => return Ok(Ok(functions)),
-            Ok(Ended::OutOfMemory) => return Err(Stop::Memory),
-            Ok(Ended::Error { text, .. }) => text.replace(['\r', '\n'], " "),
-            Err(error) => message_of(&error),
         };
-        Ok(Err(Reply::error(format!("ERR Error registering functions: {text}"))))
+        let redis = strict(lua, redis::common_table(lua)?)?;
+        redis.set("register_function", function(lua, register)?)?;
+        let while_loading =
+            strict(lua, lua.create_table_from([("redis", &redis), ("server", &redis)])?)?;
+        let metatable = lua.create_table_from([("__index", &while_loading)])?;
+        let environment = lua.create_table()?;
+        environment.set_metatable(Some(metatable.clone()))?;
+        Ok(Loader { environment, metatable, while_loading, loading })
+    }
+
+    pub fn load(&self, lua: &Lua, code: &Function) -> Result<Loaded> {
+        let interpreter = Interpreter::of(lua);
+        interpreter.force(&self.metatable, "__index", &self.while_loading)?;
+        self.loading.replace(Some(Loaded::default()));
+        let result = interpreter.call(code, Some(&self.environment), ());
+        let loaded = self.loading.take().expect("libraries are loaded one at a time");
+        interpreter.force(&self.metatable, "__index", &lua.globals())?;
+        result.map(|_| loaded)
     }
 }
 
-fn registered(functions: &Table) -> mlua::Result<Vec<Registered>> {
-    let function = |function: mlua::Result<Table>| {
-        let function = function?;
-        let description: Option<mlua::LuaString> = function.raw_get("description")?;
-        Ok(Registered {
-            name: function.raw_get("name")?,
-            description: description.map(|text| text.as_bytes().to_vec()),
-            flags: function.raw_get("flags")?,
-        })
+fn register(lua: &Lua, loaded: &mut Loaded, values: MultiValue) -> Result<()> {
+    let (function, callback) = match &values.into_vec()[..] {
+        [Value::Table(named)] => named_arguments(lua, named)?,
+        [_] => {
+            return Err(refuse(
+                "calling redis.register_function with a single argument is only applicable to Lua table \
+                 (representing named arguments).",
+            ));
+        }
+        [name, callback] => {
+            let name =
+                text(lua, name, "first argument to redis.register_function must be a string")?;
+            let wrong = || refuse("second argument to redis.register_function must be a function");
+            (
+                Registered { name, ..Registered::default() },
+                callback.as_function().ok_or_else(wrong)?.clone(),
+            )
+        }
+        _ => return Err(refuse("wrong number of arguments to redis.register_function")),
     };
-    functions.sequence_values().map(function).collect()
+    let name = function.name.to_ascii_lowercase();
+    if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+        return Err(refuse(
+            "Library names can only contain letters, numbers, or underscores(_) and must be at least one \
+             character long",
+        ));
+    }
+    if loaded.positions.contains_key(&name) {
+        return Err(refuse("Function already exists in the library"));
+    }
+    loaded.positions.insert(name, loaded.functions.len());
+    loaded.functions.push(function);
+    loaded.callbacks.push(callback);
+    Ok(())
+}
+
+fn named_arguments(lua: &Lua, named: &Table) -> Result<(Registered, Function)> {
+    let (mut name, mut callback, mut description, mut flags) = (None, None, None, 0);
+    for pair in named.pairs::<Value, Value>() {
+        let (key, value) = pair?;
+        let key =
+            text(lua, &key, "named argument key given to redis.register_function is not a string")?;
+        let key = key.to_ascii_lowercase();
+        let must_be =
+            |kind| format!("{key} argument given to redis.register_function must be a {kind}");
+        match (&*key, value) {
+            ("function_name", value) => name = Some(text(lua, &value, &must_be("string"))?),
+            ("description", value) => description = Some(bytes(lua, &value, &must_be("string"))?),
+            ("callback", Value::Function(function)) => callback = Some(function),
+            ("callback", _) => return Err(refuse(&must_be("function"))),
+            ("flags", value) => flags = bits_of(lua, &value)?,
+            _ => return Err(refuse("unknown argument given to redis.register_function")),
+        }
+    }
+    let name =
+        name.ok_or_else(|| refuse("redis.register_function must get a function name argument"))?;
+    let callback =
+        callback.ok_or_else(|| refuse("redis.register_function must get a callback argument"))?;
+    Ok((Registered { name, description, flags }, callback))
+}
+
+fn bits_of(lua: &Lua, flags: &Value) -> Result<u8> {
+    const UNKNOWN: &str = "unknown flag given";
+    const NO_TABLE: &str =
+        "flags argument to redis.register_function must be a table representing function flags";
+    flags.as_table().ok_or_else(|| refuse(NO_TABLE))?.sequence_values().try_fold(0, |bits, flag| {
+        let flag = text(lua, &flag?, UNKNOWN)?;
+        let bit = FLAGS.iter().position(|known| known.eq_ignore_ascii_case(&flag));
+        Ok(bits | 1 << bit.ok_or_else(|| refuse(UNKNOWN))?)
+    })
+}
+
+/// Of a string or a number. A byte costs an instruction, which also bounds the memory of these copies.
+fn bytes(lua: &Lua, value: &Value, otherwise: &str) -> Result<Vec<u8>> {
+    let bytes = lua.coerce_string(value.clone())?.ok_or_else(|| refuse(otherwise))?.as_bytes();
+    pay(lua, VALUE_COST + bytes.len())?;
+    Ok(bytes.to_vec())
+}
+
+fn text(lua: &Lua, value: &Value, otherwise: &str) -> Result<String> {
+    Ok(String::from_utf8_lossy(&bytes(lua, value, otherwise)?).into_owned())
 }

@@ -5,8 +5,10 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use mlua::{Function, Lua, Result, Table};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::arguments::Arguments;
+use super::interpreter::function;
 use crate::planted::{Bug, noise};
 
 /// Of one number.
@@ -17,7 +19,6 @@ type OfTwo = fn(f64, f64) -> f64;
 #[derive(Clone, Default)]
 pub struct Random {
     state: Rc<Cell<u64>>,
-    is_drawn: Rc<Cell<bool>>,
 }
 
 const MASK: u64 = (1 << 48) - 1;
@@ -27,13 +28,7 @@ const RANDOM_MAX: f64 = 2_147_483_647.0;
 impl Random {
     /// Begins a run. Seeds that are close give first numbers that are not.
     pub fn begin(&self, seed: u64) {
-        self.seed((seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as i32);
-        self.is_drawn.set(false);
-    }
-
-    /// Whether this run has taken a number.
-    pub fn is_drawn(&self) -> bool {
-        self.is_drawn.get()
+        self.seed(xxh3_64(&seed.to_le_bytes()) as i32);
     }
 
     /// As `srand48` does.
@@ -44,14 +39,12 @@ impl Random {
     fn next(&self) -> u64 {
         let next = self.state.get().wrapping_mul(0x5_deec_e66d).wrapping_add(0xb) & MASK;
         self.state.set(next);
-        self.is_drawn.set(true);
         next >> 17
     }
 }
 
-/// What takes the place of functions in `math`.
-pub fn table(lua: &Lua, random: &Random) -> Result<Table> {
-    let table = lua.create_table()?;
+/// Replaces functions in `math`.
+pub fn replace(lua: &Lua, table: &Table, random: &Random) -> Result<()> {
     let one: [(&str, OfOne); 13] = [
         ("acos", libm::acos),
         ("asin", libm::asin),
@@ -70,29 +63,26 @@ pub fn table(lua: &Lua, random: &Random) -> Result<Table> {
     for (name, compute) in one {
         table.set(
             name,
-            lua.create_function(move |lua, values| {
-                Arguments::new(lua, values).number(1).map(compute)
-            })?,
+            function(lua, move |lua, values| Arguments::new(lua, values).number(1).map(compute))?,
         )?;
     }
     let two: [(&str, OfTwo); 2] = [("atan2", libm::atan2), ("pow", power)];
     for (name, compute) in two {
-        let function = move |lua: &Lua, values| {
+        let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             Ok(compute(arguments.number(1)?, arguments.number(2)?))
         };
-        table.set(name, lua.create_function(function)?)?;
+        table.set(name, function(lua, body)?)?;
     }
     table.set("random", random_function(lua, random.clone())?)?;
     let random = random.clone();
     table.set(
         "randomseed",
-        lua.create_function(move |lua, values| {
+        function(lua, move |lua, values| {
             random.seed(Arguments::new(lua, values).integer(1)? as i32);
             Ok(())
         })?,
-    )?;
-    Ok(table)
+    )
 }
 
 fn power(base: f64, exponent: f64) -> f64 {
@@ -100,7 +90,7 @@ fn power(base: f64, exponent: f64) -> f64 {
 }
 
 fn random_function(lua: &Lua, random: Random) -> Result<Function> {
-    lua.create_function(move |lua, values| {
+    function(lua, move |lua, values| {
         let mut arguments = Arguments::new(lua, values);
         let part = (random.next() % RANDOM_MAX as u64) as f64 / RANDOM_MAX;
         let (low, high) = match arguments.count() {

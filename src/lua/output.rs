@@ -1,45 +1,35 @@
 //! What a library writes before it becomes a string of the script.
 
-use mlua::{Error, Lua, LuaString, Result};
+use std::rc::Rc;
 
-/// Parts between two times that the script pays for them.
-const PARTS_AT_ONCE: u32 = 10_000;
-/// What the script pays: so many instructions of Lua's machine, which the engine counts. Each part takes about as long
-/// as ten.
-const PAY: &str = "for _ = 1, 10 * ... do end";
+use mlua::{Lua, LuaString, Result};
 
-/// Bytes that are never more than the script's memory has room for: a small table that is in itself many times can
+use super::convert::Room;
+use super::interpreter::Interpreter;
+
+/// What a part costs beside its bytes, in instructions.
+const PART_COST: usize = 4;
+
+/// Bytes that are never more than the script's limit of memory: a small table that is in itself many times can
 /// make a text of any length. For the same reason it costs instructions to write much.
 pub struct Output<'a> {
     lua: &'a Lua,
     bytes: Vec<u8>,
-    bytes_max: usize,
-    parts: u32,
+    interpreter: Rc<Interpreter>,
+    room: Room,
 }
 
 impl<'a> Output<'a> {
-    pub fn new(lua: &'a Lua) -> Result<Output<'a>> {
-        // mlua tells the limit only to those who set another.
-        let limit = lua.set_memory_limit(0)?;
-        lua.set_memory_limit(limit)?;
-        let bytes_max = match limit {
-            0 => usize::MAX,
-            limit => limit.saturating_sub(lua.used_memory()),
-        };
-        Ok(Output { lua, bytes: Vec::new(), bytes_max, parts: 0 })
+    pub fn new(lua: &'a Lua) -> Output<'a> {
+        let interpreter = Interpreter::of(lua).clone();
+        let room = Room { bytes: interpreter.memory_bytes() };
+        Output { lua, bytes: Vec::new(), interpreter, room }
     }
 
     pub fn push(&mut self, bytes: &[u8]) -> Result<()> {
-        if bytes.len() > self.bytes_max - self.bytes.len() {
-            return Err(Error::MemoryError("not enough memory".to_owned()));
-        }
+        self.room.take(bytes.len())?;
         self.bytes.extend_from_slice(bytes);
-        self.parts += 1;
-        if self.parts == PARTS_AT_ONCE {
-            self.parts = 0;
-            self.lua.load(PAY).call::<()>(PARTS_AT_ONCE)?;
-        }
-        Ok(())
+        self.interpreter.pay(PART_COST + bytes.len() / 16)
     }
 
     pub fn len(&self) -> usize {

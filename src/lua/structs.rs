@@ -3,6 +3,7 @@
 use mlua::{Lua, LuaString, MultiValue, Result, Table, Value};
 
 use super::arguments::{Arguments, VALUES_MAX};
+use super::interpreter::{VALUE_COST, function, pay};
 use super::numbers::{from_f32, same_bits, to_f32, to_u64};
 use super::output::Output;
 
@@ -14,9 +15,9 @@ const ALIGNMENT: usize = 8;
 /// The library.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
-    table.set("pack", lua.create_function(pack)?)?;
-    table.set("unpack", lua.create_function(unpack)?)?;
-    table.set("size", lua.create_function(size)?)?;
+    table.set("pack", function(lua, pack)?)?;
+    table.set("unpack", function(lua, unpack)?)?;
+    table.set("size", function(lua, size)?)?;
     Ok(table)
 }
 
@@ -28,9 +29,10 @@ struct Format<'a> {
 }
 
 impl<'a> Format<'a> {
-    fn new(text: &'a [u8]) -> Format<'a> {
+    fn new(lua: &Lua, text: &'a [u8]) -> Result<Format<'a>> {
+        pay(lua, text.len())?;
         let end = text.iter().position(|byte| *byte == 0).unwrap_or(text.len());
-        Format { text: &text[..end], big_endian: false, align_max: 1 }
+        Ok(Format { text: &text[..end], big_endian: false, align_max: 1 })
     }
 
     /// The next option, and the size that it has in itself.
@@ -115,10 +117,10 @@ fn pack(lua: &Lua, values: MultiValue) -> Result<LuaString> {
     let mut arguments = Arguments::new(lua, values);
     let format = arguments.string(1)?;
     let format = format.as_bytes();
-    let mut format = Format::new(&format);
+    let mut format = Format::new(lua, &format)?;
     // The error for an argument that is missing says nil.
     arguments.end_with_nil();
-    let mut output = Output::new(lua)?;
+    let mut output = Output::new(lua);
     let mut position = 2;
     while let Some((option, size)) = format.next(&arguments)? {
         let padding = format.padding(output.len(), option, size);
@@ -168,7 +170,7 @@ fn unpack(lua: &Lua, values: MultiValue) -> Result<MultiValue> {
     let mut arguments = Arguments::new(lua, values);
     let (format, data) = (arguments.string(1)?, arguments.string(2)?);
     let (format, data) = (format.as_bytes(), data.as_bytes());
-    let mut format = Format::new(&format);
+    let mut format = Format::new(lua, &format)?;
     let start = arguments.integer_or(3, 1)?;
     if start == 0 {
         return Err(arguments.bad(3, "offset must be 1 or greater"));
@@ -213,7 +215,8 @@ fn unpack(lua: &Lua, values: MultiValue) -> Result<MultiValue> {
                 results.push_back(Value::String(lua.create_string(string)?));
             }
             b's' => {
-                let end = rest.iter().position(|byte| *byte == 0);
+                let end = memchr::memchr(0, rest);
+                pay(lua, VALUE_COST + end.unwrap_or(rest.len()) / 64)?;
                 let end = end.ok_or_else(|| arguments.error("unfinished string in data"))?;
                 results.push_back(Value::String(lua.create_string(&rest[..end])?));
                 size = end + 1;
@@ -230,7 +233,7 @@ fn size(lua: &Lua, values: MultiValue) -> Result<f64> {
     let mut arguments = Arguments::new(lua, values);
     let format = arguments.string(1)?;
     let format = format.as_bytes();
-    let mut format = Format::new(&format);
+    let mut format = Format::new(lua, &format)?;
     let mut position = 0;
     while let Some((option, size)) = format.next(&arguments)? {
         position += format.padding(position, option, size);

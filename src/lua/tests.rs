@@ -1,5 +1,9 @@
 use super::*;
 
+mod isolation;
+mod libraries;
+mod limits;
+
 /// Answers what tests ask for.
 struct Echo;
 
@@ -18,13 +22,14 @@ impl Host for Echo {
             b"nil" => Reply::Null,
             b"status" => Reply::OK,
             b"double" => Reply::Double(1.5),
+            b"panic" => panic!("a broken invariant"),
             b"stop" => return Err(Stopped),
             _ => Reply::Array(args.into_iter().map(Reply::Bulk).collect()),
         })
     }
 }
 
-const LIMITS: Limits = Limits { instructions: 10_000_000, memory_bytes: 16 << 20 };
+const LIMITS: Limits = Limits::new(10_000_000, 16 << 20);
 
 fn run_in(engine: &mut Engine, script: &str) -> Result<Reply, Stop> {
     let (name, script) = (name_of(script.as_bytes()), script.as_bytes());
@@ -78,7 +83,10 @@ fn values_are_converted_as_in_redis() {
         ("return 2^3^2", Reply::Integer(512)),
         ("return tostring(2^0.5)", bulk("1.4142135623731")),
         ("return -2^2", Reply::Integer(-4)),
-        ("return tostring({}) .. tostring(redis.call)", bulk("table: 0x0function: 0x0")),
+        (
+            "return tostring({}) .. tostring(redis.call)",
+            bulk("table: 0x00000002function: 0x00000001"),
+        ),
         ("return select('#', unpack({1,2,3}))", Reply::Integer(3)),
         ("return redis.call('x', tonumber('-0'))[2]", bulk("0")),
         ("return rawget(redis, 'call') == redis.call", Reply::Integer(1)),
@@ -88,6 +96,12 @@ fn values_are_converted_as_in_redis() {
             "local t = {} for i = 1, 7999 do t[i] = 'x' .. i end return #redis.call('a', 'b', unpack(t))",
             Reply::Integer(8001),
         ),
+        ("return {big_number='12'}", Reply::BigNumber("12".into())),
+        (
+            "return {verbatim_string={format='md', string='x'}}",
+            Reply::Verbatim(*b"md ", "x".into()),
+        ),
+        ("return setmetatable({}, {__pow = function(_, b) return b end}) ^ 7", Reply::Integer(7)),
         ("return _G.KEYS[1]", bulk("k1")),
     ] {
         assert_eq!(run(script), reply, "{script}");
@@ -114,6 +128,17 @@ fn errors_say_where_they_come_from() {
         ("redis.log(9, 'x')", "ERR Invalid debug level.", 1),
         ("redis.set_repl()", "ERR redis.set_repl() requires one argument.", 1),
         ("\nstring.find('', '[')", "ERR user_script:2: malformed pattern (missing ']')", 2),
+        (
+            "return pairs()",
+            "ERR user_script:1: bad argument #1 to 'pairs' (table expected, got no value)",
+            1,
+        ),
+        (
+            "('a'):find()",
+            "ERR user_script:1: bad argument #1 to 'find' (string expected, got no value)",
+            1,
+        ),
+        ("local call = redis.call\nreturn call('fail')", "WRONGTYPE no", 2),
         ("x = 1", "ERR user_script:1: Attempt to modify a readonly table", 1),
         ("string.x = 1", "ERR user_script:1: Attempt to modify a readonly table", 1),
         ("redis.call({})", "ERR Lua redis lib command arguments must be strings or integers", 1),
@@ -147,15 +172,6 @@ fn nothing_is_left_for_the_next_script_and_random_numbers_begin_anew() {
 }
 
 #[test]
-fn what_has_no_order_is_refused() {
-    assert!(error("for k in pairs({[{}]=1}) do end").contains("has no order"));
-    assert_eq!(
-        run("local n = 0; for k in pairs({a=1, b=2, 3}) do n = n + 1 end; return n"),
-        Reply::Integer(3)
-    );
-}
-
-#[test]
 fn a_script_that_is_stopped_cannot_go_on() {
     let mut engine = Engine::new();
     for script in [
@@ -170,9 +186,6 @@ fn a_script_that_is_stopped_cannot_go_on() {
     assert_eq!(run_in(&mut engine, grows), Err(Stop::Memory));
     assert_eq!(run_in(&mut engine, "return 1"), Ok(Reply::Integer(1)));
 }
-
-mod isolation;
-mod libraries;
 
 #[test]
 fn a_script_cannot_leave_anything_in_an_environment() {

@@ -9,6 +9,7 @@ const APPEND_BOTH: &str = "
     local time = redis.call('time')
     local seen = { redis.call('get', 'digest') or '', time[1], time[2], math.random(1e9) }
     for name in pairs({ a = 1, [KEYS[1]] = 2, [ARGV[1]] = 3, [0.5] = 4 }) do seen[#seen + 1] = name end
+    for key, n in pairs({ [{}] = 1, [seen] = 2, [type] = 3 }) do seen[#seen + 1] = tostring(key) .. n end
     seen[#seen + 1] = string.format('%.17g %.17g', ARGV[1] ^ 0.37, math.sin(ARGV[1]))
     redis.call('set', 'digest', redis.sha1hex(table.concat(seen, ' ')))
     return { redis.call('append', KEYS[1], ARGV[1]), redis.call('append', KEYS[2], ARGV[1]) }";

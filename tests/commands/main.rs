@@ -4,6 +4,7 @@ mod compatibility;
 mod differential;
 mod events;
 mod info_fields;
+mod lua;
 mod page;
 mod programs;
 mod read_ahead;

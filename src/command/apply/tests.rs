@@ -398,3 +398,29 @@ fn an_assertion_that_is_malformed_undoes_from_its_level_on() {
         assert_eq!(crate::keyspace::Meta::read(&rows).unwrap().databases[0].keys, keys);
     }
 }
+
+/// A state that holds much gives a script up early, and a new one runs it again.
+#[test]
+fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
+    let script = "for i = 1, 50 do
+        for j = 1, 20 do redis.call('rpush', 'list' .. i, ('x'):rep(500) .. math.random()) end
+        local _ = ARGV[1] .. i
+    end";
+    let eval = |items: &mut BytesMut, script: &str, argument_bytes| {
+        let call = ["eval", script, "0", &"x".repeat(argument_bytes)]
+            .map(|word| Bytes::from(word.to_owned()));
+        encode_command(items, 0, &call);
+    };
+    let rows_after = |garbage_bytes| {
+        let [mut before, mut items] = [(); 2].map(|()| BytesMut::new());
+        eval(&mut before, "return 1", garbage_bytes);
+        apply_batch(1, &seal(1, 0, 1, &[before]), &mut Map::default(), Replies::Wanted).unwrap();
+        eval(&mut items, script, 2 << 20);
+        encode_command(&mut items, 0, &args("dbsize"));
+        let mut rows = Map::default();
+        let applied = apply_batch(1, &seal(1, 0, 2, &[items]), &mut rows, Replies::Wanted).unwrap();
+        assert_eq!(applied.replies, [Reply::Null, Reply::Integer(50)]);
+        rows
+    };
+    assert!(rows_after(0) == rows_after(20 << 20));
+}

@@ -12,10 +12,13 @@ use crate::command::outcome::{Failure, Read, run_read};
 use crate::command::parse::{NOT_AN_INTEGER, command_bytes, integer, parse_db, shown, wrong_arity};
 use crate::command::spec::{Behaviour, Flag, Group, Kind, Spec};
 use crate::command::table;
-use crate::keyspace::{Allowance, Keyspace, LogClock, View};
+use crate::keyspace::{Allowance, Keyspace, LogClock, ScriptLimits, View};
 use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
+
+/// What a step of a command in the log counts as, in instructions: so many of the slowest take as long.
+const STEP_COST: u64 = 25;
 
 /// The row of a command that a script may call.
 fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
@@ -121,6 +124,10 @@ pub(super) struct FromLog<'k, 'a> {
     writable: Writable,
     /// How many it has called.
     commands: u64,
+    limits: ScriptLimits,
+    /// [`Keyspace::steps`] that are paid for.
+    paid_steps: u64,
+    seed: u64,
     failure: Option<Failure>,
 }
 
@@ -128,12 +135,16 @@ impl<'k, 'a> FromLog<'k, 'a> {
     pub(super) fn new(
         keyspace: &'k mut Keyspace<'a>,
         read_only: bool,
-        written_bytes: u64,
+        limits: ScriptLimits,
+        seed: u64,
     ) -> FromLog<'k, 'a> {
         FromLog {
+            limits,
+            paid_steps: keyspace.steps(),
+            seed,
             keyspace,
             read_only,
-            writable: Writable { bytes: written_bytes },
+            writable: Writable { bytes: limits.written_bytes },
             commands: 0,
             failure: None,
         }
@@ -144,7 +155,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
         self.failure.take()
     }
 
-    fn run(&mut self, spec: &Spec, args: &[Bytes]) -> Result<Reply, StoreError> {
+    fn run(&mut self, spec: &Spec, args: &[Bytes]) -> Result<Reply, Failure> {
         match spec.kind {
             Kind::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Kind::Write { check, apply } => {
@@ -153,12 +164,17 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 }
                 // A key must not have one version twice.
                 self.keyspace.next_item();
-                apply(self.keyspace, args)
+                Ok(apply(self.keyspace, args)?)
             }
             Kind::Read(read) => {
                 self.keyspace.note_read(spec.keys_of(args));
-                let view = self.keyspace.view();
-                view.for_script(self.commands, || read_for_script(spec, read, &view, args))
+                let (steps, reply_bytes) =
+                    (self.limits.instructions / STEP_COST, self.limits.memory_bytes);
+                let view = self.keyspace.view().allowing(Allowance { steps, reply_bytes });
+                view.reseed(self.seed);
+                let reply =
+                    view.for_script(self.commands, || read_for_script(spec, read, &view, args))?;
+                view.exceeded().map_or(Ok(reply), |what| Err(Failure::Exceeded(what)))
             }
             Kind::Connection(Connection::Select) => Ok(select(args, |db| self.keyspace.select(db))),
             Kind::Connection(command) => Ok(match command.message(args) {
@@ -179,7 +195,12 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn seed(&self) -> u64 {
-        self.keyspace.view().seed()
+        self.seed
+    }
+
+    fn take_instructions(&mut self) -> usize {
+        let before = std::mem::replace(&mut self.paid_steps, self.keyspace.steps());
+        ((self.paid_steps - before) * STEP_COST) as usize
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
@@ -190,7 +211,7 @@ impl Host for FromLog<'_, '_> {
         self.commands += 1;
         let changes = self.keyspace.changes();
         let reply = self.run(spec, &args).map_err(|error| {
-            self.failure = Some(error.into());
+            self.failure = Some(error);
             Stopped
         })?;
         if matches!(reply, Reply::Error(_)) && self.keyspace.changes() != changes {
@@ -200,7 +221,11 @@ impl Host for FromLog<'_, '_> {
         if spec.is_write() || spec.publishes() {
             self.writable.take(&args)?;
         }
-        Ok(reply)
+        if self.keyspace.held_bytes() > self.limits.written_bytes {
+            Err(Stopped)
+        } else {
+            Ok(reply)
+        }
     }
 }
 
@@ -245,7 +270,6 @@ impl<'v, 'a> OnView<'v, 'a> {
         &mut self,
         run: impl FnOnce(&View) -> Result<Option<Reply>, Failure>,
     ) -> Result<Reply, Stopped> {
-        self.commands += 1;
         let run = |view: &View| view.for_script(self.commands, || run(view));
         let reply_bytes = self.view.left().reply_bytes;
         let result = match self.database {
@@ -287,6 +311,7 @@ impl Host for OnView<'_, '_> {
             Ok(spec) => spec,
             Err(reply) => return Ok(reply),
         };
+        self.commands += 1;
         match spec.kind {
             Kind::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Kind::Write { check, .. } => {

@@ -7,14 +7,10 @@ use resp::Reply;
 
 use super::host::{FromLog, OnView, Why};
 use crate::command::outcome::{Failure, Outcome};
-use crate::keyspace::{Keyspace, ScriptLimits, View};
+use crate::keyspace::{Allowance, Exceeded, Keyspace, ScriptLimits, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
-/// Of the memory that a script may use, the part that it may use in a state that others have used before. The whole
-/// decides; the part only has to be reached by whatever reaches the whole, although the state has garbage of others in it
-/// or collects it at another moment.
-const MEMORY_PART: usize = 4;
-/// Instructions for one step of an allowance, about as long.
+/// Instructions that a view allows for one step: so many of the quickest take as long.
 const INSTRUCTIONS_OF_STEP: u64 = 200;
 
 /// For EVAL_RO and FCALL_RO of what has flags, and not `no-writes`.
@@ -39,20 +35,31 @@ pub(super) struct Job<'a> {
 
 pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     let limits = keyspace.script_limits()?;
-    let whole = of_lua(limits);
-    let part = Limits { memory_bytes: whole.memory_bytes / MEMORY_PART, ..whole };
-    let first = with_engine(|engine| attempt(engine, keyspace, job, part, limits.written_bytes))?;
-    let ended = match first {
-        Err(Stop::Memory) => {
-            attempt(&mut Engine::new(), keyspace, job, whole, limits.written_bytes)?
-        }
+    let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
+    let seed = keyspace.next_script_seed();
+    // What it wrote before an error of its own stays, as in Redis.
+    let mut attempt = |engine: &mut Engine, of_lua| {
+        keyspace.attempt(|keyspace| {
+            let mut host = FromLog::new(keyspace, job.read_only, limits, seed);
+            let ended = engine.run(job.program, job.keys, job.arguments, of_lua, &mut host);
+            ended.map_err(|stop| (stop, host.take_failure()))
+        })
+    };
+    let ended = match with_engine(|engine| attempt(engine, whole.cautious())) {
+        Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
         ended => ended,
     };
-    Ok(ended.unwrap_or_else(|stop| exceeded(stop, limits)))
-}
-
-fn of_lua(limits: ScriptLimits) -> Limits {
-    Limits { instructions: limits.instructions, memory_bytes: limits.memory_bytes as usize }
+    match ended {
+        Ok(reply) => Ok(reply),
+        Err((stop, None)) => Ok(exceeded(stop, limits)),
+        Err((_, Some(Failure::Exceeded(Exceeded::Steps)))) => {
+            Ok(exceeded(Stop::Instructions, limits))
+        }
+        Err((_, Some(Failure::Exceeded(Exceeded::ReplyBytes)))) => {
+            Ok(exceeded(Stop::Memory, limits))
+        }
+        Err((_, Some(failure))) => Err(failure),
+    }
 }
 
 fn exceeded(stop: Stop, limits: ScriptLimits) -> Reply {
@@ -70,52 +77,29 @@ fn exceeded(stop: Stop, limits: ScriptLimits) -> Reply {
     })
 }
 
-/// Runs it in a part of its own, which is undone if it does not end by itself. What it wrote before an error of its
-/// own stays, as in Redis.
-fn attempt(
-    engine: &mut Engine,
-    keyspace: &mut Keyspace,
-    job: &Job,
-    limits: Limits,
-    written_bytes: u64,
-) -> Result<Result<Reply, Stop>, Failure> {
-    let database = keyspace.selected();
-    keyspace.begin_part();
-    let mut host = FromLog::new(keyspace, job.read_only, written_bytes);
-    let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
-    let failure = host.take_failure();
-    match ended {
-        Err(_) => keyspace.undo_part(),
-        Ok(_) => keyspace.keep_part(),
-    }
-    keyspace.select(database);
-    failure.map_or(Ok(ended), Err)
-}
-
 /// Runs it on a view; `None`: it is to write.
 pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failure> {
-    let instructions = view.left().steps.saturating_mul(INSTRUCTIONS_OF_STEP);
+    let steps = view.left().steps;
+    let instructions = steps.saturating_mul(INSTRUCTIONS_OF_STEP);
     let allowed = view.script_limits()?;
-    let whole = of_lua(allowed);
-    let limits = Limits { instructions: instructions.min(whole.instructions), ..whole };
+    let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
     let mut host = OnView::new(view, job.read_only, allowed.written_bytes);
-    let (ended, drew_random) = with_engine(|engine| {
+    let (ended, used) = with_engine(|engine| {
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
-        (ended, engine.drew_random())
+        (ended, engine.instructions_used())
     });
+    // For the scripts behind it in a transaction.
+    let steps = view.left().steps.min(steps.saturating_sub(used / INSTRUCTIONS_OF_STEP));
+    view.allow(Allowance { steps, ..view.left() });
     if ended.is_err() {
         view.take_published();
     }
     match (ended, host.why()) {
-        // The log draws anew. Were only those runs repeated that write, a write with chance p would have p squared.
-        (Ok(reply), _) if drew_random && !job.read_only && !matches!(reply, Reply::Error(_)) => {
-            Ok(None)
-        }
         (Ok(reply), _) => Ok(Some(reply)),
         (Err(_), Some(Why::Writes)) => Ok(None),
         (Err(_), Some(Why::Failed(failure))) => Err(failure),
         (Err(stop), None) => {
-            if stop == Stop::Instructions && limits.instructions < whole.instructions {
+            if stop == Stop::Instructions && instructions < allowed.instructions {
                 // It was the view's limit: more may be allowed on another thread.
                 view.spend(u64::MAX)?;
             }

@@ -4,6 +4,7 @@ use mlua::{Error, Lua, LuaString, Result, Table, Value};
 
 use super::{DEPTH_MAX, Settings};
 use crate::lua::arguments::error;
+use crate::lua::interpreter::{VALUE_COST, pay};
 use crate::lua::numbers;
 
 /// Reads a text, up to a zero byte.
@@ -11,6 +12,7 @@ pub fn decode(lua: &Lua, settings: Settings, text: &[u8]) -> Result<Value> {
     if text.len() >= 2 && text[..2].contains(&0) {
         return Err(error(lua, "JSON parser does not support UTF-16 or UTF-32"));
     }
+    pay(lua, text.len() / 4)?;
     let mut decoder = Decoder { lua, settings, text, at: 0, token_at: 0, string: Vec::new() };
     let value = decoder.value()?;
     match decoder.next() {
@@ -59,6 +61,7 @@ impl Decoder<'_> {
         let mut open: Vec<Open> = Vec::new();
         let mut token = self.next();
         loop {
+            pay(self.lua, VALUE_COST)?;
             let mut value = match token {
                 Token::String => Value::String(self.lua.create_string(&self.string)?),
                 Token::Number(number) => Value::Number(number),

@@ -3,16 +3,15 @@
 use mlua::{Function, Lua, LuaString, Result, Table, Value};
 
 use super::{DEPTH_MAX, Invalid, Settings};
-use crate::lua::arguments::{error, has_address, type_name};
+use crate::lua::arguments::{error, type_name};
+use crate::lua::interpreter::{VALUE_COST, pay};
 use crate::lua::numbers::{print, to_i32};
 use crate::lua::output::Output;
 
 /// Writes a value. `next` is Lua's.
 pub fn encode(lua: &Lua, next: &Function, settings: Settings, value: Value) -> Result<LuaString> {
-    let mut encoder = Encoder { lua, next, settings, output: Output::new(lua)?, open: Vec::new() };
-    if let Err(error) = encoder.write_all(value) {
-        return Err(encoder.first_error(error));
-    }
+    let mut encoder = Encoder { lua, next, settings, output: Output::new(lua), open: Vec::new() };
+    encoder.write_all(value)?;
     encoder.output.finish()
 }
 
@@ -123,7 +122,7 @@ impl Encoder<'_> {
                 None => is_array = false,
             }
             count += 1;
-            Ok(())
+            pay(self.lua, VALUE_COST)
         })?;
         if !is_array {
             return Ok(None);
@@ -138,24 +137,6 @@ impl Encoder<'_> {
         }
         // Indexes beyond those of C's `int` make an object.
         Ok(Some(index_max).filter(|length| *length > 0))
-    }
-
-    /// The error that all nodes see. Keys with an address cannot be written, but what else is wrong may come before
-    /// them or not: they have no order.
-    fn first_error(&self, error: mlua::Error) -> mlua::Error {
-        for open in &self.open {
-            let mut kind = None;
-            let searched = open.table.for_each(|key: Value, _: bool| {
-                if has_address(&key) {
-                    kind = kind.max(Some(type_name(&key)));
-                }
-                Ok(())
-            });
-            if let (Ok(()), Some(kind)) = (searched, kind) {
-                return refuse_kind(self.lua, kind, WRONG_KEY);
-            }
-        }
-        error
     }
 }
 
@@ -206,6 +187,7 @@ fn write_number(lua: &Lua, output: &mut Output, settings: Settings, value: &Valu
             Invalid::Written => {}
         }
     }
+    pay(lua, if number == f64::from(to_i32(number)) { VALUE_COST } else { 8 * VALUE_COST })?;
     output.push(print(number, settings.number_digits as usize).as_bytes())
 }
 

@@ -46,28 +46,16 @@ fn settings_of_a_script_end_with_it() {
 }
 
 #[test]
-fn errors_do_not_depend_on_the_order_of_addresses() {
-    let wrong = "{[{}] = 1, [{}] = tostring, a = tostring, b = 0/0, c = 2}";
-    for (call, expected) in [
-        ("cjson.encode({x = %})", "Cannot serialise table: table key must be a number or string"),
-        ("cmsgpack.pack(%)", "a table with keys of type table has no order"),
-    ] {
-        let text = error(&format!("return {}", call.replace('%', wrong)));
-        assert!(text.starts_with(&format!("ERR user_script:1: {expected}")), "{text}");
-    }
-}
-
-#[test]
 fn compiled_scripts_leave_room_for_results() {
     let mut engine = Engine::new();
-    for number in 0..COMPILED_MAX - 1 {
+    for number in 0..engine::COMPILED_MAX - 1 {
         engine.check(format!("return {number}").as_bytes()).expect("it can be compiled");
     }
-    let strings = "return select('#', struct.unpack(('s'):rep(6500), ('x\\0'):rep(6500)))";
-    assert_eq!(run_in(&mut engine, strings), Ok(Reply::Integer(6501)));
+    let strings = "return select('#', struct.unpack(('s'):rep(7900), ('x\\0'):rep(7900)))";
+    assert_eq!(run_in(&mut engine, strings), Ok(Reply::Integer(7901)));
     let nested = "cjson.decode_max_depth(5000)
         return {pcall(cjson.decode, ('{\"a\":'):rep(5000))}";
-    let text = "Found too many nested data structures (3251) at character 16251";
+    let text = "Found too many nested data structures (4001) at character 20001";
     let expected = Reply::Array(vec![Reply::Null, Reply::bulk(text.to_owned())]);
     assert_eq!(run_in(&mut engine, nested), Ok(expected));
 }

@@ -95,7 +95,7 @@ pub(in crate::server) fn nodes(node: &NodeInfo) -> Reply {
     let topology = Topology::of(node);
     let lines: String =
         topology.members.iter().map(|member| line(node, &topology, member) + "\n").collect();
-    Reply::Verbatim("txt", Bytes::from(lines))
+    Reply::Verbatim(*b"txt", Bytes::from(lines))
 }
 
 /// CLUSTER REPLICAS and SLAVES
@@ -137,7 +137,7 @@ pub(in crate::server) fn info(node: &NodeInfo) -> Reply {
         topology.members.len(),
         epoch = node.epoch,
     );
-    Reply::Verbatim("txt", Bytes::from(text))
+    Reply::Verbatim(*b"txt", Bytes::from(text))
 }
 
 /// CLUSTER MYID

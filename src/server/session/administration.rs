@@ -159,7 +159,7 @@ impl Session {
             "reset" => Reply::Integer(monitor.reset(rest) as i64),
             "doctor" => {
                 let report = monitor.report(self.shared.parameters.latency_threshold_ms());
-                Reply::Verbatim("txt", Bytes::from(report))
+                Reply::Verbatim(*b"txt", Bytes::from(report))
             }
             "histogram" => self.histograms(rest),
             _ => help(help::LATENCY),
@@ -190,7 +190,7 @@ impl Session {
         let name = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
         match name.as_str() {
             "stats" => Ok(memory_stats(backend)),
-            "doctor" => Ok(Reply::Verbatim("txt", Bytes::from(memory_doctor(backend)))),
+            "doctor" => Ok(Reply::Verbatim(*b"txt", Bytes::from(memory_doctor(backend)))),
             // The allocator gives memory back by itself.
             "purge" => Ok(Reply::OK),
             "malloc-stats" => Ok(Reply::bulk("Stats not supported for the current allocator")),
@@ -312,5 +312,5 @@ fn lolwut(args: &[Bytes]) -> Result<Reply, Reply> {
         env!("CARGO_PKG_VERSION"),
         info::REDIS_VERSION
     ));
-    Ok(Reply::Verbatim("txt", Bytes::from(text)))
+    Ok(Reply::Verbatim(*b"txt", Bytes::from(text)))
 }

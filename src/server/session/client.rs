@@ -119,7 +119,7 @@ impl Session {
     }
 
     fn listed(&self, filter: impl Fn(u64, &ClientInfo) -> bool, command: &str) -> Reply {
-        Reply::Verbatim("txt", Bytes::from(self.shared.list(filter, (self.id, command))))
+        Reply::Verbatim(*b"txt", Bytes::from(self.shared.list(filter, (self.id, command))))
     }
 
     fn list(&self, options: &[Bytes]) -> Result<Reply, Reply> {

@@ -112,7 +112,7 @@ fn protocol(kind: &[u8]) -> Reply {
         () if is(kind, "true") => Reply::Boolean(true),
         () if is(kind, "false") => Reply::Boolean(false),
         () if is(kind, "verbatim") => {
-            Reply::Verbatim("txt", Bytes::from_static(b"This is a verbatim\nstring"))
+            Reply::Verbatim(*b"txt", Bytes::from_static(b"This is a verbatim\nstring"))
         }
         () => Reply::error(
             "ERR Wrong protocol type name. Please use one of the following: \

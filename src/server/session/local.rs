@@ -241,6 +241,6 @@ impl Session {
         let loading = databases.is_none() || matches!(refused, Err(Refusal::Loading));
         let node = NodeInfo { loading, ..backend.info_with_process() };
         let text = report::text(asked, &node, &self.shared, databases.as_ref());
-        Reply::Verbatim("txt", Bytes::from(text))
+        Reply::Verbatim(*b"txt", Bytes::from(text))
     }
 }

@@ -17,6 +17,7 @@ mod client;
 mod debug;
 mod discovery;
 mod help;
+mod idle;
 mod local;
 mod monitor;
 mod outcomes;
@@ -157,6 +158,8 @@ pub struct Session {
     tracking: Option<tracking::TrackingMode>,
     /// For reads that answer something random.
     random: fastrand::Rng,
+    /// See [`Session::seed`].
+    seed: Option<u64>,
 }
 
 /// A read that waits for the log's clock.
@@ -205,6 +208,7 @@ impl Session {
             monitor: None,
             tracking: None,
             random,
+            seed: None,
         }
     }
 
@@ -297,10 +301,10 @@ impl Session {
                     self.show(shown);
                 }
                 self.end_command(&request.arguments, requests.len() == 1);
+                (self.retry, self.seed) = (None, None);
             }
             match taken {
                 Taken::Done => {
-                    self.retry = None;
                     let waited = matches!(self.parked, Some(Parked::Blocked(_)));
                     self.unpark();
                     if waited {

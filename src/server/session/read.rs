@@ -112,7 +112,7 @@ impl Session {
                 None
             }
         };
-        let (db, seed, signals) = (self.db, self.random.u64(..), self.signals.clone());
+        let (db, seed, signals) = (self.db, self.seed(), self.signals.clone());
         let shared = spec.runs_lua().then(|| self.shared.clone());
         let mut looked_up = (0, 0);
         let mut ahead = std::mem::take(&mut self.ahead);
@@ -157,6 +157,11 @@ impl Session {
                 self.without_result(no_result, key.map(|key| &key[..]), out, backend)
             }
         }
+    }
+
+    /// What anything random in the request at hand is derived from, however often it is taken up.
+    pub(super) fn seed(&mut self) -> u64 {
+        *self.seed.get_or_insert_with(|| self.random.u64(..))
     }
 
     fn count_looked_up(&mut self, (hits, misses): (u64, u64)) {

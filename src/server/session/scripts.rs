@@ -5,6 +5,7 @@ use resp::Reply;
 
 use super::read::LONG;
 use super::{Session, Taken};
+use crate::command::batch;
 use crate::command::connection::Connection;
 use crate::command::outcome::Check;
 use crate::command::scripting::LuaCall;
@@ -37,7 +38,7 @@ impl Session {
         backend: &dyn Backend,
     ) -> Taken {
         let is_tried = match self.may_write(backend) {
-            Ok(()) => !self.shared.scripts.writers.contains(&args[1], self.shared.now_us()),
+            Ok(()) => !self.wrote_lately(args),
             Err(_) => self.read_only || backend.lease(u64::MAX).is_ok(),
         };
         if is_tried {
@@ -50,6 +51,17 @@ impl Session {
             self.shared.scripts.writers.add(&args[1], self.shared.now_us());
         }
         self.write(spec, check, args, out, backend)
+    }
+
+    /// Whether the script of this call is not worth a try on a view.
+    pub(super) fn wrote_lately(&self, args: &[Bytes]) -> bool {
+        self.shared.scripts.writers.contains(&args[1], self.shared.now_us())
+    }
+
+    /// Before an item with scripts.
+    pub(super) fn encode_seed(&mut self) {
+        let seed = self.seed();
+        batch::encode_seed(&mut self.items, seed);
     }
 
     /// Refuses who would wait for the script that runs there, if it has run for long.

@@ -6,30 +6,22 @@
 //! is merged into the replies; SELECT counts for the commands behind it.
 
 mod layout;
-
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::sync::atomic::AtomicBool;
+mod reads;
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 pub(super) use self::layout::Layout;
 use super::accounting::Fate;
-use super::own_replies::OwnReplies;
-use super::read::{BRIEF, Met, NoResult};
-use super::{Gathered, Session, Taken, discovery, scripts, subscribing};
+use super::{Gathered, Session, Taken, discovery};
 use crate::command::batch;
 use crate::command::charge::{TRANSACTION_CHARGE_MAX, of_many};
 use crate::command::connection::Connection;
-use crate::command::outcome::run_read;
 use crate::command::parse::{check_command, command_bytes, parse_db};
 use crate::command::spec::{Behaviour, Kind, Spec};
-use crate::keyspace::{Allowance, Exceeded, ReadError, View};
+use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::{Backend, Refusal};
-use crate::store::{Rows, StoreError};
 
 /// An open MULTI.
 #[derive(Default)]
@@ -50,9 +42,13 @@ impl Transaction {
         self.queue.len()
     }
 
-    /// Whether it needs the log.
+    /// Whether it may need the log.
     pub(super) fn has_write(&self) -> bool {
         self.queue.iter().any(|queued| queued.spec.is_write())
+    }
+
+    fn runs_lua(&self) -> bool {
+        self.queue.iter().any(|queued| queued.spec.runs_lua())
     }
 
     /// Whether it has messages for subscribers.
@@ -182,7 +178,10 @@ impl Session {
         };
         let queue = &transaction.queue;
         let all_writes = queue.iter().all(|queued| queued.spec.is_write());
-        let any_write = transaction.has_write();
+        let mut writes = queue.iter().filter(|queued| queued.spec.is_write());
+        let is_tried =
+            writes.all(|queued| queued.spec.runs_lua() && !self.wrote_lately(&queued.args));
+        let scans = queue.iter().any(|queued| queued.spec.does(Behaviour::Scans));
         if transaction.aborted {
             self.discard();
             let text = "EXECABORT Transaction discarded because of previous errors.";
@@ -197,14 +196,14 @@ impl Session {
         if !self.takes_long && queue.iter().any(looks) {
             return Taken::Long;
         }
-        let in_line = any_write && all_writes;
+        let in_line = !is_tried && all_writes;
         if !in_line && !self.gathered.is_empty() {
             return Taken::Later;
         }
-        if !any_write {
-            return self.exec_reads(out, backend);
+        if is_tried && let Some(taken) = self.exec_reads(out, backend) {
+            return taken;
         }
-        if queue.iter().any(|queued| queued.spec.does(Behaviour::Scans)) && !backend.is_in_order() {
+        if scans && !backend.is_in_order() {
             if !self.takes_long {
                 return Taken::Long;
             }
@@ -230,6 +229,9 @@ impl Session {
         self.charge += transaction.charge + many.unwrap_or(0);
         self.track_in_log();
         batch::encode_level(&mut self.items, transaction.level());
+        if transaction.runs_lua() {
+            self.encode_seed();
+        }
         if all_writes {
             let calls = transaction.queue.iter().map(|queued| (self.db, &queued.args[..]));
             batch::encode_transaction(&mut self.items, &watches, calls);
@@ -251,107 +253,6 @@ impl Session {
         Taken::Submit
     }
 
-    /// EXEC without a write.
-    fn exec_reads(&mut self, out: &mut BytesMut, backend: &dyn Backend) -> Taken {
-        let Some(transaction) = self.transaction.take() else { return Taken::Done };
-        // SCAN's cursors become places before the view is taken: the table has its own lock.
-        let prepared: Vec<Result<Vec<Bytes>, Reply>> = transaction
-            .queue
-            .iter()
-            .map(|queued| match queued.spec.does(Behaviour::HasCursor) {
-                true => self.with_place(&queued.args),
-                false => Ok(Vec::new()),
-            })
-            .collect();
-        let watches = std::mem::take(&mut self.watches);
-        let (start, seed, signals) = (self.db, self.random.u64(..), self.signals.clone());
-        self.track(transaction.queue.iter().map(|queued| (queued.spec, &queued.args[..])));
-        let runs_lua = transaction.queue.iter().any(|queued| queued.spec.runs_lua());
-        let shared = runs_lua.then(|| self.shared.clone());
-        let result = self.view(backend, &mut |rows, now_ms, allowance| {
-            let mut views = Views::new(rows, now_ms, seed, allowance, &signals.killed);
-            for (db, key, watched) in watches.iter() {
-                match views.read(db, |view| Ok(view.version(key)))? {
-                    Ok(version) if version == watched => (),
-                    Ok(_) => return Ok((Err(Reply::NullArray), views.met)),
-                    Err(ReadError::Exceeded(_)) => return Ok((Err(TOO_MUCH_WATCHED), views.met)),
-                    Err(ReadError::Store(error)) => return Err(error),
-                }
-            }
-            let mut db = start;
-            let mut replies = Vec::with_capacity(transaction.queue.len());
-            for (Queued { spec, args, .. }, prepared) in transaction.queue.iter().zip(&prepared) {
-                replies.push(match (spec.kind, prepared) {
-                    (Kind::Read(_), Err(reply)) => Some(reply.clone()),
-                    (Kind::Read(read), Ok(prepared)) => {
-                        let args = if prepared.is_empty() { args } else { prepared };
-                        Some(views.read(db, |view| {
-                            let _listed =
-                                scripts::list(shared.as_deref(), spec, args, view, allowance);
-                            run_read(read, view, args)
-                        })?)
-                    }
-                    (Kind::Connection(Connection::Select), _) => {
-                        db = parse_db(&args[1]).unwrap_or(db);
-                        None
-                    }
-                    _ => None,
-                });
-                // All of it will be read again: the rest would only hold the next entry up.
-                if allowance == BRIEF && views.met.exceeded == Some(Exceeded::Steps) {
-                    break;
-                }
-            }
-            Ok((Ok(replies), views.met))
-        });
-        match result {
-            Ok(Err(reply)) => self.emit(reply, out),
-            Ok(Ok(replies)) => {
-                self.forget_caching();
-                let mut replied = transaction.queue.iter().zip(&replies);
-                let failed = replied.find_map(|(queued, reply)| {
-                    let error = reply.as_ref().filter(|reply| matches!(reply, Reply::Error(_)));
-                    error.filter(|_| queued.spec.is_assertion())
-                });
-                if let Some(failed) = failed {
-                    return self.emit(failed.clone(), out);
-                }
-                let mut own = OwnReplies::default();
-                let merged = transaction.queue.iter().zip(replies).map(|(queued, reply)| {
-                    let reply = match (reply, queued.spec.kind) {
-                        (Some(reply), _) if queued.spec.does(Behaviour::HasCursor) => {
-                            self.with_cursor(reply)
-                        }
-                        (Some(reply), _) => {
-                            self.with_local_scripts(queued.spec, &queued.args, reply)
-                        }
-                        (None, Kind::Connection(command)) => {
-                            own.bound(self.local_reply(command, &queued.args, backend))
-                        }
-                        (None, _) => Reply::Null,
-                    };
-                    self.count_in_transaction(queued.place, &reply);
-                    reply
-                });
-                let merged = Reply::Array(merged.collect());
-                let subscribes = |queued: &Queued| subscribing::is_subscription(queued.spec);
-                if transaction.queue.iter().any(subscribes) {
-                    self.deliver(out);
-                }
-                self.emit(merged, out)
-            }
-            Err(no_result @ (NoResult::Again | NoResult::Long)) => {
-                // The same EXEC is taken up again when the clock has advanced, or on another thread.
-                (self.transaction, self.watches) = (Some(transaction), watches);
-                self.without_result(no_result, None, out, backend)
-            }
-            Err(no_result) => {
-                let key = transaction.queue.iter().find_map(Queued::first_key);
-                self.without_result(no_result, key, out, backend)
-            }
-        }
-    }
-
     fn refuse_transaction(
         &mut self,
         refusal: &Refusal,
@@ -361,51 +262,6 @@ impl Session {
         let key = transaction.queue.iter().find_map(Queued::first_key);
         let reply = self.refuse(refusal, key);
         self.emit(reply, out)
-    }
-}
-
-const TOO_MUCH_WATCHED: Reply =
-    Reply::Error(Cow::Borrowed("ERR the watched keys are too many, or too large"));
-
-/// The databases that an EXEC looks into, all at one moment and for one allowance.
-struct Views<'a> {
-    rows: &'a dyn Rows,
-    now_ms: u64,
-    seed: u64,
-    left: Allowance,
-    killed: &'a AtomicBool,
-    opened: BTreeMap<u8, View<'a>>,
-    met: Met,
-}
-
-impl<'a> Views<'a> {
-    fn new(
-        rows: &'a dyn Rows,
-        now_ms: u64,
-        seed: u64,
-        left: Allowance,
-        killed: &'a AtomicBool,
-    ) -> Views<'a> {
-        Views { rows, now_ms, seed, left, killed, opened: BTreeMap::new(), met: Met::default() }
-    }
-
-    fn read<T>(
-        &mut self,
-        db: u8,
-        read: impl FnOnce(&View) -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
-        let view = match self.opened.entry(db) {
-            Entry::Occupied(opened) => opened.into_mut(),
-            Entry::Vacant(place) => {
-                let view = View::open(self.rows, db, self.now_ms, self.seed)?;
-                place.insert(view.until(self.killed))
-            }
-        };
-        view.allow(self.left);
-        let result = read(view);
-        self.left = view.left();
-        self.met.take(view);
-        result
     }
 }
 

@@ -44,6 +44,9 @@ impl Session {
         }
         self.shared.scripts.before_update(spec);
         batch::encode_level(&mut self.items, spec.level(args));
+        if spec.runs_lua() {
+            self.encode_seed();
+        }
         batch::encode_command(&mut self.items, self.db, args);
         self.count += 1;
         let mut charge = self.charge_of(spec, args, self.largest, backend);
@@ -56,26 +59,6 @@ impl Session {
         self.track_in_log();
         self.count_later();
         if spec.does(Behaviour::AnswersLater) { Taken::Submit } else { Taken::Done }
-    }
-
-    /// Tries an update as a read; `None`: it needs the log.
-    pub(super) fn without_log(
-        &mut self,
-        spec: &Spec,
-        args: &[Bytes],
-        out: &mut BytesMut,
-        backend: &dyn Backend,
-    ) -> Option<Taken> {
-        Some(match self.idle_reply(spec, args, backend).transpose()? {
-            Ok(reply) => {
-                self.forget_caching();
-                self.emit(reply, out)
-            }
-            Err(no_result) => {
-                let key = spec.keys_of(args).next().map(|key| &key[..]);
-                self.without_result(no_result, key, out, backend)
-            }
-        })
     }
 
     /// What the results of a command may come to. The commands before it may have made its values

@@ -79,7 +79,7 @@ impl LatencyMonitor {
         let Some(event) = events.get(&*name) else {
             return Reply::error(format!("ERR No samples available for event '{name}'"));
         };
-        Reply::Verbatim("txt", Bytes::from(event.graph(&name, now_s)))
+        Reply::Verbatim(*b"txt", Bytes::from(event.graph(&name, now_s)))
     }
 
     /// What there is to say about the events.

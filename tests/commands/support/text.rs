@@ -27,9 +27,12 @@ pub fn of(reply: &Reply) -> String {
             let pair = |(key, value): &(Reply, Reply)| format!("{} => {}", of(key), of(value));
             format!("{{{}}}", pairs.iter().map(pair).collect::<Vec<_>>().join(", "))
         }
+        Reply::BigNumber(digits) => format!("({digits}"),
         Reply::Decimal(digits) => format!(",{digits}"),
         Reply::Double(number) => format!(",{number}"),
         Reply::Boolean(truth) => format!("#{truth}"),
-        Reply::Verbatim(format, bytes) => format!("{format}:\"{}\"", bytes.escape_ascii()),
+        Reply::Verbatim(format, bytes) => {
+            format!("{}:\"{}\"", format.escape_ascii(), bytes.escape_ascii())
+        }
     }
 }

@@ -8,10 +8,10 @@ use crate::command::scripting::run::with_engine;
 use crate::keyspace::Function;
 use crate::lua::{Engine, Limits, Registered, Stop};
 
-/// What a library's code may use to register its functions, and the same in a state that others have used before, see
-/// [`crate::command::scripting::run`]. All nodes must have the same numbers. The code runs again before each call.
-const LIMITS: Limits = Limits { instructions: 10_000_000, memory_bytes: 64 << 20 };
-const MEMORY_BYTES_BEFORE: usize = 16 << 20;
+/// What a library's code may use to register its functions. All nodes must have the same numbers. The code runs again
+/// before each call.
+const INSTRUCTIONS: u64 = 10_000_000;
+const MEMORY_BYTES: usize = 64 << 20;
 /// What the codes of libraries that come together may take.
 const INSTRUCTIONS_TOGETHER: u64 = 200_000_000;
 
@@ -27,10 +27,9 @@ impl Library {
     pub fn load(code: &Bytes, count: usize) -> Result<Library, Reply> {
         let (name, body) = header_of(code)?;
         check_pair(&name, code.len())?;
-        let instructions = LIMITS.instructions.min(INSTRUCTIONS_TOGETHER / count as u64);
-        let limits = Limits { instructions, ..LIMITS };
-        let before = Limits { memory_bytes: MEMORY_BYTES_BEFORE, ..limits };
-        let ended = match with_engine(|engine| engine.load_library(body, before)) {
+        let limits =
+            Limits::new(INSTRUCTIONS.min(INSTRUCTIONS_TOGETHER / count as u64), MEMORY_BYTES);
+        let ended = match with_engine(|engine| engine.load_library(body, limits.cautious())) {
             Err(Stop::Memory) => Engine::new().load_library(body, limits),
             ended => ended,
         };

@@ -11,12 +11,11 @@ use resp::Reply;
 use super::super::read::{Met, NoResult};
 use super::super::{Session, Taken, for_a_read};
 use super::Parked;
-use crate::command::outcome::{Failure, Read, settle};
+use crate::command::outcome::{Failure, Read};
 use crate::command::spec::{Kind, Spec};
 use crate::command::stream::reading::with_last_ids;
 use crate::keyspace::View;
 use crate::server::blocked::Found;
-use crate::server::session::scripts;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
 use crate::server::{Backend, Refusal};
 use crate::store::StoreError;
@@ -236,43 +235,5 @@ impl Session {
             Ok((reply, _)) => return self.emit(reply, out),
         }
         self.wait_in_line(spec, args, out, backend)
-    }
-
-    /// What a write answers without the log, if it has nothing to do.
-    pub(in super::super) fn idle_reply(
-        &mut self,
-        spec: &Spec,
-        args: &[Bytes],
-        backend: &dyn Backend,
-    ) -> Result<Option<Reply>, NoResult> {
-        let Some(idle) = spec.more.idle else { return Ok(None) };
-        let (db, seed) = (self.db, self.random.u64(..));
-        let shared = spec.runs_lua().then(|| self.shared.clone());
-        let (mut published, script_reads) = (Vec::new(), self.script_reads());
-        let reply = self.view(backend, &mut |rows, now_ms, allowance| {
-            let view = View::open(rows, db, now_ms, seed)?.allowing(allowance);
-            let _listed = scripts::list(shared.as_deref(), spec, args, &view, allowance);
-            let reply = match idle(&view, args) {
-                Ok(reply) => reply,
-                Err(Failure::Refused(reply)) => Some(reply),
-                // A script that is too much for any view would hold up all updates in the log.
-                Err(failure @ Failure::Exceeded(_)) if spec.runs_lua() => {
-                    Some(settle(Err(failure))?)
-                }
-                // Where more is allowed, it is tried again; otherwise the log will tell.
-                Err(Failure::Exceeded(_)) => None,
-                Err(Failure::Store(error)) => return Err(error),
-            };
-            script_reads.iter().for_each(|reads| reads.track(&view, allowance));
-            published = view.take_published();
-            Ok((reply, Met { due: view.met_due(), exceeded: view.exceeded() }))
-        })?;
-        // Without a reply it is run again, from the log.
-        if reply.is_some() && !published.is_empty() {
-            // In READONLY mode the view may be a replica's, and only the master publishes.
-            backend.lease(u64::MAX).map_err(NoResult::Refused)?;
-            self.shared.publishing.publish_all(&published);
-        }
-        Ok(reply)
     }
 }

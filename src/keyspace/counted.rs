@@ -1,0 +1,108 @@
+//! Counts the work of an entry, which scripts are charged for. Only rows that are there count, so all nodes come to the
+//! same number.
+
+use std::cell::Cell;
+
+use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::allowance::steps_of;
+use crate::store::{RowList, Rows, RowsMut, StoreError};
+
+/// Shorter values are bounded by the arguments and steps that it takes to write them.
+const HELD_BYTES_MIN: usize = 256;
+
+/// The long values that have been written. An entry holds the last of each row in memory.
+#[derive(Default)]
+pub(super) struct Held {
+    /// By the hashes of their rows.
+    lengths: foldhash::HashMap<u64, usize>,
+    pub bytes: usize,
+}
+
+impl Held {
+    fn set(&mut self, row: &[u8], length: usize) {
+        self.bytes -= self.lengths.remove(&xxh3_64(row)).unwrap_or(0);
+        if length >= HELD_BYTES_MIN {
+            self.lengths.insert(xxh3_64(row), length);
+            self.bytes += length;
+        }
+    }
+}
+
+/// Rows, and the steps that have been taken on them.
+pub(super) struct Counted<'a> {
+    /// For views, which count by themselves.
+    pub uncounted: &'a mut dyn RowsMut,
+    pub steps: Cell<u64>,
+    /// Only while a script runs.
+    pub held: Option<Held>,
+}
+
+impl Counted<'_> {
+    fn count(&self, value: &[u8]) {
+        self.steps.update(|steps| steps + steps_of(value));
+    }
+}
+
+impl Rows for Counted<'_> {
+    fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.uncounted.get(row).inspect(|value| self.count(value.as_deref().unwrap_or_default()))
+    }
+
+    fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
+        self.count(&[]);
+        self.uncounted.peek(row, look)
+    }
+
+    fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
+    ) -> Result<(), StoreError> {
+        self.uncounted.scan(first, end, reverse, &mut |row, value| {
+            self.count(value);
+            visit(row, value)
+        })
+    }
+}
+
+impl RowsMut for Counted<'_> {
+    fn put(&mut self, row: &[u8], value: Bytes) {
+        self.count(&value);
+        self.held.iter_mut().for_each(|held| held.set(row, value.len()));
+        self.uncounted.put(row, value);
+    }
+
+    fn delete(&mut self, row: &[u8]) {
+        self.count(&[]);
+        self.held.iter_mut().for_each(|held| held.set(row, 0));
+        self.uncounted.delete(row);
+    }
+
+    fn expect(&mut self, rows: &RowList) {
+        self.uncounted.expect(rows);
+    }
+
+    fn stays_empty(&mut self, first: Bytes, last: Bytes) {
+        self.uncounted.stays_empty(first, last);
+    }
+
+    fn retire_space(&mut self, space: u32) {
+        self.uncounted.retire_space(space);
+    }
+
+    fn begin_part(&mut self) {
+        self.uncounted.begin_part();
+    }
+
+    fn keep_part(&mut self) {
+        self.uncounted.keep_part();
+    }
+
+    fn undo_part(&mut self) {
+        self.uncounted.undo_part();
+    }
+}

@@ -1,0 +1,64 @@
+//! The globals of scripts. All of them are read-only, so nothing that one script does is there for the next.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use mlua::{Lua, MultiValue, Result, Table};
+
+use super::arguments::error;
+use super::interpreter::function;
+use super::mathematics::{self, Random};
+use super::{bits, cjson, cmsgpack, redis, structs};
+
+/// What scripts can set in their libraries.
+#[derive(Default)]
+pub struct Settings {
+    random: Random,
+    pub resp3: Rc<Cell<bool>>,
+    cjson: Rc<Cell<cjson::Settings>>,
+}
+
+impl Settings {
+    /// As each script finds them.
+    pub fn reset(&self, seed: u64) {
+        self.random.begin(seed);
+        self.resp3.set(false);
+        self.cjson.take();
+    }
+}
+
+/// Makes the globals of a new state those of Redis.
+pub fn prepare(lua: &Lua, settings: &Settings) -> Result<Table> {
+    let globals = lua.globals();
+    mathematics::replace(lua, &globals.get("math")?, &settings.random)?;
+    let redis = redis::table(lua, settings.resp3.clone())?;
+    globals.set("redis", &redis)?;
+    globals.set("server", redis)?;
+    globals.set("bit", bits::table(lua)?)?;
+    globals.set("cjson", cjson::table(lua, settings.cjson.clone())?)?;
+    globals.set("cmsgpack", cmsgpack::table(lua)?)?;
+    globals.set("struct", structs::table(lua)?)?;
+    // They have their places in the table from the start, so its order never changes.
+    globals.set("KEYS", false)?;
+    globals.set("ARGV", false)?;
+    for name in ["dofile", "loadfile", "print"] {
+        globals.raw_remove(name)?;
+    }
+    strict(lua, globals)
+}
+
+/// Makes it an error to read what the table does not have.
+pub fn strict(lua: &Lua, table: Table) -> Result<Table> {
+    table.set_metatable(Some(lua.create_table_from([("__index", function(lua, missing)?)])?))?;
+    Ok(table)
+}
+
+fn missing(lua: &Lua, mut values: MultiValue) -> Result<()> {
+    let text = match lua.coerce_string(values.pop_back().unwrap_or_default())? {
+        Some(name) => {
+            format!("Script attempted to access nonexistent global variable '{}'", name.display())
+        }
+        None => "Second argument to luaProtectedTableError must be a string or number".to_owned(),
+    };
+    Err(error(lua, &text))
+}

@@ -1,0 +1,105 @@
+/* What edits.txt makes Lua's sources call. lua.h includes this. */
+
+#ifndef ADDITIONS_H
+#define ADDITIONS_H
+
+#include <stdint.h>
+
+_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+               "scripts have the same results only on 64-bit little-endian machines");
+
+/* meter.c */
+
+/* Why a script must not go on; mod.rs has the same numbers. */
+enum Stop { STOP_NONE, STOP_INSTRUCTIONS, STOP_MEMORY, STOP_HOST, STOP_KILLED, STOP_PANIC };
+
+/* Of the one script that a thread runs. */
+struct Meter {
+    /* Instructions until the next check; always negative once the script is stopped. */
+    int64_t slice;
+    /* Instructions after those. */
+    int64_t reserve;
+    int64_t bytes_left;
+    enum Stop stop;
+    int is_running;
+    int is_killable;
+    /* Whether memory that is freed may be used again. */
+    int credits_freed;
+    int pattern_depth;
+    unsigned last_ordinal;
+};
+
+extern _Thread_local struct Meter meter __attribute__((tls_model("initial-exec")));
+
+/* What it takes to allocate and collect something, in instructions. */
+#define OBJECT_COST 4
+
+/* Never raises: Rust may be the caller. */
+#define pay(instructions) (meter.slice -= (int64_t)(instructions))
+#define pay_and_check(L, instructions) (pay(instructions) < 0 ? meter_check(L) : (void)0)
+/* For keys that collide. Short chains are free, since those of the registry depend on addresses. */
+#define pay_for_link(links) (++(links) > 32 ? (void)pay(1) : (void)0)
+
+/* Every loop of the library `table` reads an element. */
+#ifdef ltablib_c
+#define lua_rawgeti(L, table, index) (pay_and_check(L, 1), lua_rawgeti(L, table, index))
+#endif
+
+#define PATTERN_DEPTH_MAX 500
+/* An error leaves without counting down. No match runs within another, so each begins by `match_from_top`. */
+#define match_from_top(ms, s, p) (meter.pattern_depth = 0, match(ms, s, p))
+#define MATCH_WITHIN_DEPTH(outer, inner) \
+    static const char *inner(MatchState *, const char *, const char *); \
+    static const char *outer(MatchState *ms, const char *s, const char *p) { \
+        if (meter.pattern_depth++ > PATTERN_DEPTH_MAX) luaL_error(ms->L, "pattern too complex"); \
+        const char *end = inner(ms, s, p); \
+        meter.pattern_depth--; \
+        return end; \
+    }
+
+void meter_begin(int64_t instructions, int64_t bytes, int credits_freed, int is_killable);
+enum Stop meter_end(int64_t *instructions_left);
+void meter_stop(enum Stop why);
+void meter_check(lua_State *L);
+void meter_reserve(lua_State *L, size_t bytes);
+void meter_allocate(size_t old_bytes, size_t new_bytes);
+
+/* values.c */
+
+/* Shared by all objects that outlive scripts, so that it does not matter how many mlua has made. */
+#define LASTING_ORDINAL 1
+
+/* Where no integer holds the number, the result is that of x86-64, as in numbers.rs. */
+static inline int32_t to_i32(double number) {
+    return number > -0x1p31 && number < 0x1p31 ? (int32_t)number : INT32_MIN;
+}
+
+static inline int64_t to_i64(double number) {
+    return number > -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MIN;
+}
+
+static inline uint64_t to_u64(double number) {
+    return number >= 0x1p63 ? (uint64_t)to_i64(number - 0x1p63) ^ UINT64_C(1) << 63 : (uint64_t)to_i64(number);
+}
+
+union GCObject;
+unsigned ordinal_of(union GCObject *object);
+void push_identity(lua_State *L);
+void print_number(char *text, double number);
+void print_double(char *text, const char *format, double number);
+double remainder_of(double dividend, double divisor);
+unsigned hash_bytes(const char *bytes, size_t length);
+int compare_bytes(const char *one, size_t one_length, const char *other, size_t other_length);
+const char *find_bytes(lua_State *L, const char *text, size_t text_length, const char *wanted, size_t length);
+
+/* calls.c */
+
+#define check_writable(L, table) \
+    ((table)->is_readonly ? luaG_runerror(L, "Attempt to modify a readonly table") : (void)0)
+
+const struct lua_TValue *power_function(lua_State *L);
+int has_room(lua_State *L, int values);
+int is_killed(lua_State *L);
+void open_interpreter(lua_State *L);
+
+#endif

@@ -1,0 +1,75 @@
+//! Builds Lua 5.1.5 from the sources in the crate lua-src, with `edits.txt` applied and the C files beside it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+
+const HERE: &str = "src/lua/interpreter";
+const ADDITIONS: [&str; 3] = ["calls.c", "meter.c", "values.c"];
+/// What C leaves to compiler and processor: overflow, the sign of `char`, and rounding `a - b * c` once or twice.
+const FLAGS: [&str; 3] = ["-fwrapv", "-fsigned-char", "-ffp-contract=off"];
+
+fn main() -> Result<()> {
+    let here = Path::new(HERE);
+    for name in ADDITIONS.iter().chain(&["additions.h", "edits.txt"]) {
+        println!("cargo::rerun-if-changed={HERE}/{name}");
+    }
+    let out = PathBuf::from(std::env::var_os("OUT_DIR").context("cargo sets OUT_DIR")?);
+    let edited = out.join("lua");
+    let files = copy(&find_sources(&out.join("unedited"))?, &edited)?;
+    let edits = fs::read_to_string(here.join("edits.txt"))?;
+    for edit in edits.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        apply(edit, &edited).with_context(|| format!("edits.txt: {edit}"))?;
+    }
+    cc::Build::new()
+        .files(files)
+        .files(ADDITIONS.map(|name| here.join(name)))
+        .includes([here, &edited])
+        .define("LUA_USE_POSIX", None)
+        .define("LUA_USER_H", "\"additions.h\"")
+        .flags(FLAGS)
+        .opt_level(2)
+        .warnings(false)
+        // mlua, which calls it, comes later on the linker's command line.
+        .link_lib_modifier("+whole-archive")
+        .try_compile("lua")?;
+    Ok(())
+}
+
+/// lua-src has no function that tells where its sources are. It names a header that it cannot copy, so a directory is
+/// put in the way of one. `cargo metadata` would tell, too, but downloads what only tests depend on.
+fn find_sources(scratch: &Path) -> Result<PathBuf> {
+    fs::create_dir_all(scratch.join("include/lua.h"))?;
+    let built = lua_src::Build::new().out_dir(scratch).opt_level("0").try_build(lua_src::Lua51);
+    let error = built.err().context("lua-src no longer copies lua.h")?.to_string();
+    let named = error.strip_prefix("Cannot copy '").and_then(|rest| rest.split_once("lua.h' to '"));
+    Ok(named.with_context(|| format!("Lua needs a C compiler: {error}"))?.0.into())
+}
+
+/// Answers the copies that are to be compiled.
+fn copy(from: &Path, to: &Path) -> Result<Vec<PathBuf>> {
+    fs::create_dir_all(to)?;
+    let mut copies = Vec::new();
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        // Not `fs::copy`: the sources may be read-only.
+        fs::write(to.join(&name), fs::read(from.join(&name))?)?;
+        copies.push(to.join(name));
+    }
+    copies.retain(|path| path.extension().is_some_and(|extension| extension == "c"));
+    copies.sort();
+    Ok(copies)
+}
+
+fn apply(edit: &str, directory: &Path) -> Result<()> {
+    let (name, rest) = edit.split_once(':').context("no file")?;
+    let (number, rest) = rest.split_once(' ').context("no line")?;
+    let (old, new) = rest.split_once(" => ").context("no arrow")?;
+    let (old, path) = (old.trim(), directory.join(name));
+    let mut lines: Vec<String> = fs::read_to_string(&path)?.lines().map(String::from).collect();
+    let line = lines.get_mut(number.parse::<usize>()? - 1).context("the file is shorter")?;
+    ensure!(line.matches(old).count() == 1, "that is not once in: {line}");
+    *line = line.replace(old, &new.replace('@', old));
+    Ok(fs::write(path, lines.join("\n") + "\n")?)
+}

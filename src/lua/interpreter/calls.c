@@ -1,0 +1,242 @@
+/* Calls from Rust into Lua and back. mod.rs is the other side. */
+
+#include "lauxlib.h"
+#include "lgc.h"
+#include "lstate.h"
+#include "lstring.h"
+#include "ltable.h"
+
+/* Fields of the registry. */
+#define GLOBALS "globals"
+#define POWER "power"
+#define KILLED "killed"
+#define COMMAND "command"
+#define PLACE "place"
+#define PANIC "panic"
+
+/* On the stack of one of Lua's own functions, as in Redis. */
+#define VALUES_MAX 8000
+/* mlua counts arguments from the top of the stack, and index -10000 is the registry. */
+#define RUST_ARGUMENTS_MAX 9900
+/* Levels that mlua may need for itself; how many it does need depends on what it has done before. */
+#define RUST_DEPTH 8
+#define RUST_CALL_COST 16
+
+/* Makes room for so many values, and pays for them. */
+int has_room(lua_State *L, int values) {
+    if (values > VALUES_MAX - lua_gettop(L)) return 0;
+    pay(values / 2);
+    return lua_checkstack(L, values);
+}
+
+const TValue *power_function(lua_State *L) {
+    return luaH_getstr(hvalue(registry(L)), luaS_newliteral(L, POWER));
+}
+
+/* The error, if the stack is too deep to call Rust. */
+static const char *overflow(const lua_State *L) {
+    if (L->nCcalls + RUST_DEPTH >= LUAI_MAXCCALLS) return "C stack overflow";
+    return L->ci - L->base_ci + RUST_DEPTH >= LUAI_MAXCALLS ? "stack overflow" : NULL;
+}
+
+/* Notes source and line of the function at this level, or of its caller if it is none of the script's. */
+static void note_place(lua_State *L, int level) {
+    lua_Debug frame;
+    if (!lua_getstack(L, level, &frame)) return;
+    lua_getinfo(L, "Sl", &frame);
+    if (frame.what[0] == 'C' && lua_getstack(L, level + 1, &frame)) lua_getinfo(L, "Sl", &frame);
+    lua_pushfstring(L, "%s:%d", frame.source, frame.currentline);
+    lua_setfield(L, LUA_REGISTRYINDEX, PLACE);
+}
+
+/* Asks Rust. The frame is left as it was: this is called between two instructions. */
+int is_killed(lua_State *L) {
+    ptrdiff_t frame_size = L->ci->top - L->base;
+    if (overflow(L) || !lua_checkstack(L, LUA_MINSTACK)) return 0;
+    lua_getfield(L, LUA_REGISTRYINDEX, KILLED);
+    lua_call(L, 0, 1);
+    int killed = lua_toboolean(L, -1);
+    lua_pop(L, 1);
+    if (killed) note_place(L, 0);
+    L->ci->top = L->base + frame_size;
+    return killed;
+}
+
+/* Calls the function of Rust on top with all below it. That answers true and its results, or false and an error.
+ * What mlua itself raises is a panic, which scripts must not get hold of. */
+static int call_rust(lua_State *L) {
+    int count = lua_gettop(L) - 1;
+    if (overflow(L)) return luaL_error(L, "%s", overflow(L));
+    if (count > RUST_ARGUMENTS_MAX) return luaL_error(L, "stack overflow (too many arguments)");
+    pay_and_check(L, RUST_CALL_COST + 2 * count);
+    lua_insert(L, 1);
+    if (lua_pcall(L, count, LUA_MULTRET, 0) != 0) {
+        lua_setfield(L, LUA_REGISTRYINDEX, PANIC);
+        meter_stop(STOP_PANIC);
+    }
+    pay_and_check(L, 2 * lua_gettop(L));
+    return lua_toboolean(L, 1) ? lua_gettop(L) - 1 : lua_error(L);
+}
+
+/* Its upvalue is a function of Rust, or the last argument for the running script's `command`. */
+static int wrapped(lua_State *L) {
+    lua_pushvalue(L, lua_upvalueindex(1));
+    if (!lua_isfunction(L, -1)) lua_getfield(L, LUA_REGISTRYINDEX, COMMAND);
+    return call_rust(L);
+}
+
+static int wrap(lua_State *L) {
+    lua_pushcclosure(L, wrapped, 1);
+    return 1;
+}
+
+/* Redis' `pcall`: of an error that is a table it answers the text. */
+static int pcall(lua_State *L) {
+    luaL_checkany(L, 1);
+    lua_pushboolean(L, 1);
+    lua_insert(L, 1);
+    pay(lua_gettop(L) / 4);
+    if (lua_pcall(L, lua_gettop(L) - 2, LUA_MULTRET, 0) == 0) return lua_gettop(L);
+    pay(8 * OBJECT_COST);
+    lua_pushboolean(L, 0);
+    lua_replace(L, 1);
+    if (!lua_istable(L, 2)) return 2;
+    lua_getfield(L, 2, "err");
+    if (lua_isstring(L, 3)) lua_remove(L, 2);
+    return lua_gettop(L);
+}
+
+/* Lua's own remembers the metatables of all scripts. */
+static int newproxy(lua_State *L) {
+    lua_settop(L, 1);
+    pay(2 * OBJECT_COST);
+    lua_newuserdata(L, 0);
+    if (!lua_toboolean(L, 1)) return 1;
+    if (lua_isboolean(L, 1)) {
+        lua_newtable(L);
+    } else if (lua_type(L, 1) != LUA_TUSERDATA || !lua_getmetatable(L, 1)) {
+        return luaL_argerror(L, 1, "boolean or proxy expected");
+    }
+    lua_setmetatable(L, 2);
+    return 1;
+}
+
+/* (table, key, value), although the table is read-only. */
+static int force(lua_State *L) {
+    Table *table = hvalue(L->top - 3);
+    table->is_readonly = 0;
+    lua_rawset(L, -3);
+    table->is_readonly = 1;
+    return 0;
+}
+
+/* Pops a value and makes all tables read-only that can be reached from it. */
+static void freeze_top(lua_State *L) {
+    luaL_checkstack(L, 3, "freezing");
+    if (lua_getmetatable(L, -1)) freeze_top(L);
+    if (lua_istable(L, -1) && !hvalue(L->top - 1)->is_readonly) {
+        hvalue(L->top - 1)->is_readonly = 1;
+        for (lua_pushnil(L); lua_next(L, -2);) freeze_top(L);
+    }
+    lua_pop(L, 1);
+}
+
+/* (list of the lasting tables, power, killed) */
+static int seal(lua_State *L) {
+    lua_setfield(L, LUA_REGISTRYINDEX, KILLED);
+    lua_setfield(L, LUA_REGISTRYINDEX, POWER);
+    freeze_top(L);
+    lua_pushvalue(L, LUA_GLOBALSINDEX);
+    lua_setfield(L, LUA_REGISTRYINDEX, GLOBALS);
+    for (GCObject *object = G(L)->rootgc; object; object = object->gch.next) {
+        if (object->gch.ordinal == 0) object->gch.ordinal = LASTING_ORDINAL;
+    }
+    /* A collection is done at once. Where the steps of one end depends on the addresses in the registry. */
+    lua_gc(L, LUA_GCSETSTEPMUL, 0);
+    lua_gc(L, LUA_GCCOLLECT, 0);
+    return 0;
+}
+
+static void force_global(lua_State *L, const char *name, int value) {
+    lua_pushvalue(L, LUA_GLOBALSINDEX);
+    lua_pushstring(L, name);
+    lua_pushvalue(L, value);
+    force(L);
+    lua_pop(L, 1);
+}
+
+/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command) */
+static int begin(lua_State *L) {
+    lua_setfield(L, LUA_REGISTRYINDEX, COMMAND);
+    force_global(L, "KEYS", 5);
+    force_global(L, "ARGV", 6);
+    meter_begin(lua_tointeger(L, 1), lua_tointeger(L, 2), lua_toboolean(L, 3), lua_toboolean(L, 4));
+    return 0;
+}
+
+/* Answers the stop, the instructions that are left, and the place of an error. */
+static int end(lua_State *L) {
+    int64_t instructions_left;
+    enum Stop why = meter_end(&instructions_left);
+    if (why == STOP_PANIC) {
+        lua_getfield(L, LUA_REGISTRYINDEX, PANIC);
+        return lua_error(L);
+    }
+    /* Undoes `setfenv(0, ...)`. */
+    lua_getfield(L, LUA_REGISTRYINDEX, GLOBALS);
+    lua_replace(L, LUA_GLOBALSINDEX);
+    luaC_callGCTM(L);
+    lua_pushinteger(L, why);
+    lua_pushinteger(L, instructions_left);
+    lua_getfield(L, LUA_REGISTRYINDEX, PLACE);
+    lua_pushnil(L);
+    lua_setfield(L, LUA_REGISTRYINDEX, PLACE);
+    return 3;
+}
+
+/* Makes an error that is no table a string. Its upvalue is `tostring`. */
+static int handle_error(lua_State *L) {
+    note_place(L, 1);
+    if (lua_istable(L, 1)) return 1;
+    lua_pushvalue(L, lua_upvalueindex(1));
+    lua_insert(L, 1);
+    lua_call(L, 1, 1);
+    return 1;
+}
+
+/* (environment or nil, function, arguments...) answers whether it went well, and the result or the error. */
+static int call(lua_State *L) {
+    if (lua_istable(L, 1)) {
+        lua_pushvalue(L, 1);
+        lua_setfenv(L, 2);
+    }
+    lua_pushvalue(L, lua_upvalueindex(1));
+    lua_replace(L, 1);
+    lua_pushboolean(L, lua_pcall(L, lua_gettop(L) - 2, 1, 1) == 0);
+    lua_replace(L, 1);
+    return 2;
+}
+
+/* (instructions, stop) answers whether the script may go on. */
+static int spend(lua_State *L) {
+    pay(lua_tointeger(L, 1));
+    if (meter.slice + meter.reserve < 0) meter_stop(STOP_INSTRUCTIONS);
+    if (lua_tointeger(L, 2) != STOP_NONE) meter_stop((enum Stop)lua_tointeger(L, 2));
+    lua_pushboolean(L, meter.stop == STOP_NONE);
+    return 1;
+}
+
+void open_interpreter(lua_State *L) {
+    static const luaL_Reg FUNCTIONS[] = {
+        {"begin", begin}, {"end", end}, {"force", force}, {"seal", seal}, {"spend", spend}, {"wrap", wrap}, {NULL, NULL},
+    };
+    lua_register(L, "pcall", pcall);
+    lua_register(L, "newproxy", newproxy);
+    lua_newtable(L);
+    luaL_register(L, NULL, FUNCTIONS);
+    lua_getglobal(L, "tostring");
+    lua_pushcclosure(L, handle_error, 1);
+    lua_pushcclosure(L, call, 1);
+    lua_setfield(L, -2, "call");
+    lua_setglobal(L, "interpreter");
+}

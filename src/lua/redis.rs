@@ -1,0 +1,199 @@
+//! The library `redis`.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use mlua::{Error, Lua, LuaString, MultiValue, Result, Table, Value};
+use resp::Reply;
+
+use super::convert::{Room, to_lua};
+use super::interpreter::{ErrorReply, Interpreter, function, pay};
+use super::numbers::to_i32;
+use super::{Host, Stop, Stopped, name_of, print_number};
+
+/// What a command or a line of the node's log counts as, and so many bytes of it: they take about as long.
+const COMMAND_COST: usize = 200;
+const BYTES_OF_INSTRUCTION: usize = 8;
+const LOG_LEVELS: [&str; 4] = ["LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"];
+const LOG_WARNING: i32 = 3;
+const REPLICATION: [(&str, i32); 5] =
+    [("REPL_NONE", 0), ("REPL_AOF", 1), ("REPL_SLAVE", 2), ("REPL_REPLICA", 2), ("REPL_ALL", 3)];
+/// The functions that need the host.
+const CALL: i64 = 0;
+const PCALL: i64 = 1;
+const ACL_CHECK_CMD: i64 = 2;
+
+/// What a library's code has of it while it registers functions.
+pub fn common_table(lua: &Lua) -> Result<Table> {
+    let table = lua.create_table_from(LOG_LEVELS.into_iter().zip(0..))?;
+    table.set("log", function(lua, log)?)?;
+    table.set("REDIS_VERSION", "7.2.6")?;
+    table.set("REDIS_VERSION_NUM", 0x07_02_06)?;
+    Ok(table)
+}
+
+/// The library.
+pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
+    let table = common_table(lua)?;
+    for (name, flags) in REPLICATION {
+        table.set(name, flags)?;
+    }
+    for (name, which) in [("call", CALL), ("pcall", PCALL), ("acl_check_cmd", ACL_CHECK_CMD)] {
+        table.set(name, Interpreter::of(lua).wrap(which)?)?;
+    }
+    let setresp = move |lua: &Lua, values| match integer(
+        lua,
+        only(values, "redis.setresp() requires one argument.")?,
+    )? {
+        Some(version @ (2 | 3)) => {
+            resp3.set(version == 3);
+            Ok(())
+        }
+        _ => Err(refuse("RESP version must be 2 or 3.")),
+    };
+    table.set("setresp", function(lua, setresp)?)?;
+    table.set("error_reply", function(lua, |lua, values| reply(lua, values, "err", with_code))?)?;
+    table.set(
+        "status_reply",
+        function(lua, |lua, values| reply(lua, values, "ok", <[u8]>::to_vec))?,
+    )?;
+    table.set("sha1hex", function(lua, sha1hex)?)?;
+    table.set("set_repl", function(lua, set_repl)?)?;
+    table.set("replicate_commands", function(lua, |_, _| Ok(true))?)?;
+    table.set("breakpoint", function(lua, |_, _| Ok(false))?)?;
+    table.set("debug", function(lua, |_, _| Ok(()))?)?;
+    Ok(table)
+}
+
+/// The error of one of this library's functions.
+pub fn refuse(text: &str) -> Error {
+    Error::external(ErrorReply(format!("ERR {text}")))
+}
+
+/// `call`, `pcall` or `acl_check_cmd`, as the last of the values says.
+pub fn command(
+    lua: &Lua,
+    host: &mut dyn Host,
+    resp3: bool,
+    mut values: MultiValue,
+) -> Result<Value> {
+    let interpreter = Interpreter::of(lua);
+    let which = values.pop_back().and_then(|which| which.as_integer());
+    let mut room = Room { bytes: interpreter.memory_bytes() };
+    let args = arguments_of(values, &mut room)?;
+    interpreter
+        .pay(COMMAND_COST + (interpreter.memory_bytes() - room.bytes) / BYTES_OF_INSTRUCTION)?;
+    let reply = match args {
+        Err(text) => Reply::error(text),
+        Ok(args) if which != Some(ACL_CHECK_CMD) => {
+            let reply = host.command(args).map_err(|Stopped| interpreter.stop(Stop::Host))?;
+            interpreter.pay(host.take_instructions())?;
+            reply
+        }
+        Ok(args) if host.knows(&args) => return Ok(Value::Boolean(true)),
+        Ok(_) => Reply::error("ERR Invalid command passed to redis.acl_check_cmd()"),
+    };
+    match reply {
+        Reply::Error(text) if which != Some(PCALL) => Err(Error::external(ErrorReply(text.into()))),
+        reply => to_lua(lua, reply, resp3),
+    }
+}
+
+/// Strings, and numbers as text. The inner error is the command's.
+fn arguments_of(
+    values: MultiValue,
+    room: &mut Room,
+) -> Result<std::result::Result<Vec<Bytes>, &'static str>> {
+    if values.is_empty() {
+        return Ok(Err("ERR Please specify at least one argument for this redis lib call"));
+    }
+    let mut args = Vec::with_capacity(values.len());
+    for value in values {
+        room.take_part()?;
+        args.push(match value {
+            Value::String(string) => room.copy(&string)?,
+            // The sum has no negative zero.
+            Value::Number(number) => Bytes::from(print_number(number + 0.0)),
+            Value::Integer(number) => Bytes::from(number.to_string()),
+            _ => return Ok(Err("ERR Lua redis lib command arguments must be strings or integers")),
+        });
+    }
+    Ok(Ok(args))
+}
+
+fn only(mut values: MultiValue, otherwise: &str) -> Result<Value> {
+    values.pop_front().filter(|_| values.is_empty()).ok_or_else(|| refuse(otherwise))
+}
+
+fn integer(lua: &Lua, value: Value) -> Result<Option<i32>> {
+    Ok(lua.coerce_number(value)?.map(to_i32))
+}
+
+fn reply(
+    lua: &Lua,
+    values: MultiValue,
+    field: &str,
+    text_of: fn(&[u8]) -> Vec<u8>,
+) -> Result<Table> {
+    let (Some(Value::String(text)), 1) = (values.front(), values.len()) else {
+        return lua.create_table_from([("err", "ERR wrong number or type of arguments")]);
+    };
+    let text = text.as_bytes();
+    pay(lua, text.len() / BYTES_OF_INSTRUCTION)?;
+    lua.create_table_from([(field, lua.create_string(text_of(&text))?)])
+}
+
+/// An error's first word is its code, unless it is the only one. As in Redis it ends at a zero byte.
+fn with_code(text: &[u8]) -> Vec<u8> {
+    let text = &text[..memchr::memchr(0, text).unwrap_or(text.len())];
+    let text = text.strip_prefix(b"-").unwrap_or(text);
+    let (code, mut message) = match memchr::memchr(b' ', text) {
+        Some(blank) => text.split_at(blank + 1),
+        None => (&b"ERR "[..], text),
+    };
+    while let [b'\r' | b'\n', rest @ ..] | [rest @ .., b'\r' | b'\n'] = message {
+        message = rest;
+    }
+    [code, message].concat()
+}
+
+fn sha1hex(lua: &Lua, values: MultiValue) -> Result<LuaString> {
+    let text = lua.coerce_string(only(values, "wrong number of arguments")?)?;
+    let text = text.map(|text| text.as_bytes());
+    let text = text.as_deref().unwrap_or_default();
+    pay(lua, text.len() / BYTES_OF_INSTRUCTION)?;
+    lua.create_string(name_of(text))
+}
+
+/// Every write is on every node, whatever is asked for.
+fn set_repl(lua: &Lua, values: MultiValue) -> Result<()> {
+    match integer(lua, only(values, "redis.set_repl() requires one argument.")?)? {
+        None | Some(0..=3) => Ok(()),
+        _ => Err(refuse(
+            "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
+        )),
+    }
+}
+
+fn log(lua: &Lua, mut values: MultiValue) -> Result<()> {
+    let level = values.pop_front().filter(|_| !values.is_empty());
+    let level = level.ok_or_else(|| refuse("redis.log() requires two arguments or more."))?;
+    let level = match integer(lua, level)? {
+        Some(level @ 0..=LOG_WARNING) => level,
+        Some(_) => return Err(refuse("Invalid debug level.")),
+        None => return Err(refuse("First argument must be a number (log level).")),
+    };
+    let (mut words, mut room) = (Vec::new(), Room { bytes: Interpreter::of(lua).memory_bytes() });
+    for value in values {
+        words.extend(lua.coerce_string(value)?.map(|word| room.copy(&word)).transpose()?);
+    }
+    let line = words.join(&b' ');
+    pay(lua, COMMAND_COST + line.len())?;
+    let line = String::from_utf8_lossy(&line).replace(['\r', '\n'], " ");
+    match level {
+        LOG_WARNING => tracing::warn!("script: {line}"),
+        _ => tracing::debug!("script: {line}"),
+    }
+    Ok(())
+}
