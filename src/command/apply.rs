@@ -465,8 +465,11 @@ impl Applying<'_> {
                     (self.on_script)(Some(script));
                     let reply = apply(keyspace, &call.args);
                     (self.on_script)(None);
+                    let reply = reply?;
+                    // Known only now, so it is what comes next that is refused.
+                    self.results += reply.memory_bytes() + keyspace.take_script_bytes() as usize;
                     // An error is a result like any other. Whether its commands are half done is checked one by one.
-                    return Ok(Ran::Replied(reply?));
+                    return Ok(Ran::Replied(reply));
                 }
                 let changes = keyspace.changes();
                 let reply = apply(keyspace, &call.args)?;

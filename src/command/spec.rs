@@ -260,7 +260,7 @@ impl Spec {
 
     /// The level that a node must know to apply this call, see [`batch`].
     pub fn level(&self, args: &[Bytes]) -> u8 {
-        match self.is_bounded(args) || self.does(Behaviour::AnswersLater) {
+        match self.is_bounded(args) || self.does(Behaviour::AnswersLater) || self.runs_lua() {
             true => batch::LEVEL_BOUNDED,
             false => (self.more.level)(args),
         }

@@ -5,6 +5,24 @@ use bytes::Bytes;
 use super::{Keyspace, View};
 use crate::planted::{Bug, plants};
 
+/// Keys that are noted as read by one entry or view. Beyond that, clients are told to forget everything.
+const READ_BYTES_MAX: usize = 16 << 20;
+
+/// What the keys take that have been noted as read.
+#[derive(Default)]
+pub(super) struct ReadBytes(usize);
+
+impl ReadBytes {
+    fn admit(&mut self, key: &[u8]) -> bool {
+        self.0 += size_of::<Touched>() + key.len();
+        !self.is_exceeded()
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.0 > READ_BYTES_MAX
+    }
+}
+
 /// A key of any logical database that an entry has to do with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Touched {
@@ -38,11 +56,12 @@ impl Changed {
 /// What a keyspace needs for that.
 #[derive(Default)]
 pub(super) struct Touching {
-    changed: Changed,
+    pub changed: Changed,
     /// See [`Touched::item`].
     item: Option<u32>,
     /// Somebody wants to know what is read.
     notes_reads: bool,
+    read_bytes: ReadBytes,
 }
 
 impl Keyspace<'_> {
@@ -70,7 +89,9 @@ impl Keyspace<'_> {
         if self.touching.notes_reads && !plants(Bug::ReadsOfLogUntracked) {
             let item = self.touching.item;
             let touched = |key: &Bytes| Touched { key: key.clone(), item, read: true };
-            self.touching.changed.keys.extend(keys.map(touched));
+            let Touching { changed, read_bytes, .. } = &mut self.touching;
+            changed.keys.extend(keys.take_while(|key| read_bytes.admit(key)).map(touched));
+            changed.all |= read_bytes.is_exceeded();
         }
     }
 
@@ -83,11 +104,13 @@ impl Keyspace<'_> {
 impl View<'_> {
     /// A script has read these keys.
     pub fn note_read<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) {
-        self.read_by_script.borrow_mut().extend(keys.cloned());
+        let (read, bytes) = &mut *self.read_by_script.borrow_mut();
+        read.extend(keys.take_while(|key| bytes.admit(key)).cloned());
     }
 
-    /// What scripts have read, in order.
-    pub fn take_read_by_script(&self) -> Vec<Bytes> {
-        self.read_by_script.take()
+    /// What scripts have read, in order; `None`: too much to tell.
+    pub fn take_read_by_script(&self) -> Option<Vec<Bytes>> {
+        let (read, bytes) = self.read_by_script.take();
+        (!bytes.is_exceeded()).then_some(read)
     }
 }

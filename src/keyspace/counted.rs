@@ -18,6 +18,8 @@ pub(super) struct Held {
     /// By the hashes of their rows.
     lengths: foldhash::HashMap<u64, usize>,
     pub bytes: usize,
+    /// Deletions of any rows, which it holds as well.
+    pub deletions: u64,
 }
 
 impl Held {
@@ -78,7 +80,10 @@ impl RowsMut for Counted<'_> {
 
     fn delete(&mut self, row: &[u8]) {
         self.count(&[]);
-        self.held.iter_mut().for_each(|held| held.set(row, 0));
+        if let Some(held) = &mut self.held {
+            held.set(row, 0);
+            held.deletions += 1;
+        }
         self.uncounted.delete(row);
     }
 

@@ -77,6 +77,7 @@ impl Keyspace<'_> {
     pub fn attempt<T, E>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (database, counters) =
             (self.database, (self.version, self.collections, self.expired_fields));
+        let touched = self.touching.changed.keys.len();
         self.begin_part();
         self.rows.held = Some(Held::default());
         let result = run(self);
@@ -85,6 +86,7 @@ impl Keyspace<'_> {
             self.keep_part();
         } else {
             self.undo_part();
+            self.touching.changed.keys.truncate(touched);
             (self.version, self.collections, self.expired_fields) = counters;
         }
         self.database = database;
@@ -100,6 +102,21 @@ impl Keyspace<'_> {
     /// Of the long values that the running script has written, each as it is now: a short command can make one.
     pub fn held_bytes(&self) -> u64 {
         self.rows.held.as_ref().map_or(0, |held| held.bytes as u64)
+    }
+
+    /// Rows that the running script has deleted.
+    pub fn deletions(&self) -> u64 {
+        self.rows.held.as_ref().map_or(0, |held| held.deletions)
+    }
+
+    /// A script has written and published so much, which stays in memory until the entry ends.
+    pub fn add_script_bytes(&mut self, bytes: u64) {
+        self.script_bytes += bytes;
+    }
+
+    /// What was added since the last call.
+    pub fn take_script_bytes(&mut self) -> u64 {
+        std::mem::take(&mut self.script_bytes)
     }
 
     /// The seed of the next item's first script that may write; each further one has the next number. `None`: they have

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 
 use super::allowance::{Allowance, Exceeded, ReadError, steps_of};
+use super::changed::ReadBytes;
 use super::header::is_past;
 use super::meta::{Database, LogClock, Meta};
 use super::removals::{Removal, hider};
@@ -52,7 +53,7 @@ pub struct View<'a> {
     /// See [`View::publish`].
     pub(super) published: RefCell<Vec<ChannelMessage>>,
     /// See [`View::note_read`].
-    pub(super) read_by_script: RefCell<Vec<Bytes>>,
+    pub(super) read_by_script: RefCell<(Vec<Bytes>, ReadBytes)>,
     pub(super) script: ScriptState,
 }
 

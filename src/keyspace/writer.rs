@@ -43,6 +43,8 @@ pub struct Keyspace<'a> {
     seed: u64,
     /// See [`Keyspace::seed_scripts`].
     pub(super) script_seed: Option<u64>,
+    /// See [`Keyspace::add_script_bytes`].
+    pub(super) script_bytes: u64,
     /// For new values.
     room: BytesMut,
     /// Collections that may have got an id.
@@ -112,6 +114,7 @@ impl<'a> Keyspace<'a> {
             upgraded,
             seed,
             script_seed: None,
+            script_bytes: 0,
             room,
             collections,
             dead_before,

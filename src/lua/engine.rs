@@ -10,13 +10,13 @@ use resp::Reply;
 use super::globals::{self, Settings};
 use super::interpreter::{Interpreter, Reading, Surroundings, answer, message_of};
 use super::libraries::{Loader, Registered};
-use super::{Host, Limits, Name, Program, Stop, convert, name_of, redis};
+use super::{Host, Limits, Program, Stop, convert, redis};
 use crate::planted::{Bug, noise};
 
-/// Compiled scripts that a state keeps.
-pub(super) const COMPILED_MAX: usize = 1000;
 /// A state that holds more after a script is replaced.
 const KEPT_BYTES_MAX: usize = 32 << 20;
+/// So is one with more compiled texts: each collection goes through all.
+pub(super) const COMPILED_MAX: usize = 1000;
 /// For compiling, where a byte costs four instructions and more. That bounds the memory as well.
 const COMPILING: Limits = Limits::new(200_000_000, usize::MAX);
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
@@ -25,6 +25,30 @@ const PAIRS_BACKWARDS: &[u8] = b"local function pairs(t) \
     local keys = {} for key in next, t do keys[#keys + 1] = key end \
     return function() local key = table.remove(keys) return key, t[key] end end ";
 
+/// What a text is.
+#[derive(Clone, Copy)]
+enum Source {
+    Script,
+    Library,
+}
+
+impl Source {
+    /// In the places of errors.
+    fn name(self) -> &'static str {
+        match self {
+            Source::Script => "@user_script",
+            Source::Library => "@user_function",
+        }
+    }
+
+    fn refusal(self, cause: &str) -> Reply {
+        error(&match self {
+            Source::Script => format!("ERR Error compiling script (new function): {cause}"),
+            Source::Library => format!("ERR Error compiling function: {cause}"),
+        })
+    }
+}
+
 /// One state.
 pub struct Engine {
     lua: Lua,
@@ -32,8 +56,9 @@ pub struct Engine {
     globals: Table,
     settings: Settings,
     loader: Loader,
-    /// By their sources and names.
-    compiled: foldhash::HashMap<(&'static str, Name), Function>,
+    /// For each [`Source`], by their texts: two may have the same SHA1.
+    compiled: [foldhash::HashMap<Box<[u8]>, Function>; 2],
+    text_bytes: usize,
     instructions_used: u64,
 }
 
@@ -56,58 +81,62 @@ impl Engine {
         let loader = Loader::new(&lua)?;
         let power = globals.get::<Table>("math")?.get("pow")?;
         interpreter.seal(&lua, &[&globals, &loader.environment], power)?;
-        let (compiled, instructions_used) = Default::default();
-        Ok(Engine { lua, interpreter, globals, settings, loader, compiled, instructions_used })
+        let (compiled, text_bytes, instructions_used) = Default::default();
+        Ok(Engine {
+            lua,
+            interpreter,
+            globals,
+            settings,
+            loader,
+            compiled,
+            text_bytes,
+            instructions_used,
+        })
     }
 
-    /// Compiles a text, unless it is. Its source goes into the places of its errors.
+    /// Compiles a text, unless it is. The inner error is the reply.
     fn compile(
         &mut self,
-        source: &'static str,
-        name: &Name,
+        source: Source,
         text: &[u8],
-    ) -> Result<Function, String> {
-        if let Some(compiled) = self.compiled.get(&(source, *name)) {
-            return Ok(compiled.clone());
-        }
-        if self.compiled.len() >= COMPILED_MAX {
-            self.compiled.clear();
+        limits: Limits,
+    ) -> Result<Result<Function, Reply>, Stop> {
+        if let Some(compiled) = self.compiled[source as usize].get(text) {
+            return Ok(Ok(compiled.clone()));
         }
         self.shed_memory();
-        let chunk = self.lua.load(text).set_name(source).set_mode(ChunkMode::Text);
+        let is_brief = limits.is_brief && limits.instructions < COMPILING.instructions;
+        let instructions = if is_brief { limits.instructions } else { COMPILING.instructions };
+        let chunk = self.lua.load(text).set_name(source.name()).set_mode(ChunkMode::Text);
+        let limits = Limits { instructions, ..COMPILING };
         let (compiled, reading) =
             self.interpreter
-                .metered(&self.lua, COMPILING, Surroundings::default(), || chunk.into_function());
-        if reading.stop.is_some() {
-            return Err(format!(
-                "it takes more than {} instructions to compile",
-                COMPILING.instructions
-            ));
-        }
-        let compiled = compiled.map_err(|error| message_of(&error))?;
-        self.compiled.insert((source, *name), compiled.clone());
-        Ok(compiled)
-    }
-
-    fn compile_script(&mut self, name: &Name, script: &[u8]) -> Result<Function, Reply> {
-        self.compile("@user_script", name, script)
-            .map_err(|text| error(&format!("ERR Error compiling script (new function): {text}")))
-    }
-
-    fn compile_library(&mut self, code: &[u8]) -> Result<Function, Reply> {
-        self.compile("@user_function", &name_of(code), code)
-            .map_err(|text| error(&format!("ERR Error compiling function: {text}")))
+                .metered(&self.lua, limits, Surroundings::default(), || chunk.into_function());
+        let cause = match (reading.stop, compiled) {
+            (Some(stop), _) if is_brief => return Err(stop),
+            (Some(_), _) => format!("it takes more than {instructions} instructions to compile"),
+            (None, Err(error)) => message_of(&error),
+            (None, Ok(compiled)) => {
+                self.compiled[source as usize].insert(text.into(), compiled.clone());
+                self.text_bytes += text.len();
+                return Ok(Ok(compiled));
+            }
+        };
+        Ok(Err(source.refusal(&cause)))
     }
 
     fn shed_memory(&mut self) {
-        if self.lua.used_memory() > KEPT_BYTES_MAX {
+        let is_full = self.compiled.iter().any(|compiled| compiled.len() > COMPILED_MAX);
+        if is_full || self.lua.used_memory() + self.text_bytes > KEPT_BYTES_MAX {
             *self = Engine { instructions_used: self.instructions_used, ..Engine::new() };
         }
     }
 
     /// Whether a script can be compiled; the error is the reply.
     pub fn check(&mut self, script: &[u8]) -> Result<(), Reply> {
-        self.compile_script(&name_of(script), script).map(drop)
+        self.compile(Source::Script, script, COMPILING)
+            .expect("only a brief try is stopped")
+            .map(drop)
     }
 
     /// By the last run, as they count towards the limit.
@@ -121,7 +150,7 @@ impl Engine {
         code: &[u8],
         limits: Limits,
     ) -> Result<Result<Vec<Registered>, Reply>, Stop> {
-        let compiled = match self.compile_library(code) {
+        let compiled = match self.compile(Source::Library, code, limits)? {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(Err(reply)),
         };
@@ -146,13 +175,12 @@ impl Engine {
         self.instructions_used = 0;
         let compiled = match program {
             Program::Script { text, .. } if noise(Bug::ScriptOrderOfNode) % 2 == 1 => {
-                let text = [PAIRS_BACKWARDS, text].concat();
-                self.compile_script(&name_of(&text), &text)
+                self.compile(Source::Script, &[PAIRS_BACKWARDS, text].concat(), limits)
             }
-            Program::Script { name, text } => self.compile_script(name, text),
-            Program::Function { library, .. } => self.compile_library(library),
+            Program::Script { text, .. } => self.compile(Source::Script, text, limits),
+            Program::Function { library, .. } => self.compile(Source::Library, library, limits),
         };
-        let compiled = match compiled {
+        let compiled = match compiled? {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(reply),
         };

@@ -17,18 +17,24 @@ pub struct Limits {
     pub(super) instructions: u64,
     pub(super) memory_bytes: usize,
     pub(super) is_cautious: bool,
+    pub(super) is_brief: bool,
 }
 
 impl Limits {
     /// Memory includes garbage until it is collected, so it is the same on all nodes only in a new state.
     pub const fn new(instructions: u64, memory_bytes: usize) -> Limits {
-        Limits { instructions, memory_bytes, is_cautious: false }
+        Limits { instructions, memory_bytes, is_cautious: false, is_brief: false }
     }
 
     /// For a state that has been used: a script ends there as it would in a new one, or with [`Stop::Memory`], and then
     /// a new one decides.
     pub const fn cautious(self) -> Limits {
         Limits { is_cautious: true, ..self }
+    }
+
+    /// For a try that can be repeated with more: compiling may take no more instructions either.
+    pub const fn brief(self) -> Limits {
+        Limits { is_brief: true, ..self }
     }
 
     /// With caution nothing that is freed is credited. In a new state the script then holds no more than it allocates

@@ -125,3 +125,24 @@ fn scripts_and_functions_outlive_the_master_and_its_disk() {
         );
     }
 }
+
+#[test]
+fn a_text_that_takes_long_to_compile_holds_up_no_heartbeat() {
+    let (cluster, master, mut client) = start();
+    let scope = format!("local b{} return function() ", ",b".repeat(190));
+    let text = format!("{}{}{}", scope.repeat(90), "a() ".repeat(100_000), " end".repeat(90));
+    let library = format!("#!lua name=slow\n{text}");
+    let mut compiling = Client::connect(cluster.address(master), EVENTUALLY).expect("it listens");
+    let calls = thread::spawn(move || {
+        for call in
+            [["EVAL_RO", &text, "0"], ["SCRIPT", "LOAD", &text], ["FUNCTION", "LOAD", &library]]
+        {
+            assert_error(ask(&mut compiling, &call), "ERR Error compiling");
+        }
+    });
+    while !calls.is_finished() {
+        assert_eq!(ask(&mut client, &["SET", "key", "new"]), Reply::OK);
+    }
+    calls.join().expect("all are refused");
+    assert_eq!(cluster.master_now(), Some(master));
+}

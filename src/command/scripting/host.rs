@@ -19,6 +19,9 @@ use crate::store::StoreError;
 
 /// What a step of a command in the log counts as, in instructions: so many of the slowest take as long.
 const STEP_COST: u64 = 25;
+/// What a scan counts for each row that the script has deleted, and that it may have to step over. Which rows of earlier
+/// entries it steps over differs between nodes.
+const DELETED_ROW_COST: u64 = 2;
 
 /// The row of a command that a script may call.
 fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
@@ -125,8 +128,8 @@ pub(super) struct FromLog<'k, 'a> {
     /// How many it has called.
     commands: u64,
     limits: ScriptLimits,
-    /// [`Keyspace::steps`] that are paid for.
-    paid_steps: u64,
+    /// See [`Host::take_instructions`].
+    unpaid: u64,
     seed: u64,
     failure: Option<Failure>,
 }
@@ -140,7 +143,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
     ) -> FromLog<'k, 'a> {
         FromLog {
             limits,
-            paid_steps: keyspace.steps(),
+            unpaid: 0,
             seed,
             keyspace,
             read_only,
@@ -148,6 +151,12 @@ impl<'k, 'a> FromLog<'k, 'a> {
             commands: 0,
             failure: None,
         }
+    }
+
+    /// The script has ended by itself.
+    pub(super) fn finish(self) {
+        let written = self.limits.written_bytes - self.writable.bytes;
+        self.keyspace.add_script_bytes(written.max(self.keyspace.held_bytes()));
     }
 
     /// Why it was stopped, unless that was for writing too much.
@@ -199,8 +208,7 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn take_instructions(&mut self) -> usize {
-        let before = std::mem::replace(&mut self.paid_steps, self.keyspace.steps());
-        ((self.paid_steps - before) * STEP_COST) as usize
+        std::mem::take(&mut self.unpaid) as usize
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
@@ -209,11 +217,15 @@ impl Host for FromLog<'_, '_> {
             Err(reply) => return Ok(reply),
         };
         self.commands += 1;
-        let changes = self.keyspace.changes();
+        let (changes, steps) = (self.keyspace.changes(), self.keyspace.steps());
         let reply = self.run(spec, &args).map_err(|error| {
             self.failure = Some(error);
             Stopped
         })?;
+        self.unpaid += (self.keyspace.steps() - steps) * STEP_COST;
+        if spec.does(Behaviour::Scans) {
+            self.unpaid += self.keyspace.deletions() * DELETED_ROW_COST;
+        }
         if matches!(reply, Reply::Error(_)) && self.keyspace.changes() != changes {
             self.failure = Some(Reply::error(HALF_DONE).into());
             return Err(Stopped);

@@ -136,7 +136,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "script",
         summary: "Keeps a script on all nodes and answers its SHA1.",
         complexity: "O(N), N: bytes of the script",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::LoadsScript], ..More::NONE },
     },
     Spec {
         name: "script|exists",

@@ -42,7 +42,7 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
         keyspace.attempt(|keyspace| {
             let mut host = FromLog::new(keyspace, job.read_only, limits, seed);
             let ended = engine.run(job.program, job.keys, job.arguments, of_lua, &mut host);
-            ended.map_err(|stop| (stop, host.take_failure()))
+            ended.map_err(|stop| (stop, host.take_failure())).inspect(|_| host.finish())
         })
     };
     let ended = match with_engine(|engine| attempt(engine, whole.cautious())) {
@@ -83,6 +83,8 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     let instructions = steps.saturating_mul(INSTRUCTIONS_OF_STEP);
     let allowed = view.script_limits()?;
     let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
+    let is_brief = instructions < allowed.instructions;
+    let limits = if is_brief { limits.brief() } else { limits };
     let mut host = OnView::new(view, job.read_only, allowed.written_bytes);
     let (ended, used) = with_engine(|engine| {
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
@@ -99,7 +101,7 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
         (Err(_), Some(Why::Writes)) => Ok(None),
         (Err(_), Some(Why::Failed(failure))) => Err(failure),
         (Err(stop), None) => {
-            if stop == Stop::Instructions && instructions < allowed.instructions {
+            if stop == Stop::Instructions && is_brief {
                 // It was the view's limit: more may be allowed on another thread.
                 view.spend(u64::MAX)?;
             }

@@ -63,6 +63,8 @@ pub enum Behaviour {
     ShowsRunningFunction,
     /// It may give the name of a function to other code.
     LoadsFunctions,
+    /// It compiles its last argument.
+    LoadsScript,
     /// It forgets all scripts.
     ForgetsScripts,
     /// Nodes of the first version do not know it, unlike others of its group.

@@ -36,6 +36,7 @@ extern _Thread_local struct Meter meter __attribute__((tls_model("initial-exec")
 
 /* Never raises: Rust may be the caller. */
 #define pay(instructions) (meter.slice -= (int64_t)(instructions))
+#define is_spent() (meter.slice + meter.reserve < 0)
 #define pay_and_check(L, instructions) (pay(instructions) < 0 ? meter_check(L) : (void)0)
 /* For keys that collide. Short chains are free, since those of the registry depend on addresses. */
 #define pay_for_link(links) (++(links) > 32 ? (void)pay(1) : (void)0)
@@ -44,6 +45,9 @@ extern _Thread_local struct Meter meter __attribute__((tls_model("initial-exec")
 #ifdef ltablib_c
 #define lua_rawgeti(L, table, index) (pay_and_check(L, 1), lua_rawgeti(L, table, index))
 #endif
+
+/* Of a chunk's name, which each of its errors reads. */
+#define SOURCE_BYTES_MAX 256
 
 #define PATTERN_DEPTH_MAX 500
 /* An error leaves without counting down. No match runs within another, so each begins by `match_from_top`. */

@@ -18,8 +18,9 @@
 #define VALUES_MAX 8000
 /* mlua counts arguments from the top of the stack, and index -10000 is the registry. */
 #define RUST_ARGUMENTS_MAX 9900
-/* Levels that mlua may need for itself; how many it does need depends on what it has done before. */
-#define RUST_DEPTH 8
+/* Levels that mlua may need: one for each table that `cmsgpack.pack` is in, and a few that depend on what it has done
+ * before. It must never meet an error of Lua's, for which it searches all globals without a limit. */
+#define RUST_DEPTH 24
 #define RUST_CALL_COST 16
 
 /* Makes room for so many values, and pays for them. */
@@ -220,7 +221,7 @@ static int call(lua_State *L) {
 /* (instructions, stop) answers whether the script may go on. */
 static int spend(lua_State *L) {
     pay(lua_tointeger(L, 1));
-    if (meter.slice + meter.reserve < 0) meter_stop(STOP_INSTRUCTIONS);
+    if (is_spent()) meter_stop(STOP_INSTRUCTIONS);
     if (lua_tointeger(L, 2) != STOP_NONE) meter_stop((enum Stop)lua_tointeger(L, 2));
     lua_pushboolean(L, meter.stop == STOP_NONE);
     return 1;

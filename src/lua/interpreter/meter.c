@@ -33,7 +33,7 @@ void meter_stop(enum Stop why) {
 }
 
 static int is_stopped(void) {
-    if (meter.slice + meter.reserve < 0) meter_stop(STOP_INSTRUCTIONS);
+    if (is_spent()) meter_stop(STOP_INSTRUCTIONS);
     return meter.stop != STOP_NONE;
 }
 

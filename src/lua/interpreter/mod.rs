@@ -197,17 +197,17 @@ pub fn function<R: IntoLuaMulti>(
 
 /// A result as `call_rust` of `calls.c` takes it.
 pub fn answer(lua: &Lua, result: Result<impl IntoLuaMulti>) -> Result<(bool, MultiValue)> {
-    let raised = match result {
+    let error = match result {
         Ok(values) => return Ok((true, values.into_lua_multi(lua)?)),
-        Err(Error::MemoryError(_)) => {
-            message_of(&Interpreter::of(lua).stop(Stop::Memory)).into_lua_multi(lua)
-        }
-        Err(error) => match error.downcast_ref() {
-            Some(ErrorReply(text)) => {
-                lua.create_table_from([("err", &**text)])?.into_lua_multi(lua)
-            }
-            None => message_of(&error).into_lua_multi(lua),
-        },
+        Err(Error::MemoryError(_)) => Interpreter::of(lua).stop(Stop::Memory),
+        Err(error) => error,
+    };
+    let text = message_of(&error);
+    // If that was too much, the caller raises the stop instead.
+    let _ = pay(lua, text.len() / 4);
+    let raised = match error.downcast_ref::<ErrorReply>() {
+        Some(_) => lua.create_table_from([("err", text)])?.into_lua_multi(lua),
+        None => text.into_lua_multi(lua),
     };
     Ok((false, raised?))
 }
@@ -215,9 +215,7 @@ pub fn answer(lua: &Lua, result: Result<impl IntoLuaMulti>) -> Result<(bool, Mul
 /// An error without what mlua puts around it.
 pub fn message_of(error: &Error) -> String {
     match error {
-        Error::SyntaxError { message, .. } | Error::RuntimeError(message) => {
-            message.split("\nstack traceback:").next().unwrap_or_default().to_owned()
-        }
+        Error::SyntaxError { message, .. } | Error::RuntimeError(message) => message.clone(),
         other => other.to_string(),
     }
 }

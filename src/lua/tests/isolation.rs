@@ -46,6 +46,15 @@ fn the_collector_cannot_be_observed() {
     }
 }
 
+#[test]
+fn an_overflow_that_the_last_frame_catches_leaves_no_deeper_stack() {
+    let depth = "local n = 0 local function f() n = n + 1 f() end pcall(f) return n";
+    let mut engine = Engine::new();
+    let last = "local function f() return pcall(type, 1) and (f()) end return f()";
+    assert_eq!(run_in(&mut engine, last), Ok(Reply::Null));
+    assert_eq!(run_in(&mut engine, depth), Ok(run(depth)));
+}
+
 /// Scripts, each under a comment that says what it could depend on.
 const SCRIPTS: &str = include_str!("sameness.lua");
 const RESULTS: &str = "src/lua/tests/sameness.txt";

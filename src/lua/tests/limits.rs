@@ -32,6 +32,7 @@ const LONG_STEPS: &[&str] = &[
     "table.maxn(t)",
     "unpack(t, 1, 7000)",
     "next(emptied)",
+    "pcall(function() return _G[s] end)",
 ];
 
 #[test]
@@ -62,11 +63,19 @@ fn work_outside_of_the_main_loop_is_stopped() {
         "return (''):rep(2e9)",
         "table.insert({}, -2e9, 1)",
         "load(gcinfo)",
+        "loadstring(('local b' .. (',b'):rep(190) .. ' return function() '):rep(90) .. ('a() '):rep(1e4))",
+        // Keys that all collide once the table has grown.
+        "local t = {} for i = 0, 2^17 do local high = math.floor(i / 16384)
+            t[4503599627370496 + high * 4294967296 + (i % 16384 * 262143 - 0x43300000 - high) % 4294967296] = 1 end",
         "loadstring('return a' .. (' or a'):rep(1e5))",
         "local function f() while true do end end xpcall(f, f)",
         "local function f(n) for _ = 1, n do coroutine.wrap(f)(n - 1) end end f(30)",
     ] {
-        assert_eq!(run_in(&mut Engine::new(), script), Err(Stop::Instructions), "{script}");
+let began = std::time::Instant::now();
+let limits = Limits { memory_bytes: 64 << 20, ..LIMITS };
+let program = Program::Script { name: &[0; 40], text: script.as_bytes() };
+assert_eq!(Engine::new().run(program, &[], &[], limits, &mut Echo), Err(Stop::Instructions), "{script}");
+assert!(began.elapsed().as_secs() < 20, "{script}");
     }
     assert!(
         error(&format!("return a{}", " or a".repeat(1 << 20))).contains("instructions to compile")
@@ -122,4 +131,11 @@ fn what_overflows_is_an_error() {
     ] {
         assert!(error(script).contains(text), "{script}");
     }
+}
+
+#[test]
+fn the_stack_never_overflows_within_a_library() {
+    let script = "local t = {} for _ = 1, 20 do t = { a = t } end
+        local function f() cmsgpack.pack(t) return (select(2, pcall(f))) end return f()";
+    assert_eq!(run(script), Reply::bulk("user_script:2: C stack overflow"));
 }

@@ -114,10 +114,14 @@ impl Tracking {
 
     /// The client has read these keys in a state that is no longer the last one, and may have missed changes: it is to
     /// forget them. Before it is answered.
-    pub fn distrust(&self, client: u64, keys: &[Bytes]) {
+    /// `None`: all keys.
+    pub fn distrust(&self, client: u64, keys: Option<&[Bytes]>) {
         let table = self.table.lock();
         if let Some(tracker) = table.by_client.get(&client) {
-            keys.iter().for_each(|key| tracker.post(Some(&[key])));
+            match keys {
+                Some(keys) => keys.iter().for_each(|key| tracker.post(Some(&[key]))),
+                None => tracker.post(None),
+            }
         }
     }
 

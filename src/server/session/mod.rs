@@ -404,6 +404,9 @@ impl Session {
         {
             return self.reject(Some(spec), refused, out);
         }
+        if !self.takes_long && self.compiles_for_long(spec, args) {
+            return Taken::Long;
+        }
         let with_script = self.with_script(spec, args, backend);
         let (spec, args) = match &with_script {
             Some(args) => (table::find_call(args).expect("it is EVAL"), &args[..]),

@@ -11,8 +11,12 @@ use crate::command::outcome::Check;
 use crate::command::scripting::LuaCall;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::keyspace::{Allowance, View};
+use crate::lua::name_of;
 use crate::server::scripts::running::{Listed, Slot};
 use crate::server::{Backend, Refusal, Shared};
+
+/// A text that compiles within milliseconds, whatever it says.
+const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
 /// Lists a call that is about to run on a view, if it is a script's and may take long. `shared` is there for scripts only:
 /// other reads are not to pay for its count of references.
@@ -37,11 +41,7 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        let is_tried = match self.may_write(backend) {
-            Ok(()) => !self.wrote_lately(args),
-            Err(_) => self.read_only || backend.lease(u64::MAX).is_ok(),
-        };
-        if is_tried {
+        if self.is_worth_a_try(args, backend) {
             if !self.gathered.is_empty() {
                 return Taken::Later;
             }
@@ -53,9 +53,21 @@ impl Session {
         self.write(spec, check, args, out, backend)
     }
 
-    /// Whether the script of this call is not worth a try on a view.
-    pub(super) fn wrote_lately(&self, args: &[Bytes]) -> bool {
-        self.shared.scripts.writers.contains(&args[1], self.shared.now_us())
+    /// Whether the script of this call is to be tried on a view.
+    pub(super) fn is_worth_a_try(&self, args: &[Bytes], backend: &dyn Backend) -> bool {
+        match self.may_write(backend) {
+            Ok(()) => !self.shared.scripts.writers.contains(&args[1], self.shared.now_us()),
+            Err(_) => self.read_only || backend.lease(u64::MAX).is_ok(),
+        }
+    }
+
+    /// Whether checking a call could hold up the other connections of this thread.
+    pub(super) fn compiles_for_long(&self, spec: &Spec, args: &[Bytes]) -> bool {
+        let is_long = |text: &Bytes| text.len() > SHORT_TEXT_BYTES_MAX;
+        let is_new = |text: &Bytes| self.shared.scripts.seen.find(&name_of(text)).is_none();
+        spec.does(Behaviour::LoadsFunctions)
+            || spec.does(Behaviour::LoadsScript) && is_long(&args[2])
+            || spec.does(Behaviour::RunsScript) && is_long(&args[1]) && is_new(&args[1])
     }
 
     /// Before an item with scripts.
@@ -76,11 +88,12 @@ impl Session {
         self.check_busy(&self.shared.scripts.running.in_log)
     }
 
-    /// BUSY for what needs the log in any case. A script by itself may turn out to be a read.
+    /// BUSY for what needs the log in any case. A script may turn out to be a read.
     pub(super) fn refused_as_busy(&self, spec: &Spec, backend: &dyn Backend) -> Option<Reply> {
-        let needs_log = match (&self.transaction, spec.kind) {
-            (Some(transaction), Kind::Connection(Connection::Exec)) => transaction.has_write(),
-            (transaction, _) => spec.is_write() && (transaction.is_some() || !spec.runs_lua()),
+        let writes = |spec: &Spec| spec.is_write() && !spec.runs_lua();
+        let needs_log = match spec.kind {
+            Kind::Connection(Connection::Exec) => self.queued_calls().any(|(spec, _)| writes(spec)),
+            _ => writes(spec),
         };
         let busy =
             needs_log.then(|| self.check_busy(&self.shared.scripts.running.in_log))?.err()?;

@@ -120,11 +120,10 @@ pub(super) struct ScriptReads {
 impl ScriptReads {
     /// To be called before the view is given up. `allowance`: the reader's.
     pub fn track(&self, view: &View, allowance: Allowance) {
-        let keys = view.take_read_by_script();
-        match allowance == BRIEF {
+        match view.take_read_by_script() {
             // The next entry waits until the view is given up.
-            true => self.shared.tracking.note(self.client, keys.iter()),
-            false => self.shared.tracking.distrust(self.client, &keys),
+            Some(keys) if allowance == BRIEF => self.shared.tracking.note(self.client, keys.iter()),
+            keys => self.shared.tracking.distrust(self.client, keys.as_deref()),
         }
     }
 }

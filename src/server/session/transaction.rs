@@ -118,6 +118,7 @@ impl Session {
         backend: &dyn Backend,
     ) -> Taken {
         let permitted = match spec.kind {
+            Kind::Write { .. } if spec.runs_lua() && self.is_worth_a_try(args, backend) => Ok(()),
             Kind::Write { .. } => backend.may_write(),
             Kind::Read(_) if !self.read_only => backend.lease(u64::MAX),
             Kind::Connection(_) if spec.publishes() => backend.lease(u64::MAX),
@@ -179,8 +180,8 @@ impl Session {
         let queue = &transaction.queue;
         let all_writes = queue.iter().all(|queued| queued.spec.is_write());
         let mut writes = queue.iter().filter(|queued| queued.spec.is_write());
-        let is_tried =
-            writes.all(|queued| queued.spec.runs_lua() && !self.wrote_lately(&queued.args));
+        let is_tried = writes
+            .all(|queued| queued.spec.runs_lua() && self.is_worth_a_try(&queued.args, backend));
         let scans = queue.iter().any(|queued| queued.spec.does(Behaviour::Scans));
         if transaction.aborted {
             self.discard();
@@ -210,7 +211,7 @@ impl Session {
             backend.put_in_order();
         }
         let Some(transaction) = self.transaction.take() else { return Taken::Done };
-        if let Err(refusal) = backend.may_write() {
+        if let Err(refusal) = self.may_write(backend) {
             self.watches.clear();
             return self.refuse_transaction(&refusal, &transaction, out);
         }

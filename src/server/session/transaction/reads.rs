@@ -22,6 +22,9 @@ use crate::server::session::{Session, Taken, idle, scripts, subscribing};
 use crate::server::{Backend, Shared};
 use crate::store::{Rows, StoreError};
 
+/// Scripts that publish more are left to the log, which bounds what a transaction holds in memory.
+const PUBLISHED_BYTES_MAX: usize = 16 << 20;
+
 /// What a view has made of one command.
 #[derive(Default)]
 struct Part {
@@ -164,7 +167,7 @@ impl Reader<'_> {
             }
         }
         // Scripts that may write count upwards as they do in the log, all others downwards.
-        let (mut db, mut scripts_before) = (self.db, 0);
+        let (mut db, mut scripts_before, mut published_bytes) = (self.db, 0, 0);
         let mut parts = Vec::with_capacity(self.queue.len());
         for (position, (Queued { spec, args, .. }, scan)) in
             self.queue.iter().zip(&self.scans).enumerate()
@@ -193,7 +196,11 @@ impl Reader<'_> {
                     Ok(Part { reply, published: view.take_published() })
                 })?,
             };
-            if spec.is_write() && part.reply.is_none() {
+            for message in &part.published {
+                published_bytes +=
+                    size_of_val(message) + message.channel.len() + message.payload.len();
+            }
+            if spec.is_write() && (part.reply.is_none() || published_bytes > PUBLISHED_BYTES_MAX) {
                 return Ok(Viewed::Writes(position));
             }
             parts.push(part);
