@@ -13,6 +13,7 @@ const LIBRARY: &str = "#!lua name=library
     redis.register_function('count', function() return redis.call('incr', 'count') end)";
 
 fn ask(client: &mut Client, call: &[&str]) -> Reply {
+    client.set_timeout(ANSWER_WITHIN);
     client.call(call).expect("an answer")
 }
 
@@ -137,7 +138,7 @@ fn a_text_that_takes_long_to_compile_holds_up_no_heartbeat() {
         for call in
             [["EVAL_RO", &text, "0"], ["SCRIPT", "LOAD", &text], ["FUNCTION", "LOAD", &library]]
         {
-            assert_error(ask(&mut compiling, &call), "ERR Error compiling");
+            assert_error(compiling.call(&call).expect("an answer"), "ERR Error compiling");
         }
     });
     while !calls.is_finished() {

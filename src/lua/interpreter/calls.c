@@ -50,6 +50,14 @@ static void note_place(lua_State *L, int level) {
     lua_setfield(L, LUA_REGISTRYINDEX, PLACE);
 }
 
+/* Notes where the innermost function of the script is. Before the stop: after it no strings are joined. */
+static void note_killed(lua_State *L) {
+    lua_Debug frame;
+    int level = 0;
+    while (lua_getstack(L, level, &frame) && lua_getinfo(L, "l", &frame) && frame.currentline < 0) level++;
+    note_place(L, level);
+}
+
 /* Asks Rust. The frame is left as it was: this is called between two instructions. */
 int is_killed(lua_State *L) {
     ptrdiff_t frame_size = L->ci->top - L->base;
@@ -58,7 +66,7 @@ int is_killed(lua_State *L) {
     lua_call(L, 0, 1);
     int killed = lua_toboolean(L, -1);
     lua_pop(L, 1);
-    if (killed) note_place(L, 0);
+    if (killed) note_killed(L);
     L->ci->top = L->base + frame_size;
     return killed;
 }
@@ -222,6 +230,7 @@ static int call(lua_State *L) {
 static int spend(lua_State *L) {
     pay(lua_tointeger(L, 1));
     if (is_spent()) meter_stop(STOP_INSTRUCTIONS);
+    if (lua_tointeger(L, 2) == STOP_KILLED && meter.stop == STOP_NONE) note_killed(L);
     if (lua_tointeger(L, 2) != STOP_NONE) meter_stop((enum Stop)lua_tointeger(L, 2));
     lua_pushboolean(L, meter.stop == STOP_NONE);
     return 1;

@@ -53,6 +53,12 @@ fn work_counts_by_its_size() {
     }
 }
 
+/// They all collide once the table has grown.
+const COLLIDING_KEYS: &str = "local t = {} for i = 0, 2^17 do
+    local high = math.floor(i / 16384)
+    t[4503599627370496 + high * 4294967296 + (i % 16384 * 262143 - 0x43300000 - high) % 4294967296] = 1
+end";
+
 #[test]
 fn work_outside_of_the_main_loop_is_stopped() {
     for script in [
@@ -64,18 +70,19 @@ fn work_outside_of_the_main_loop_is_stopped() {
         "table.insert({}, -2e9, 1)",
         "load(gcinfo)",
         "loadstring(('local b' .. (',b'):rep(190) .. ' return function() '):rep(90) .. ('a() '):rep(1e4))",
-        // Keys that all collide once the table has grown.
-        "local t = {} for i = 0, 2^17 do local high = math.floor(i / 16384)
-            t[4503599627370496 + high * 4294967296 + (i % 16384 * 262143 - 0x43300000 - high) % 4294967296] = 1 end",
-        "loadstring('return a' .. (' or a'):rep(1e5))",
+        COLLIDING_KEYS,
         "local function f() while true do end end xpcall(f, f)",
         "local function f(n) for _ = 1, n do coroutine.wrap(f)(n - 1) end end f(30)",
     ] {
-let began = std::time::Instant::now();
-let limits = Limits { memory_bytes: 64 << 20, ..LIMITS };
-let program = Program::Script { name: &[0; 40], text: script.as_bytes() };
-assert_eq!(Engine::new().run(program, &[], &[], limits, &mut Echo), Err(Stop::Instructions), "{script}");
-assert!(began.elapsed().as_secs() < 20, "{script}");
+        let began = std::time::Instant::now();
+        let limits = Limits { memory_bytes: 64 << 20, ..LIMITS };
+        let program = Program::Script { name: &[0; 40], text: script.as_bytes() };
+        assert_eq!(
+            Engine::new().run(program, &[], &[], limits, &mut Echo),
+            Err(Stop::Instructions),
+            "{script}"
+        );
+        assert!(began.elapsed().as_secs() < 20, "{script}");
     }
     assert!(
         error(&format!("return a{}", " or a".repeat(1 << 20))).contains("instructions to compile")
