@@ -263,9 +263,9 @@ pub fn of(seed: u64, name: &str) -> Plan {
 /// simulator finds them elsewhere, from here on.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
-        Bug::AcceptsLowerBallot => 153,
-        Bug::PromisesDuringLease => 127,
-        Bug::NominatesWhileServing => 95,
+        Bug::AcceptsLowerBallot => 288,
+        Bug::PromisesDuringLease => 137,
+        Bug::NominatesWhileServing => 315,
         _ => 0,
     }
 }
