@@ -12,12 +12,19 @@ use crate::store::{Rows, RowsMut, StoreError};
 const ROW: [u8; 5] = [0, 0, 0, 0, b'C'];
 const FORMAT: u8 = 1;
 
-/// What this program understands. One more when the same entry is to have another effect, or rows get
-/// another form: the row's version says from which entry on.
+/// Cluster version 1: collections, streams and scripts exist, keys record when they were created, and RESTORE
+/// requires a checksum.
+pub const V1: u16 = 1;
+/// Cluster version 2: every command runs under a budget and is rolled back when it exceeds a limit.
+/// `docs/formats.md` lists the commands whose results differ from version 1.
+pub const V2: u16 = 2;
+
+/// The highest cluster version that this program supports.
 ///
-/// 1: keys remember when they came into being; RESTORE takes dumps of any version, and none without a
-/// checksum.
-pub const CLUSTER_VERSION: u16 = 1;
+/// A change needs a new version if it gives an existing log entry another effect: other rows, another reply inside a
+/// script, or another count of steps. The cluster row says from which entry on the new behaviour applies, so an old
+/// entry always replays as it first ran.
+pub const CLUSTER_VERSION: u16 = V2;
 
 /// Made at the cluster's founding, by chance. Two clusters with the same config have two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use super::meta::{Database, LogClock, Meta};
 use super::removals::{Removal, hider};
 use super::scripts::ScriptState;
 use super::{
-    ChannelMessage, ClusterRecord, Header, KeyRange, PREFIX_BYTES, Stored, TAG_KEY, Version,
-    prefix, with_key_row,
+    CLUSTER_VERSION, ChannelMessage, ClusterRecord, Header, KeyRange, PREFIX_BYTES, Stored,
+    TAG_KEY, Version, prefix, with_key_row,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, StoreError};
@@ -37,6 +37,8 @@ pub struct View<'a> {
     seed: Cell<u64>,
     /// See [`View::latest`]; `None`: as the rows say.
     latest: Option<Option<Version>>,
+    /// See [`View::is_at_least`].
+    cluster_version: u16,
     /// Within an entry: what is kept aside until its end.
     entry: Option<(&'a Meta, &'a [Removal])>,
     /// Unfinished ones of this database.
@@ -89,6 +91,7 @@ impl<'a> View<'a> {
         let (stop, latest) = (None, None);
         View {
             latest,
+            cluster_version: CLUSTER_VERSION,
             entry: None,
             rows,
             database,
@@ -124,6 +127,7 @@ impl<'a> View<'a> {
             None => View::open(self.rows, database, self.now_ms, self.seed.get())?,
         };
         (other.latest, other.stop) = (self.latest, self.stop);
+        other.cluster_version = self.cluster_version;
         other.allow(self.left());
         let result = read(&other);
         self.allow(other.left());
@@ -209,6 +213,17 @@ impl<'a> View<'a> {
     /// The same within an entry, see [`View::latest`].
     pub(super) fn up_to(self, latest: Option<Version>) -> View<'a> {
         View { latest: Some(latest), ..self }
+    }
+
+    /// Returns the view for an entry that is applied at this cluster version.
+    pub(super) fn in_cluster_version(self, cluster_version: u16) -> View<'a> {
+        View { cluster_version, ..self }
+    }
+
+    /// Whether reads follow the rules of this cluster version or a later one. A read inside a log entry can decide
+    /// what a script writes, so it follows the entry's version. A read outside the log follows the newest rules.
+    pub fn is_at_least(&self, version: u16) -> bool {
+        self.cluster_version >= version
     }
 
     /// The same with all databases as an unfinished entry has them.

@@ -11,7 +11,7 @@ use super::meta::{DATABASES, Database, LogClock, Meta};
 use super::removals::{Removal, hider};
 use super::{
     ClusterRecord, EventClass, EventClasses, FieldDeadlines, Header, Published, Stored, TAG_KEY,
-    Type, Version, View, deadline_row, prefix, with_key_row,
+    Type, V1, Version, View, deadline_row, prefix, with_key_row,
 };
 use crate::keyspace::tree::{Content, Id, Place};
 use crate::planted::{Bug, plants};
@@ -37,8 +37,8 @@ pub struct Keyspace<'a> {
     parts: Vec<Before>,
     /// Whether removals that begin now are bounded.
     pub(super) bounded: bool,
-    /// The cluster was of version 1 before this entry: every node knows the rows and rules of today.
-    upgraded: bool,
+    /// The cluster version before this entry.
+    cluster_version: u16,
     /// What anything random in the entry is derived from.
     seed: u64,
     /// See [`Keyspace::seed_scripts`].
@@ -99,7 +99,7 @@ impl<'a> Keyspace<'a> {
         let version = Version { index, place: 0 };
         let removals = Removal::read_all(&*rows, Meta::read_removals(&*rows)?)?;
         let (database, changes, parts, bounded) = (0, 0, Vec::new(), false);
-        let (upgraded, room, collections) = (false, BytesMut::new(), 0);
+        let (cluster_version, room, collections) = (0, BytesMut::new(), 0);
         let dead_before = meta.dead;
         Ok(Keyspace {
             rows: Counted { uncounted: rows, steps: Cell::new(0), held: None },
@@ -111,7 +111,7 @@ impl<'a> Keyspace<'a> {
             replies_later: None,
             parts,
             bounded,
-            upgraded,
+            cluster_version,
             seed,
             script_seed: None,
             script_bytes: 0,
@@ -167,12 +167,12 @@ impl<'a> Keyspace<'a> {
 
     /// The cluster was of this version before the entry; otherwise it is taken to be of version 0.
     pub fn know_cluster(&mut self, version: u16) {
-        self.upgraded = version >= 1;
+        self.cluster_version = version;
     }
 
-    /// Whether every node knows the rows and rules of today: until then, all do as the version before.
-    pub fn is_upgraded(&self) -> bool {
-        self.upgraded
+    /// Whether the entry is applied by the rules of this cluster version or a later one.
+    pub fn is_at_least(&self, version: u16) -> bool {
+        self.cluster_version >= version
     }
 
     /// What follows is the entry's next item, and has another version than what was before.
@@ -282,7 +282,8 @@ impl<'a> Keyspace<'a> {
         let seed = self.seed.wrapping_add(u64::from(self.version.place));
         let database = self.meta.databases[self.database];
         View::of(rows, database, self.clock(), clock_ms, seed, &self.removals)
-            .up_to(self.upgraded.then_some(self.version))
+            .up_to(self.is_at_least(V1).then_some(self.version))
+            .in_cluster_version(self.cluster_version)
             .among(&self.meta, &self.removals)
             .counting(&self.rows.steps)
     }
@@ -466,7 +467,7 @@ impl<'a> Keyspace<'a> {
         self.changes += 1;
         self.note_changed(key);
         header.born = old
-            .filter(|_| self.upgraded && !plants(Bug::OverwrittenKeyIsNew))
+            .filter(|_| self.is_at_least(V1) && !plants(Bug::OverwrittenKeyIsNew))
             .map_or(header.version, |old| old.born);
         if header.gone_at(self.meta.clock_ms) {
             match old {

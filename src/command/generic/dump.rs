@@ -184,7 +184,7 @@ fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
         return Err(Reply::error("BUSYKEY Target key name already exists.").into());
     }
     let deadline_ms = call.deadline_ms(keyspace.clock())?;
-    let value = load(call.dump, keyspace.is_upgraded())?;
+    let value = load(call.dump, keyspace.is_at_least(crate::keyspace::V1))?;
     if let Value::String(value) = &value {
         check_pair(call.key, value.len())?;
         keyspace.put_string(call.key, value, deadline_ms, old.as_ref())?;
