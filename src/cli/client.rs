@@ -1,7 +1,7 @@
 //! A small blocking client: one command, one reply, and a deadline for both.
 //!
-//! For `status` and `dev`, which ask a node one thing and must not hang on it. Left out:
-//! pipelining, reconnecting.
+//! For `status` and `dev`, which ask a node one thing and must not hang on it. It does not
+//! reconnect.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
@@ -58,11 +58,16 @@ impl Client {
     /// Sends one command and waits for its reply. After an error the connection is of no more use:
     /// a late reply would be taken for the next one's.
     pub fn call<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> io::Result<Reply> {
+        self.send(arguments)?;
+        self.receive()
+    }
+
+    /// Sends one command without waiting for its reply.
+    pub fn send<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> io::Result<()> {
         let mut request = BytesMut::new();
         encode_request(arguments, &mut request);
         self.stream.set_write_timeout(Some(left(self.deadline)?))?;
-        self.stream.write_all(&request)?;
-        self.receive()
+        self.stream.write_all(&request)
     }
 
     /// Waits for what comes next: an event, for one who has subscribed.

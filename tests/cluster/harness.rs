@@ -26,6 +26,11 @@ pub fn program() -> PathBuf {
     std::env::var_os("ARAKOON_PROGRAM").map_or_else(built, PathBuf::from)
 }
 
+/// The program of an earlier release, if `ARAKOON_RELEASED` names one.
+pub fn released_program() -> Option<PathBuf> {
+    std::env::var_os("ARAKOON_RELEASED").map(PathBuf::from)
+}
+
 /// How often a test does what it measures: what the variable says, or `usual`.
 pub fn times(variable: &str, usual: usize) -> usize {
     match std::env::var(variable) {
@@ -129,8 +134,8 @@ impl Cluster {
     }
 
     /// Running nodes of another program than the one under test.
-    pub fn start_with_program(dir: TempDir, count: u16, program: &Path) -> Cluster {
-        let mut cluster = Cluster::prepare(dir, count, "", |_| "sled", "test");
+    pub fn start_with_program(dir: TempDir, count: u16, settings: &str, program: &Path) -> Cluster {
+        let mut cluster = Cluster::prepare(dir, count, settings, |_| "sled", "test");
         (0..cluster.nodes.len()).for_each(|seat| cluster.set_program(seat, program));
         cluster.start_all();
         cluster.wait_until_whole();
@@ -185,6 +190,14 @@ impl Cluster {
     /// What a node runs from its next start on.
     pub fn set_program(&mut self, seat: usize, program: &Path) {
         self.nodes[seat].program = program.to_path_buf();
+    }
+
+    /// Stops a node gracefully, starts it with another program, and waits until it has caught up.
+    pub fn switch_program(&mut self, seat: usize, program: &Path) {
+        self.stop(seat);
+        self.set_program(seat, program);
+        self.start_node(seat);
+        self.wait_until_current(seat);
     }
 
     /// Starts every node; none may run.
@@ -275,6 +288,11 @@ impl Cluster {
     /// A running node's process id.
     pub fn pid(&self, seat: usize) -> u32 {
         self.nodes[seat].process.as_ref().expect("it runs").id()
+    }
+
+    /// The exit status of a node that was started and has ended by itself.
+    pub fn exit_status(&mut self, seat: usize) -> Option<ExitStatus> {
+        self.nodes[seat].process.as_mut()?.try_wait().expect("its end can be waited for")
     }
 
     /// Everything that a node has logged.

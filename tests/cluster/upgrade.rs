@@ -16,7 +16,7 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
         return;
     };
     let dir = TempDir::new().expect("a directory");
-    let mut cluster = Cluster::start_with_program(dir, 3, &released);
+    let mut cluster = Cluster::start_with_program(dir, 3, "", &released);
     let mut written = 0;
     let mut write = |cluster: &Cluster| {
         written += 1;

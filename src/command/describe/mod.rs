@@ -2,7 +2,7 @@
 
 mod docs;
 mod keys;
-mod syntax;
+pub mod syntax;
 
 use bytes::Bytes;
 use resp::Reply;

@@ -40,7 +40,7 @@ const INTEGERS: &[&str] = &[
 
 /// What an argument is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub enum Form {
     /// A value of this type.
     Value(String),
     /// A word by itself.
@@ -53,16 +53,21 @@ pub(super) enum Form {
 
 /// One argument, as COMMAND DOCS describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Argument {
-    pub(super) name: String,
-    pub(super) form: Form,
-    pub(super) token: Option<String>,
-    pub(super) optional: bool,
-    pub(super) multiple: bool,
+pub struct Argument {
+    /// The name in the syntax description.
+    pub name: String,
+    /// A value, a token or a group of arguments.
+    pub form: Form,
+    /// The word that precedes the value.
+    pub token: Option<String>,
+    /// Whether it may be left out.
+    pub optional: bool,
+    /// Whether it may be repeated.
+    pub multiple: bool,
 }
 
 /// The arguments that a row's [`super::super::spec::Spec::syntax`] says.
-pub(super) fn parse(text: &str) -> Vec<Argument> {
+pub fn parse(text: &str) -> Vec<Argument> {
     let text = text.replace('[', " [ ").replace(']', " ] ").replace('(', " ( ").replace(')', " ) ");
     let words: Vec<&str> = text.split_whitespace().collect();
     let mut at = 0;

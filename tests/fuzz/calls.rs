@@ -1,0 +1,243 @@
+//! Builds calls from the syntax descriptions in the command table, so a new command is covered without an edit here.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use arakoon::command::describe::syntax::{self, Argument, Form};
+use arakoon::command::spec::{Flag, Group};
+use arakoon::command::{Kind, Spec, table};
+use bytes::Bytes;
+
+use crate::values::{Inputs, TYPES, Values, text, words};
+use crate::{dumps, scripts};
+
+/// A command's name and arguments.
+pub type Call = Vec<Bytes>;
+
+/// A call that would block for longer is not sent.
+const BLOCK_MS_MAX: u64 = 20;
+/// Repeated arguments stop once a call is this large. The server refuses requests above 64 MiB.
+const CALL_BYTES_MAX: usize = 48 << 20;
+
+/// Whether the session runs the command by itself, without the keyspace or the log.
+pub fn is_of_session(spec: &Spec) -> bool {
+    matches!(spec.kind, Kind::Connection(_)) && !spec.publishes()
+}
+
+/// Returns the commands that the fuzzer sends: all except those that administer the nodes, name another host, or
+/// switch replies off.
+pub fn commands() -> Vec<&'static Spec> {
+    let is_sent = |spec: &&Spec| {
+        let administers = is_of_session(spec)
+            && (spec.has(Flag::Admin) || matches!(spec.group, Group::Sentinel | Group::Cluster));
+        let is_setting = spec.name.starts_with("config|");
+        spec.more.subcommands.is_empty()
+            && !(administers || is_setting || spec.syntax.contains("host"))
+            && spec.name != "client|reply"
+    };
+    table::all_with_subcommands().filter(is_sent).collect()
+}
+
+/// Returns a random call of this command.
+pub fn call(values: &mut Values, spec: &'static Spec) -> Call {
+    loop {
+        let mut call = Builder::new(values, spec).build();
+        if !is_of_session(spec) && call.len() > 2 && values.one_in(20) {
+            damage(values, &mut call);
+        }
+        if !blocks_for_long(spec, &call) {
+            return call;
+        }
+    }
+}
+
+/// Replaces, removes or repeats one argument.
+fn damage(values: &mut Values, call: &mut Call) {
+    let at = values.rng.usize(2..call.len());
+    match values.rng.usize(..4) {
+        0 => drop(call.remove(at)),
+        1 => call.push(call[at].clone()),
+        _ => call[at] = values.any(),
+    }
+}
+
+fn blocks_for_long(spec: &Spec, call: &[Bytes]) -> bool {
+    let waits = spec.check_arity(call).ok().and_then(|()| spec.of_call(call).waits(call));
+    let timeout_ms = waits.and_then(|waits| (waits.timeout_ms)(waits.timeout).ok());
+    timeout_ms.is_some_and(|ms| ms == 0 || ms > BLOCK_MS_MAX)
+}
+
+struct Builder<'a> {
+    values: &'a mut Values,
+    spec: &'static Spec,
+    /// The type of the call's keys.
+    kind: &'static str,
+    /// How often every repeatable argument appears. One number serves the whole call, so that `numkeys`, the keys
+    /// and their weights agree.
+    repeats: usize,
+    /// A count such as `numkeys` has announced the next repeatable argument.
+    is_announced: bool,
+    call: Call,
+    bytes: usize,
+}
+
+impl Builder<'_> {
+    fn new<'a>(values: &'a mut Values, spec: &'static Spec) -> Builder<'a> {
+        let kind = match spec.group {
+            Group::String | Group::Bitmap => "string",
+            Group::Hash => "hash",
+            Group::List => "list",
+            Group::Set => "set",
+            Group::SortedSet => "zset",
+            Group::Geo => "geo",
+            Group::HyperLogLog => "hll",
+            Group::Stream => "stream",
+            _ => values.pick(&TYPES),
+        };
+        let repeats = match () {
+            () if values.heavy(4) => values.pick(&[1000, 20_000]),
+            () if values.extreme(100) => 130,
+            () => values.pick(&[1, 1, 1, 2, 2, 3, 5]),
+        };
+        let call = words(&spec.name.replace('|', " "));
+        Builder { values, spec, kind, repeats, is_announced: false, call, bytes: 0 }
+    }
+
+    fn build(mut self) -> Call {
+        syntax::parse(self.spec.syntax).iter().for_each(|argument| self.add(argument));
+        self.call
+    }
+
+    fn add(&mut self, argument: &Argument) {
+        let is_announced = argument.multiple && std::mem::take(&mut self.is_announced);
+        if argument.optional && !is_announced && !self.values.one_in(3) {
+            return;
+        }
+        self.call.extend(argument.token.as_ref().map(text));
+        for _ in 0..if argument.multiple { self.repeats } else { 1 } {
+            match &argument.form {
+                _ if self.bytes > CALL_BYTES_MAX => return,
+                Form::Token => {}
+                Form::Block(parts) => parts.iter().for_each(|part| self.add(part)),
+                Form::OneOf(choices) => {
+                    let choice = self.values.rng.usize(..choices.len());
+                    self.add(&choices[choice]);
+                }
+                Form::Value(kind) => {
+                    let value = self.value(&argument.name, kind, argument.token.as_deref());
+                    self.bytes += value.len();
+                    self.call.push(value);
+                }
+            }
+        }
+    }
+
+    /// Chooses a value by the argument's name where that says more than its type.
+    fn value(&mut self, name: &str, kind: &str, token: Option<&str>) -> Bytes {
+        if let Some(value) = self.range_bound(name) {
+            return value;
+        }
+        let values = &mut *self.values;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
+        match (name, kind) {
+            _ if token == Some("BLOCK") => text(2),
+            ("timeout", "double") => text(0.002),
+            ("timeout", _) => text(2),
+            ("numkeys" | "numfields" | "numids", _) => {
+                self.is_announced = true;
+                if values.extreme(40) { values.extreme_integer() } else { text(self.repeats) }
+            }
+            (_, "key") => values.key(self.kind),
+            (_, "pattern") => values.pattern(),
+            ("seconds", _) => values.lifetime(0, 1000),
+            ("milliseconds" | "ttl", _) => values.lifetime(0, 1),
+            ("unix-time-seconds", _) => values.lifetime(now.as_secs(), 1000),
+            (_, "unix-time") => values.lifetime(now.as_millis() as u64, 1),
+            ("db" | "index1" | "index2" | "bit", _) if !values.extreme(8) => values.word("0 1"),
+            ("value", "integer") | ("cursor", _) if !values.extreme(4) => values.word("0 0 1"),
+            ("longitude", _) => values.coordinate(180.0),
+            ("latitude", _) => values.coordinate(85.051_128_78),
+            ("radius" | "width" | "height", _) if values.one_in(2) => values.word("900 50000"),
+            ("encoding", _) => values.word("u1 u8 i5 i32 u63 i64 i64 u64"),
+            ("group" | "consumer", _) if !values.extreme(40) => values.word("a a a b"),
+            ("id", _) if self.spec.is_write() && self.spec.has(Flag::Blocking) => {
+                if values.one_in(3) { values.stream_id() } else { text(">") }
+            }
+            ("id" | "lastid" | "last-id" | "max-deleted-id", _) => values.stream_id(),
+            ("first" | "last", _) => text(format!("[{}:2", values.pick(&TYPES))),
+            ("prefix", _) => values.key(self.kind),
+            ("type", _) => text(values.pick(&TYPES)),
+            ("serialized-value", _) => dumps::payload(values, self.kind),
+            ("script", _) => scripts::script(values),
+            ("sha1", _) => scripts::loaded_sha1(),
+            ("function-code", _) => {
+                text(scripts::library(&String::from_utf8_lossy(&scripts::script(values))))
+            }
+            ("function" | "library-name", _) => text(scripts::FUNCTION),
+            ("count" | "offset" | "len" | "limit", _) if !values.one_in(6) => values.natural(),
+            ("threshold" | "min-idle-time" | "ms" | "entries-read" | "entries-added", _) => {
+                values.natural()
+            }
+            (_, "integer") => values.integer(),
+            (_, "double") => values.float(),
+            _ => values.element(),
+        }
+    }
+
+    /// Returns a bound of a range in a stream or sorted set, if the argument is one.
+    fn range_bound(&mut self, name: &str) -> Option<Bytes> {
+        let is_lower = matches!(name, "start" | "min");
+        if !is_lower && !matches!(name, "end" | "stop" | "max") {
+            return None;
+        }
+        let values = &mut *self.values;
+        let is_open = values.one_in(3);
+        let is_score = self.spec.syntax.contains("min:double");
+        Some(match self.spec.group {
+            Group::SortedSet if is_score && is_open => text(if is_lower { "-inf" } else { "inf" }),
+            Group::SortedSet if is_score => {
+                [&values.pick(&["", "("]).as_bytes()[..], &values.float()].concat().into()
+            }
+            Group::SortedSet if !self.spec.name.contains("lex") => values.integer(),
+            Group::SortedSet | Group::Stream if is_open => text(if is_lower { "-" } else { "+" }),
+            Group::SortedSet => [&values.word("[ (")[..], &values.element()].concat().into(),
+            Group::Stream => values.stream_id(),
+            _ => return None,
+        })
+    }
+}
+
+/// Returns calls that replace a key with a fresh value of the type that it is named after.
+pub fn populate(values: &mut Values) -> Vec<Call> {
+    let kind = values.pick(&TYPES);
+    let key = values.key(kind);
+    if kind == "hll" {
+        let members = (0..values.position()).map(text);
+        let add = [text("pfadd"), key.clone()].into_iter().chain(members).collect();
+        return vec![vec![text("del"), key], add];
+    }
+    let dump = dumps::valid(values, kind);
+    vec![vec![text("restore"), key, text(0), dump, text("replace")]]
+}
+
+/// Returns a random command that uses the keyspace or the log.
+pub fn pick_data_command(values: &mut Values, commands: &[&'static Spec]) -> &'static Spec {
+    loop {
+        let spec = values.pick(commands);
+        // A command without keys may scan or remove all data, so it is rare. With moderate inputs such a write is
+        // left out, because it would also remove the differences between nodes that the run looks for.
+        let is_sweeping = spec.is_write() && spec.keys.is_empty();
+        let is_wanted = match values.inputs {
+            Inputs::Moderate if is_sweeping && spec.group != Group::Scripting => false,
+            _ if spec.keys.is_empty() => values.one_in(12),
+            _ => spec.is_write() || values.one_in(2),
+        };
+        if is_wanted && !is_of_session(spec) {
+            return spec;
+        }
+    }
+}
+
+/// Whether the call passes the checks that a transaction makes when it queues it.
+pub fn is_well_formed(call: &[Bytes]) -> bool {
+    table::find(&call[0]).is_some_and(|spec| spec.check_arity(call).is_ok())
+}

@@ -1,0 +1,147 @@
+//! The command fuzzer: random calls from the command table against three real nodes.
+//!
+//! One seed is one new cluster and three rounds. Each round sends requests from several connections, restarts
+//! nodes, and compares the hashes of their snapshots. A seed fixes what each connection sends, but not how the
+//! connections interleave. `docs/testing.md` lists the environment variables.
+
+mod calls;
+mod dumps;
+#[expect(dead_code, reason = "the cluster tests use the rest")]
+#[path = "../cluster/harness.rs"]
+mod harness;
+mod nodes;
+mod scripts;
+mod sender;
+mod values;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, mpsc};
+use std::time::{Duration, Instant};
+
+use fastrand::Rng;
+use parking_lot::Mutex;
+
+use harness::{released_program, times};
+use nodes::Nodes;
+use sender::{ANSWER_WITHIN, Record, Sender};
+use values::{Inputs, Values};
+
+const CONNECTIONS: usize = 4;
+const ROUNDS: usize = 3;
+/// How rare heavy requests are in each round: the first round sends many calls, the last one large ones.
+const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 30, 2];
+const ROUND: Duration = Duration::from_secs(4);
+
+#[test]
+fn no_command_harms_the_cluster() {
+    fuzz(Inputs::Extreme, None);
+}
+
+/// Finds changes to the effect of a log entry that are not behind a cluster version.
+#[test]
+fn old_and_new_nodes_keep_the_same_state() {
+    match released_program() {
+        Some(released) => fuzz(Inputs::Moderate, Some(&released)),
+        None => println!("SKIPPED: ARAKOON_RELEASED names no program of the last release"),
+    }
+}
+
+/// Runs one seed, and further ones until `ARAKOON_SECONDS` have passed.
+fn fuzz(inputs: Inputs, released: Option<&Path>) {
+    let until = Instant::now() + Duration::from_secs(times("ARAKOON_SECONDS", 0) as u64);
+    let mut outcomes = BTreeMap::<&str, (u64, u64)>::new();
+    for seed in times("ARAKOON_SEED", 1) as u64.. {
+        let mut run = Run::start(seed, inputs, released);
+        (0..ROUNDS).for_each(|round| run.round(round));
+        let mut calls = 0;
+        for record in &run.records {
+            let record = record.lock();
+            calls += record.calls;
+            for (name, (sent, succeeded)) in &record.outcomes {
+                let total = outcomes.entry(name).or_default();
+                *total = (total.0 + sent, total.1 + succeeded);
+            }
+        }
+        println!("seed {seed}: {calls} calls, no fault");
+        if Instant::now() >= until {
+            break;
+        }
+    }
+    let (sent, succeeded) = outcomes.values().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
+    let refused: Vec<_> =
+        outcomes.iter().filter(|(_, it)| it.1 == 0).map(|(name, _)| name).collect();
+    println!("{succeeded} of {sent} plain commands succeeded; always refused: {refused:?}");
+    assert!(2 * succeeded > sent, "most commands must get past the argument and type checks");
+}
+
+struct Run {
+    seed: u64,
+    inputs: Inputs,
+    rng: Rng,
+    nodes: Nodes,
+    /// One for each connection.
+    records: Vec<Arc<Mutex<Record>>>,
+}
+
+impl Run {
+    fn start(seed: u64, inputs: Inputs, released: Option<&Path>) -> Run {
+        let mut nodes = Nodes::start(released, seed);
+        // An endless script then ends in a fraction of a second.
+        nodes.command(&["config", "set", "script-max-instructions", "10000000"]);
+        let records = (0..CONNECTIONS).map(|_| Arc::default()).collect();
+        Run { seed, inputs, rng: Rng::with_seed(seed), nodes, records }
+    }
+
+    fn round(&mut self, round: usize) {
+        self.nodes.command(&["script", "load", scripts::LOADED]);
+        self.nodes.command(&[
+            "function",
+            "load",
+            "replace",
+            &scripts::library(scripts::LOADED_FUNCTION),
+        ]);
+        let master = self.nodes.cluster.master();
+        let until = Instant::now() + ROUND;
+        let (ended, results) = mpsc::channel();
+        for (number, record) in self.records.iter().enumerate() {
+            let values = Values { rng: self.rng.fork(), inputs: self.inputs, is_heavy: false };
+            let sender =
+                Sender::new(values, self.nodes.cluster.addresses(), master, record.clone());
+            let ended = ended.clone();
+            // After a failure nothing receives the result, and the thread ends at its deadline.
+            std::thread::spawn(move || {
+                ended.send((number, sender.run(until, HEAVY_ONE_IN[round])))
+            });
+        }
+        for _ in 0..CONNECTIONS {
+            let within = 5 * ANSWER_WITHIN;
+            let ended =
+                self.nodes.wait_for("the last replies", within, |_| results.try_recv().ok());
+            if let (number, Err(fault)) = ended {
+                self.nodes.check_logs();
+                panic!("connection {number}: {fault}");
+            }
+        }
+        let seat = self.rng.usize(..self.nodes.cluster.addresses().len());
+        // A node whose state is wrong could lose the evidence in the restart, so the last round compares first.
+        if round + 1 == ROUNDS {
+            self.nodes.compare_states();
+        }
+        self.nodes.restart(round, seat);
+        self.nodes.compare_states();
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            return;
+        }
+        for (number, record) in self.records.iter().enumerate() {
+            eprintln!("The last requests of connection {number}, oldest first:");
+            record.lock().recent.iter().for_each(|request| eprintln!("  - {request}"));
+        }
+        eprintln!("FAILED: repeat with ARAKOON_SEED={}", self.seed);
+    }
+}

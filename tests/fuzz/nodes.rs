@@ -1,0 +1,170 @@
+//! The three nodes under test: their health, their restarts and the comparison of their states.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use arakoon::head::HeadReader;
+use bytes::Bytes;
+use resp::Reply;
+use tempfile::TempDir;
+
+use crate::harness::{Cluster, program, times};
+use crate::sender::{ANSWER_WITHIN, abbreviated_bytes};
+
+const NODES: usize = 3;
+/// Short enough to stop a node that allocates without bound before the machine runs out of memory.
+const POLL_EVERY: Duration = Duration::from_millis(20);
+const SETTINGS: &str = "lease = \"1s\"";
+/// A log line that contains one of these reports a bug.
+const FAULTS_IN_LOG: [&str; 2] = ["panicked", "STORES DIFFER"];
+
+pub struct Nodes {
+    pub cluster: Cluster,
+    memory_cap_mib: usize,
+}
+
+impl Nodes {
+    /// Starts a new cluster. With a released program, that program bootstraps the cluster and stays on one node.
+    pub fn start(released: Option<&Path>, seed: u64) -> Nodes {
+        let dir = TempDir::new().expect("a directory for the cluster");
+        let mut cluster = match released {
+            None => Cluster::start_in(dir, NODES as u16, SETTINGS),
+            Some(released) => Cluster::start_with_program(dir, NODES as u16, SETTINGS, released),
+        };
+        if released.is_some() {
+            for seat in (0..NODES).filter(|seat| *seat != seed as usize % NODES) {
+                cluster.switch_program(seat, &program());
+            }
+        }
+        Nodes { cluster, memory_cap_mib: times("ARAKOON_MEMORY_MIB", 4096) }
+    }
+
+    /// Polls until `probe` has a value. Fails if a node ends or exceeds the memory cap meanwhile.
+    pub fn wait_for<T>(
+        &mut self,
+        what: &str,
+        within: Duration,
+        mut probe: impl FnMut(&Cluster) -> Option<T>,
+    ) -> T {
+        let deadline = Instant::now() + within;
+        loop {
+            (0..NODES).for_each(|seat| self.check_process(seat));
+            if let Some(value) = probe(&self.cluster) {
+                return value;
+            }
+            assert!(Instant::now() < deadline, "not within {within:?}: {what}");
+            std::thread::sleep(POLL_EVERY);
+        }
+    }
+
+    fn check_process(&mut self, seat: usize) {
+        if let Some(exit) = self.cluster.exit_status(seat) {
+            self.check_logs();
+            panic!("n{} ended: {exit}", seat + 1);
+        }
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.cluster.pid(seat)));
+        let status = status.expect("the process has a status");
+        // The peak of resident memory. The line is missing while the process ends.
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+        let kib = peak.and_then(|it| it.trim_end_matches("kB").trim().parse::<usize>().ok());
+        let (mib, cap) = (kib.unwrap_or(0) / 1024, self.memory_cap_mib);
+        assert!(mib <= cap, "n{} took {mib} MiB of memory; the cap is {cap} MiB", seat + 1);
+    }
+
+    pub fn check_logs(&self) {
+        for seat in 0..NODES {
+            let log = self.cluster.log(seat);
+            if let Some(at) = FAULTS_IN_LOG.iter().find_map(|fault| log.find(fault)) {
+                let lines: Vec<&str> = log[at..].lines().take(2).collect();
+                panic!("n{} logged: {}", seat + 1, lines.join(" "));
+            }
+        }
+    }
+
+    /// Sends a command to the master until it succeeds.
+    pub fn command(&mut self, arguments: &[&str]) {
+        self.wait_for(arguments[0], ANSWER_WITHIN, |cluster| {
+            let reply = cluster.call(cluster.master_now()?, arguments).ok()?;
+            (!matches!(reply, Reply::Error(_))).then_some(())
+        });
+    }
+
+    /// Restarts nodes in a way that depends on the round, so that they replay the log or load a snapshot.
+    pub fn restart(&mut self, round: usize, seat: usize) {
+        match round % 3 {
+            0 => {
+                let exit = self.cluster.stop(seat);
+                assert!(exit.success(), "n{} did not stop gracefully: {exit}", seat + 1);
+                self.cluster.start_node(seat);
+            }
+            1 => {
+                self.cluster.kill(seat);
+                self.cluster.start_node(seat);
+            }
+            _ => {
+                self.cluster.kill_all();
+                let store = self.cluster.dir(seat).join("store");
+                std::fs::remove_dir_all(store).expect("the node has a store");
+                self.cluster.start_all();
+            }
+        }
+    }
+
+    /// Has all nodes write a snapshot at one index, and compares the hashes.
+    pub fn compare_states(&mut self) {
+        self.command(&["ak.nop"]);
+        let wanted = self.wait_for("a master", ANSWER_WITHIN, |cluster| {
+            cluster.report(cluster.master_now()?)?.number("applied_index")
+        });
+        let hashes = self.wait_for("a snapshot on every node", ANSWER_WITHIN, |cluster| {
+            let reports: Vec<_> = (0..NODES).map(|it| cluster.report(it)).collect::<Option<_>>()?;
+            let master = reports.iter().position(|report| report.is_master())?;
+            let index = reports[master].number("head_index")?;
+            if index < wanted {
+                // The master ignores the request while a snapshot is on its way.
+                let _ = cluster.call(master, &["bgsave"]);
+                return None;
+            }
+            let hashes = reports.iter().map(|report| report.text("head_hash").to_owned());
+            let all_have_it = reports.iter().all(|it| it.number("head_index") == Some(index));
+            all_have_it.then(|| hashes.collect::<Vec<_>>())
+        });
+        if let Some(other) = hashes.iter().position(|hash| *hash != hashes[0]) {
+            panic!("the states differ: {hashes:?}\n{}", self.differences(0, other));
+        }
+        self.check_logs();
+    }
+
+    /// Lists the first rows in which the newest snapshots of two nodes differ.
+    fn differences(&self, one: usize, other: usize) -> String {
+        let [ours, theirs] = [one, other].map(|seat| self.snapshot_rows(seat));
+        let only_theirs = theirs.keys().filter(|row| !ours.contains_key(*row));
+        let rows = ours.keys().filter(|row| ours.get(*row) != theirs.get(*row)).chain(only_theirs);
+        let show =
+            |value: Option<&Bytes>| value.map_or("nothing".into(), |it| abbreviated_bytes(it));
+        let line = |row: &Bytes| {
+            let (name, ours, theirs) = (abbreviated_bytes(row), ours.get(row), theirs.get(row));
+            format!(
+                "row {name}\n  n{}: {}\n  n{}: {}\n",
+                one + 1,
+                show(ours),
+                other + 1,
+                show(theirs)
+            )
+        };
+        rows.take(20).map(line).collect()
+    }
+
+    fn snapshot_rows(&self, seat: usize) -> BTreeMap<Bytes, Bytes> {
+        let files =
+            std::fs::read_dir(self.cluster.dir(seat).join("heads")).expect("it has snapshots");
+        let open = |file: std::io::Result<std::fs::DirEntry>| {
+            HeadReader::open(File::open(file.ok()?.path()).ok()?).ok()
+        };
+        let newest = files.filter_map(open).max_by_key(|head| head.footer().meta.index);
+        let newest = newest.expect("a snapshot opens");
+        newest.rows().collect::<Result<_, _>>().expect("the snapshot is readable")
+    }
+}

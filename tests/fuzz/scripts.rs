@@ -1,0 +1,80 @@
+//! Lua for the fuzzer: wrappers around random calls, and scripts that strain the interpreter.
+
+use bytes::Bytes;
+use sha1::{Digest, Sha1};
+
+use crate::calls::Call;
+use crate::values::{Values, text};
+
+/// The name of the fuzzer's library and of its one function.
+pub const FUNCTION: &str = "fuzz";
+/// A script that is loaded before the run, for EVALSHA.
+pub const LOADED: &str = "return {redis.pcall('append', KEYS[1] or 'string:0', ARGV[1] or '')}";
+/// The body of the function that is loaded before the run, for FCALL.
+pub const LOADED_FUNCTION: &str = "return redis.call('lpush', 'list:3', 'm1')";
+
+/// Runs a call several times and stores the last reply, so that a reply that differs between nodes changes the state.
+const RECORDING: &str = "local reply
+    for i = 1, tonumber(ARGV[1]) do reply = redis.pcall(unpack(ARGV, 2)) end
+    redis.call('set', KEYS[1], cmsgpack.pack(reply))
+    return reply";
+/// Runs a call with one argument that is longer than the protocol allows.
+const INFLATING: &str = "ARGV[tonumber(ARGV[1])] = string.rep('x', 21 * 2^20)
+    return redis.pcall(unpack(ARGV, 2))";
+
+/// `N` stands for a number and `K` for a key.
+const SCRIPTS: &[&str] = &[
+    "return redis.call('set', K, string.rep('x', N))",
+    "for i = 1, N do redis.call('rpush', K, i) end",
+    "for i = 1, N do redis.call('zadd', K, i / 7, 'm' .. i) end return redis.error_reply('ERR late')",
+    "redis.call('set', K, 1) local t = {} for i = 1, N do t[i] = i end return t",
+    "local t = {} for i = 1, N do t = {t} end redis.call('set', K, cmsgpack.pack(t)) return t",
+    "local t = {} for i = 1, N do t = {t} end return redis.call('set', K, cjson.encode(t))",
+    "redis.call('del', K) return cjson.decode(string.rep('[', N))",
+    "local function f(n) if n < N then return 1 + f(n + 1) end return 0 end return redis.call('set', K, f(0))",
+    "redis.call('del', K) return redis.call('publish', 'channel', string.rep('x', N))",
+    "local s = string.rep('x', 2^20) redis.call('del', K) for i = 1, N / 50 do redis.call('publish', 'c', s) end",
+    "redis.call('del', K) return string.find(string.rep('a', N), 'a-a-a-b')",
+    "return redis.call('set', K, struct.pack('>i' .. N, N) .. bit.tohex(N, N))",
+    "return redis.call('set', K, string.format('%d %5.2f %c', N, N, N) .. math.random(N))",
+    "redis.call('del', K) return {N, 0/0, {double = N}, {big_number = 'N'}, unpack({}, 1, N)}",
+    "redis.setresp(3) return redis.call('hset', K, N, redis.call('time')[1])",
+    "redis.call('del', K) local t = {} if N > 5000 then t[1] = t end return t",
+    "return {redis.call('type', K), redis.pcall('lrange', K, 0, N), redis.pcall('hrandfield', K, -(N))}",
+];
+
+/// Returns a script that uses an ordinary or an extreme number.
+pub fn script(values: &mut Values) -> Bytes {
+    // With an extreme number most of these scripts run until they reach a limit, which is slow.
+    let is_heavy = values.is_heavy;
+    let number = match is_heavy {
+        true if values.one_in(4) => values.word("2147483648 9007199254740993 -1 1e308"),
+        true => values.extreme_integer(),
+        false => text(values.position()),
+    };
+    let kind = values.pick(&["string", "list", "zset", "hash"]);
+    let script = values.pick(SCRIPTS).replace('K', &format!("'{kind}:4'"));
+    text(script.replace('N', &String::from_utf8_lossy(&number)))
+}
+
+/// Returns a library whose function has this body.
+pub fn library(body: &str) -> String {
+    format!("#!lua name={FUNCTION}\nredis.register_function('{FUNCTION}', function() {body} end)")
+}
+
+pub fn loaded_sha1() -> Bytes {
+    text(Sha1::digest(LOADED).iter().map(|byte| format!("{byte:02x}")).collect::<String>())
+}
+
+/// Returns an EVAL that runs the call.
+pub fn wrap(values: &mut Values, call: Call) -> Call {
+    let name = String::from_utf8_lossy(&call[0]);
+    let record = text(format!("reply:{name}:{}", values.rng.usize(..20)));
+    let (script, number) = match call.len() > 1 && values.heavy(3) {
+        true => (INFLATING, values.rng.usize(3..call.len() + 2)),
+        false if values.heavy(2) => (RECORDING, 5000),
+        false if values.extreme(30) => (RECORDING, 30),
+        false => (RECORDING, 1),
+    };
+    [text("eval"), text(script), text(1), record, text(number)].into_iter().chain(call).collect()
+}
