@@ -1,14 +1,12 @@
 //! Changing a collection.
 
-use std::ops::Range;
-
 use bytes::Bytes;
 
 use super::elements::{FIELDS, SCORE_BYTES, form_of, score_bytes, score_of, scored, split_scored};
 use super::header::is_past;
-use super::{EventClass, Header, Keyspace, Stored, Type};
+use super::{EventClass, Header, Keyspace, Stored, Type, V2};
 use crate::keyspace::tree::{
-    Action, Cache, Changing, Content, Form, Found, Id, NodeList, Place, Reader, Root, Rooted, Seek,
+    Action, Cache, Changing, Content, Form, Found, Id, Place, Reader, Root, Rooted, Seek,
 };
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
@@ -20,10 +18,10 @@ pub struct Collection<'k, 'a> {
     key: &'k [u8],
     pub(super) old: Option<Header>,
     pub(super) kind: Type,
-    count: u64,
-    bytes: u64,
+    pub(super) count: u64,
+    pub(super) bytes: u64,
     pub(super) trees: Vec<Root>,
-    cache: Cache,
+    pub(super) cache: Cache,
     changed: bool,
     /// What was there has nothing to do with it.
     replaces: bool,
@@ -52,6 +50,7 @@ impl<'a> Keyspace<'a> {
             Rooted { id: Id { index: self.version.index, number: self.collections }, next_node: 0 }
         });
         let old = stored.map(|stored| stored.header);
+        let cache = Cache::new(Place { space, id }, next_node, self.is_at_least(V2));
         Ok(Collection {
             keyspace: self,
             key,
@@ -60,7 +59,7 @@ impl<'a> Keyspace<'a> {
             count: old.map_or(0, |old| old.size),
             bytes: content.bytes,
             trees: content.trees,
-            cache: Cache::new(Place { space, id }, next_node),
+            cache,
             changed: false,
             replaces: false,
             news: 0,
@@ -86,6 +85,11 @@ impl Collection<'_, '_> {
     /// How many elements there are now, expired fields that are still stored included.
     pub fn count(&self) -> u64 {
         self.count
+    }
+
+    /// Whether the entry is applied by the rules of this cluster version or a later one.
+    pub fn is_at_least(&self, version: u16) -> bool {
+        self.keyspace.is_at_least(version)
     }
 
     /// The key counts as changed, whatever becomes of its elements.
@@ -117,33 +121,6 @@ impl Collection<'_, '_> {
         action: Action,
     ) -> Result<Option<Found>, StoreError> {
         self.change(0, form_of(self.kind), seek, action)
-    }
-
-    /// Removes neighbours in one of its trees, in time that does not depend on how many they are. The bytes of all
-    /// elements are only estimated afterwards.
-    pub(super) fn remove_range(
-        &mut self,
-        tree: usize,
-        form: Form,
-        places: Range<u64>,
-    ) -> Result<(), StoreError> {
-        if places.is_empty() {
-            return Ok(());
-        }
-        let (place, next_node) = (self.cache.place(), self.cache.next_node());
-        std::mem::replace(&mut self.cache, Cache::new(place, next_node))
-            .write(&mut self.keyspace.rows);
-        let (rows, mut gone) = (&self.keyspace.rows, NodeList::default());
-        let removed = places.end - places.start;
-        self.trees[tree].remove_range(form, places, rows, &mut self.cache, &mut gone)?;
-        self.keyspace.bury_below(place, &gone);
-        self.changed = true;
-        if tree == 0 {
-            let bytes = u128::from(self.bytes) * u128::from(removed) / u128::from(self.count);
-            self.bytes -= bytes as u64;
-            self.count -= removed;
-        }
-        Ok(())
     }
 
     pub(super) fn reader<R>(

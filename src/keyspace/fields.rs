@@ -27,8 +27,8 @@ use crate::keyspace::tree::{Action, Found, Root, Seek};
 use crate::store::StoreError;
 
 /// Trees of a hash with expiring fields.
-const DEADLINES: usize = 1;
-const BY_DEADLINE: usize = 2;
+pub(super) const DEADLINES: usize = 1;
+pub(super) const BY_DEADLINE: usize = 2;
 
 const DEADLINE_BYTES: usize = 8;
 
@@ -46,7 +46,7 @@ fn after(clock_ms: u64) -> [u8; DEADLINE_BYTES] {
     (clock_ms + 1).to_be_bytes()
 }
 
-fn by_deadline(deadline_ms: u64, field: &[u8]) -> Vec<u8> {
+pub(super) fn by_deadline(deadline_ms: u64, field: &[u8]) -> Vec<u8> {
     [&deadline_ms.to_be_bytes(), field].concat()
 }
 

@@ -34,6 +34,8 @@
 //! Everything here depends on rows and arguments only, so it is the same on every node.
 
 mod allowance;
+mod bulk_load;
+mod bulk_removal;
 mod changed;
 mod cluster;
 mod collection;
@@ -60,6 +62,7 @@ mod view;
 mod writer;
 
 pub use allowance::{Allowance, Exceeded, ReadError};
+pub use bulk_load::HashField;
 pub use changed::{Changed, Touched};
 pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, V1, V2};
 pub use collection::Collection;

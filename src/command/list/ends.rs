@@ -80,7 +80,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "key [count]",
         summary: "Takes the first elements of a list.",
-        complexity: "O(N log M), N: the elements answered, M: those there",
+        complexity: "O(N + log M), N: the elements answered, M: those there",
         more: More { idle: Some(pops_nothing), ..More::NONE },
     },
     Spec {
@@ -94,7 +94,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "key [count]",
         summary: "Takes the last elements of a list.",
-        complexity: "O(N log M), N: the elements answered, M: those there",
+        complexity: "O(N + log M), N: the elements answered, M: those there",
         more: More { idle: Some(pops_nothing), ..More::NONE },
     },
 ];
@@ -193,7 +193,19 @@ fn pop(keyspace: &mut Keyspace, call: Pop) -> Outcome {
 /// Takes so many elements, or all.
 pub(super) fn take(list: &mut Collection, end: End, count: u64) -> Result<Vec<Reply>, Failure> {
     let (mut taken, mut work) = (Vec::new(), Work::new());
-    for _ in 0..count.min(list.count()) {
+    let count = count.min(list.count());
+    if list.removes_in_bulk(count) {
+        let mut refused = Ok(());
+        list.scan(0, end == End::Tail, &mut |element| {
+            refused = work.change(element.name.len());
+            taken.push(Reply::Bulk(element.name));
+            Ok(refused.is_ok() && (taken.len() as u64) < count)
+        })?;
+        refused?;
+        list.cut_list(end.ranks(count, list.count()))?;
+        return Ok(taken);
+    }
+    for _ in 0..count {
         let element = list.remove_at(end.removal(list.count()))?.name;
         work.change(element.len())?;
         taken.push(Reply::Bulk(element));

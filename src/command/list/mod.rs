@@ -4,6 +4,8 @@ pub mod ends;
 pub mod moving;
 pub mod places;
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use resp::Reply;
 
@@ -34,6 +36,11 @@ impl End {
     /// and from where one is taken, if there are any.
     fn removal(self, count: u64) -> u64 {
         if self == End::Head { 0 } else { count - 1 }
+    }
+
+    /// Returns the ranks of the `count` elements at this end of a list.
+    fn ranks(self, count: u64, length: u64) -> Range<u64> {
+        if self == End::Head { 0..count } else { length - count..length }
     }
 
     /// What subscribers are told of elements that came here,

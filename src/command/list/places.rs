@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use super::End;
 use crate::command::collection::{
     Work, all_absent, check_elements, collection, elements, rank_of, ranks,
 };
@@ -10,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::{ADD, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::keyspace::{EventClass, Keyspace, Type, View};
+use crate::keyspace::{Collection, EventClass, Keyspace, Type, V2, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -109,7 +110,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "key start stop:integer",
         summary: "Deletes all elements but those from one place to another.",
-        complexity: "O(N log M), N: the elements deleted, M: those there",
+        complexity: "O(log N), N: the elements",
         more: More { idle: Some(trims_nothing), ..More::NONE },
     },
     Spec {
@@ -210,11 +211,45 @@ fn count_and_element(args: &[Bytes]) -> Result<(&[Bytes], i64), Reply> {
 
 fn lrem(keyspace: &mut Keyspace, (args, count): (&[Bytes], i64)) -> Outcome {
     let mut list = collection(keyspace, &args[1], Type::List)?;
+    let removed = match list.is_at_least(V2) {
+        true => remove_in_one_pass(&mut list, &args[3], count)?,
+        false => remove_singly(&mut list, &args[3], count)?,
+    };
+    list.finish_as("lrem")?;
+    Ok(Reply::Integer(removed as i64))
+}
+
+/// Removes the first `count` occurrences of an element, the last ones if `count` is negative, or all if it is 0.
+fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Result<u64, Failure> {
+    let length = list.count();
+    if count == 0 {
+        return Ok(list.remove_equal(0..length, element)?);
+    }
+    // `span` covers the matches, by their distance from the end where the search starts.
+    let (mut span, mut distance, mut matches) = (0..0, 0, 0);
+    list.scan(0, count < 0, &mut |found| {
+        if found.name == element {
+            span = if matches == 0 { distance } else { span.start }..distance + 1;
+            matches += 1;
+        }
+        distance += 1;
+        Ok(matches < count.unsigned_abs())
+    })?;
+    let ranks = if count < 0 { length - span.end..length - span.start } else { span };
+    if matches == 1 {
+        list.remove_at(ranks.start)?;
+        return Ok(1);
+    }
+    Ok(list.remove_equal(ranks, element)?)
+}
+
+/// Does the same by the rules of cluster version 1.
+fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
     let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
     let (mut found, mut looked_at, mut work) = (Vec::new(), 0, Work::new());
     let mut refused = Ok(());
     list.scan(0, count < 0, &mut |element| {
-        if element.name == args[3] {
+        if element.name == wanted_element {
             found.push(looked_at);
             refused = work.change(element.name.len());
         }
@@ -222,7 +257,7 @@ fn lrem(keyspace: &mut Keyspace, (args, count): (&[Bytes], i64)) -> Outcome {
         Ok(refused.is_ok() && (found.len() as u64) < wanted)
     })?;
     refused?;
-    let (all, removed) = (list.count(), found.len() as i64);
+    let (all, removed) = (list.count(), found.len() as u64);
     // The last place first, so that the others stay where they are.
     match count < 0 {
         true => found.iter_mut().for_each(|from_end| *from_end = all - 1 - *from_end),
@@ -231,8 +266,7 @@ fn lrem(keyspace: &mut Keyspace, (args, count): (&[Bytes], i64)) -> Outcome {
     for rank in found {
         list.remove_at(rank)?;
     }
-    list.finish_as("lrem")?;
-    Ok(Reply::Integer(removed))
+    Ok(removed)
 }
 
 fn removes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
@@ -255,11 +289,17 @@ fn ltrim(keyspace: &mut Keyspace, (key, first, last): (&Bytes, i64, i64)) -> Out
         return Ok(Reply::OK);
     };
     let mut work = Work::new();
-    for _ in last + 1..count {
-        work.change(list.remove_at(list.count() - 1)?.name.len())?;
-    }
-    for _ in 0..first {
-        work.change(list.remove_at(0)?.name.len())?;
+    for (end, removed) in [(End::Tail, count - 1 - last), (End::Head, first)] {
+        if list.removes_in_bulk(removed) {
+            list.cut_list(end.ranks(removed, list.count()))?;
+            continue;
+        }
+        for _ in 0..removed {
+            let element = list.remove_at(end.removal(list.count()))?.name;
+            if !list.is_at_least(V2) {
+                work.change(element.len())?;
+            }
+        }
     }
     list.finish_as("ltrim")?;
     Ok(Reply::OK)

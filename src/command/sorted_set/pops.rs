@@ -129,6 +129,10 @@ pub(super) fn take(
         Ok(taken.len() < wanted && refused.is_ok())
     })?;
     refused?;
+    if set.removes_in_bulk(wanted as u64) {
+        set.cut_sorted_set(places)?;
+        return Ok(taken);
+    }
     for (member, _) in &taken {
         set.remove_member(member)?;
     }

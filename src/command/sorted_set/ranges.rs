@@ -18,7 +18,7 @@ use crate::command::spec::access::{DROP, OVERWRITE, READ};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::keyspace::{Elements, EventClass, Keyspace, ReadError, Type, View};
+use crate::keyspace::{Elements, EventClass, Keyspace, ReadError, Type, V2, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -475,9 +475,7 @@ pub(in crate::command) fn store(
     event: &'static str,
 ) -> Outcome {
     let mut set = keyspace.replacement(key, Type::SortedSet)?;
-    for (member, score) in members {
-        set.set_score(member, *score)?;
-    }
+    set.load_sorted_set(members)?;
     set.finish_as(event)?;
     Ok(Reply::Integer(members.len() as i64))
 }
@@ -512,7 +510,15 @@ fn remove_range(keyspace: &mut Keyspace, (key, bounds): (&Bytes, Bounds)) -> Out
         return Ok(Reply::Integer(removed as i64));
     }
     let mut set = collection(keyspace, key, Type::SortedSet)?;
-    super::pops::take(&mut set, range, false, &mut Work::new())?;
+    if set.removes_in_bulk(removed) {
+        set.cut_sorted_set(range)?;
+    } else if set.is_at_least(V2) {
+        for (member, _) in set.members_at(range)? {
+            set.remove_member(&member)?;
+        }
+    } else {
+        super::pops::take(&mut set, range, false, &mut Work::new())?;
+    }
     set.finish_as(event)?;
     Ok(Reply::Integer(removed as i64))
 }

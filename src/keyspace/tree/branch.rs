@@ -3,10 +3,13 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use super::leaf::{length_bytes, put_string, string_at};
-use super::order::SortKey;
-use super::{U48_BYTES, damaged, read_u48, u48};
+use super::leaf::{entries, length_bytes, put_string, string_at};
+use super::order::{Form, SortKey};
+use super::{Nodes, SEPARATOR_BYTES_MAX, U48_BYTES, damaged, read_u48, u48};
 use crate::store::StoreError;
+
+/// Set in a child's node number if its separator is truncated.
+const TRUNCATED: u64 = 1 << 47;
 
 /// A child, by where it is in its branch.
 #[derive(Clone, Debug)]
@@ -21,6 +24,8 @@ pub struct Child {
     pub count_at: usize,
     /// Its separator.
     pub separator: Range<usize>,
+    /// Whether the separator is truncated.
+    pub is_truncated: bool,
 }
 
 /// The child that begins at `at`; `None`: that is the end.
@@ -33,42 +38,81 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
     let child = || {
         let (node, count) = (read_u48(branch.get(at..)?)?, read_u48(branch.get(count_at..)?)?);
         let separator = string_at(branch, count_at + U48_BYTES)?;
-        Some(Child { number, node, count, count_at, separator })
+        let (node, is_truncated) = (node & !TRUNCATED, node & TRUNCATED != 0);
+        Some(Child { number, node, count, count_at, separator, is_truncated })
     };
     child().map(Some).ok_or_else(|| damaged("branch"))
 }
 
-/// The last child whose separator is not after the key.
-pub fn by_key(branch: &[u8], key: &SortKey) -> Result<Child, StoreError> {
-    by_key_passing(branch, key, |_| ())
+/// A search by key in one branch.
+pub struct Search<'a, N> {
+    /// The nodes below the branch, which are read only where a separator is truncated.
+    pub nodes: &'a N,
+    pub form: Form,
+    /// The branch's level.
+    pub level: u8,
+    pub branch: &'a [u8],
 }
 
-/// The same, and how many elements are below the children before it.
-pub fn by_key_with_rank(branch: &[u8], key: &SortKey) -> Result<(Child, u64), StoreError> {
-    let mut count = 0;
-    let add = |at: usize| count += read_u48(&branch[at + U48_BYTES..]).unwrap_or(0);
-    let child = by_key_passing(branch, key, add)?;
-    let before = count - child.count;
-    Ok((child, before))
-}
-
-/// `pass` gets the offset of each child up to the one that is found, and of that.
-fn by_key_passing(
-    branch: &[u8],
-    key: &SortKey,
-    mut pass: impl FnMut(usize),
-) -> Result<Child, StoreError> {
-    let (mut number, mut found_at, mut at) = (0, 0, 0);
-    while at < branch.len() {
-        let separator = string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("branch"))?;
-        let next = separator.end;
-        if at > 0 && key.compare(branch, separator) == Ordering::Less {
-            break;
-        }
-        pass(at);
-        (number, found_at, at) = (number + usize::from(at > 0), at, next);
+impl<N: Nodes> Search<'_, N> {
+    /// Returns the last child whose separator is not after the key.
+    pub fn child(&self, key: &SortKey) -> Result<Child, N::Error> {
+        self.passing(key, |_| ())
     }
-    child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))
+
+    /// Returns that child and the number of elements below the children before it.
+    pub fn child_with_rank(&self, key: &SortKey) -> Result<(Child, u64), N::Error> {
+        let mut count = 0;
+        let add = |at: usize| count += read_u48(&self.branch[at + U48_BYTES..]).unwrap_or(0);
+        let child = self.passing(key, add)?;
+        let before = count - child.count;
+        Ok((child, before))
+    }
+
+    /// `pass` gets the offset of each child up to the one that is found, and of that.
+    fn passing(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
+        let (branch, mut number, mut found_at, mut at) = (self.branch, 0, 0, 0);
+        while at < branch.len() {
+            let separator =
+                string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("branch"))?;
+            let (next, may_be_truncated) = (separator.end, separator.len() == SEPARATOR_BYTES_MAX);
+            if at > 0 && key.compare(branch, separator) == Ordering::Less
+                || may_be_truncated && self.is_before_truncated(key, at)?
+            {
+                break;
+            }
+            pass(at);
+            (number, found_at, at) = (number + usize::from(at > 0), at, next);
+        }
+        Ok(child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))?)
+    }
+
+    /// Whether the key belongs before the child at this offset although it is not before the child's separator.
+    #[cold]
+    fn is_before_truncated(&self, key: &SortKey, at: usize) -> Result<bool, N::Error> {
+        let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("branch"))?;
+        if !child.is_truncated || !key.starts_with(&self.branch[child.separator.clone()]) {
+            return Ok(false);
+        }
+        let first = self.lower_bound(&child)?;
+        Ok(key.compare(&first, 0..first.len()).is_lt())
+    }
+
+    /// Returns a key that leads to this child and is not after any of its elements.
+    pub fn lower_bound(&self, child: &Child) -> Result<Vec<u8>, N::Error> {
+        if !child.is_truncated {
+            return Ok(self.branch[child.separator.clone()].to_vec());
+        }
+        let mut node = self.nodes.node(child.node)?;
+        for _ in 1..self.level {
+            let first = child_at(&node, 0, 0)?.ok_or_else(|| damaged("branch without children"))?;
+            node = self.nodes.node(first.node)?;
+        }
+        // A leaf in hash order is not sorted.
+        let keys = entries(&node, self.form)?.into_iter();
+        let first = keys.map(|entry| SortKey::new(self.form.order, &node[entry.name])).min();
+        Ok(first.ok_or_else(|| damaged("leaf: it is empty"))?.to_vec())
+    }
 }
 
 /// The child in which the element of this rank is, and its rank there. `behind`: the place behind a child's last
@@ -110,10 +154,35 @@ pub fn children(branch: &[u8]) -> Result<Vec<Member>, StoreError> {
     let (mut all, mut at) = (Vec::new(), 0);
     while let Some(child) = child_at(branch, at, all.len())? {
         at = child.separator.end;
-        let separator = branch[child.separator].to_vec();
+        let bytes = branch[child.separator].to_vec();
+        let separator = Separator { bytes, is_truncated: child.is_truncated };
         all.push(Member { node: child.node, count: child.count, separator });
     }
     Ok(all)
+}
+
+/// The lower bound of a child's elements.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Separator {
+    bytes: Vec<u8>,
+    is_truncated: bool,
+}
+
+impl Separator {
+    /// Returns the shortest prefix of `next` that is greater than `last`.
+    pub fn between(last: SortKey, next: SortKey) -> Separator {
+        let (last, mut bytes) = (last.to_vec(), next.to_vec());
+        let common = last.iter().zip(&bytes).take_while(|(one, other)| one == other).count();
+        bytes.truncate(common + 1);
+        Separator { bytes, is_truncated: false }
+    }
+
+    /// Truncates the separator if it is longer than [`SEPARATOR_BYTES_MAX`], and frees its spare memory.
+    pub fn truncate(&mut self) {
+        self.is_truncated |= self.bytes.len() > SEPARATOR_BYTES_MAX;
+        self.bytes.truncate(SEPARATOR_BYTES_MAX);
+        self.bytes.shrink_to_fit();
+    }
 }
 
 /// A child by itself.
@@ -121,12 +190,12 @@ pub fn children(branch: &[u8]) -> Result<Vec<Member>, StoreError> {
 pub struct Member {
     pub node: u64,
     pub count: u64,
-    pub separator: Vec<u8>,
+    pub separator: Separator,
 }
 
 impl Member {
     pub fn bytes(&self) -> usize {
-        2 * U48_BYTES + length_bytes(self.separator.len()) + self.separator.len()
+        2 * U48_BYTES + length_bytes(self.separator.bytes.len()) + self.separator.bytes.len()
     }
 }
 
@@ -134,9 +203,22 @@ impl Member {
 pub fn encode(children: &[Member]) -> Vec<u8> {
     let mut out = Vec::with_capacity(children.iter().map(Member::bytes).sum());
     for (at, child) in children.iter().enumerate() {
-        out.extend_from_slice(&u48(child.node));
+        let mark = if at > 0 && child.separator.is_truncated { TRUNCATED } else { 0 };
+        out.extend_from_slice(&u48(child.node | mark));
         out.extend_from_slice(&u48(child.count));
-        put_string(&mut out, if at == 0 { &[] } else { &child.separator });
+        put_string(&mut out, if at == 0 { &[] } else { &child.separator.bytes });
     }
     out
+}
+
+/// Concatenates two sibling branches. `separator` is the one that their parent has for the second.
+pub fn concatenate(
+    first: &[u8],
+    second: &[u8],
+    separator: Separator,
+) -> Result<Vec<u8>, StoreError> {
+    let (mut all, mut more) = (children(first)?, children(second)?);
+    more.first_mut().ok_or_else(|| damaged("branch without children"))?.separator = separator;
+    all.append(&mut more);
+    Ok(encode(&all))
 }

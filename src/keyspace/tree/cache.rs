@@ -103,14 +103,23 @@ pub struct Cache {
     next_node: u64,
     /// Nodes from here on are not in the store yet.
     first_new: u64,
+    /// Whether branches that are split or built get truncated separators, as from cluster version 2 on.
+    pub(super) truncates_separators: bool,
     /// `None`: deleted.
     nodes: BTreeMap<u64, Option<Data>>,
 }
 
 impl Cache {
     /// `next_node`: no node has this number or a higher one.
-    pub fn new(place: Place, next_node: u64) -> Cache {
-        Cache { place, next_node, first_new: next_node, nodes: BTreeMap::new() }
+    pub fn new(place: Place, next_node: u64, truncates_separators: bool) -> Cache {
+        let nodes = BTreeMap::new();
+        Cache { place, next_node, first_new: next_node, truncates_separators, nodes }
+    }
+
+    /// Writes what was changed and starts again without cached nodes.
+    pub fn flush(&mut self, rows: &mut dyn RowsMut) {
+        let empty = Cache::new(self.place, self.next_node, self.truncates_separators);
+        std::mem::replace(self, empty).write(rows);
     }
 
     /// Where the nodes are.

@@ -23,6 +23,17 @@ pub struct Root {
     pub node: Data,
 }
 
+impl Root {
+    /// Returns the nodes right below the root.
+    pub fn children(&self) -> Result<NodeList, StoreError> {
+        let mut nodes = NodeList::default();
+        if self.level > 0 {
+            nodes.add_children(self.level, &self.node)?;
+        }
+        Ok(nodes)
+    }
+}
+
 /// What nodes outside of the key's row there are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rooted {
@@ -129,8 +140,8 @@ impl Content {
     /// The nodes right below the roots.
     pub fn topmost(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
-        for root in self.trees.iter().filter(|root| root.level > 0) {
-            nodes.add_children(root.level, &root.node)?;
+        for root in &self.trees {
+            nodes.0.append(&mut root.children()?.0);
         }
         Ok(nodes)
     }

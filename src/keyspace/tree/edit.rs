@@ -7,11 +7,11 @@
 
 use std::ops::Range;
 
-use super::branch::{Member, by_key, by_rank, child_at, children, encode};
-use super::cache::{Cache, Data};
+use super::branch::{Member, Search, Separator, by_rank, child_at, children, concatenate, encode};
+use super::cache::{Cache, Changing, Data};
 use super::content::Root;
 use super::leaf::{Entry, entries, entry_at, entry_bytes, find, put};
-use super::order::{Form, Order, SortKey, separator};
+use super::order::{Form, Order, SortKey};
 use super::read::Found;
 use super::{JOINED_BYTES_MAX, NODE_BYTES_MAX, NODE_BYTES_MIN, U48_BYTES, damaged, u48};
 use crate::planted::{Bug, plants};
@@ -89,7 +89,7 @@ impl Root {
         match parts {
             // Too large for the key's row.
             Parts::One(node) if self.level == 0 && node.len() > NODE_BYTES_MAX => {
-                let part = Part { separator: Vec::new(), data: node, count: 1 };
+                let part = Part { separator: Separator::default(), data: node, count: 1 };
                 self.grow(vec![part], edit.cache);
             }
             Parts::One(node) => self.node = node,
@@ -110,7 +110,7 @@ impl Root {
             });
             let members: Vec<Member> = members.collect();
             self.level += 1;
-            match split_branch(members, Edge::default()) {
+            match split_branch(members, Edge::default(), cache) {
                 Parts::One(node) => return self.node = node,
                 Parts::Many(more) => parts = more,
             }
@@ -149,7 +149,7 @@ struct Edge {
 
 /// A node that was made of another one.
 struct Part {
-    separator: Vec<u8>,
+    separator: Separator,
     data: Data,
     count: u64,
 }
@@ -193,7 +193,11 @@ impl Edit<'_> {
         edge: Edge,
     ) -> Result<Parts, StoreError> {
         let (child, rank) = match rank {
-            None => (by_key(&branch, &self.key)?, None),
+            None => {
+                let nodes = &Changing { rows: self.rows, cache: self.cache };
+                let search = Search { nodes, form: self.form, level, branch: &branch };
+                (search.child(&self.key)?, None)
+            }
             Some(rank) => {
                 let behind = matches!(self.action, Action::Insert(_));
                 let (child, rank) = by_rank(&branch, rank, behind)?;
@@ -243,7 +247,7 @@ impl Edit<'_> {
                     };
                     members.insert(child.number + at, Member { node, count, separator });
                 }
-                Ok(split_branch(members, edge))
+                Ok(split_branch(members, edge, self.cache))
             }
         }
     }
@@ -267,13 +271,7 @@ impl Edit<'_> {
         let joined = match level {
             1 if plants(Bug::JoinedNodeLost) => first.to_vec(),
             1 => [&first[..], &second].concat(),
-            _ => {
-                let (mut all, mut more) = (children(&first)?, children(&second)?);
-                let begin = more.first_mut().ok_or_else(|| damaged("branch without children"))?;
-                begin.separator = right.separator;
-                all.append(&mut more);
-                encode(&all)
-            }
+            _ => concatenate(&first, &second, right.separator)?,
         };
         self.cache.put(one, Data::Own(joined));
         self.cache.delete(other);
@@ -379,8 +377,8 @@ impl Edit<'_> {
         let mut parts: Vec<Part> = Vec::with_capacity(groups.len());
         for group in &groups {
             let separator = match (group.start, self.form.order) {
-                (0, _) | (_, Order::Place) => Vec::new(),
-                (start, _) => separator(key(&pieces[start - 1]), key(&pieces[start])),
+                (0, _) | (_, Order::Place) => Separator::default(),
+                (start, _) => Separator::between(key(&pieces[start - 1]), key(&pieces[start])),
             };
             let data = match same(group) {
                 true => Data::default(),
@@ -405,7 +403,10 @@ impl Edit<'_> {
 }
 
 /// One branch of these children, or several.
-fn split_branch(mut members: Vec<Member>, edge: Edge) -> Parts {
+fn split_branch(mut members: Vec<Member>, edge: Edge, cache: &Cache) -> Parts {
+    if cache.truncates_separators {
+        members.iter_mut().for_each(|member| member.separator.truncate());
+    }
     let sizes: Vec<usize> = members.iter().map(Member::bytes).collect();
     // With one child each there would be as many nodes on the next level.
     let groups = cut(&sizes, 2, edge);

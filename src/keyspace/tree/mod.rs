@@ -17,6 +17,10 @@
 //! Numbers are big-endian. Level 0 is a leaf. A child's separator is not after its first element and after the
 //! last one of the child before; the first child's is empty.
 //!
+//! From cluster version 2 on, a separator is truncated to [`SEPARATOR_BYTES_MAX`], and the highest bit of its child's
+//! node number marks that. Elements that start with a truncated separator can be on both sides of it, so a search for
+//! one compares with the child's first element.
+//!
 //! | Order | Elements | Separators |
 //! |---|---|---|
 //! | [`Order::Place`] | where they were put: lists | all empty |
@@ -32,6 +36,7 @@
 //! format.
 
 mod branch;
+mod build;
 mod cache;
 mod content;
 mod cut;
@@ -39,15 +44,18 @@ mod edit;
 mod leaf;
 mod order;
 mod read;
+mod retain;
 #[cfg(test)]
 mod tests;
 
+pub use build::Builder;
 pub use cache::{Cache, Changing, Data, Node, read as read_node};
 pub use content::{Content, NodeList, Root, Rooted};
 pub use edit::{Action, Seek};
-pub use leaf::{put_string, string_at};
-pub use order::{Form, Order, cursor_of};
+pub use leaf::{entry_bytes, put_string, string_at};
+pub use order::{Form, Order, cursor_of, hash_order};
 pub use read::{Found, Nodes, Reader, sum_of_elements};
+pub use retain::Keep;
 
 use crate::store::StoreError;
 
@@ -57,6 +65,9 @@ pub const NODE_BYTES_MAX: usize = 2 << 10;
 const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
 /// if the two come to no more than this, so that it does not split again soon.
 const JOINED_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
+
+/// A branch holds at most two separators of this length, so it stays far below the row limit.
+pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
 
 /// The tag of the rows of nodes.
 pub const NODE_TAG: u8 = crate::store::UNSCANNED_TAG;

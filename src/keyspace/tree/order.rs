@@ -74,6 +74,12 @@ impl<'a> SortKey<'a> {
         }
     }
 
+    /// Whether its bytes start with this prefix, which is longer than a hash.
+    pub fn starts_with(&self, prefix: &[u8]) -> bool {
+        let rest = prefix.strip_prefix(&self.hash[..self.hash_bytes]);
+        rest.is_some_and(|rest| self.name.starts_with(rest))
+    }
+
     /// The bytes one after the other.
     pub fn to_vec(self) -> Vec<u8> {
         [&self.hash[..self.hash_bytes], self.name].concat()
@@ -133,12 +139,16 @@ pub fn bytes_of_cursor(cursor: u64) -> [u8; HASH_BYTES] {
     bytes
 }
 
-/// The shortest beginning of `next` that is after `last`.
-pub fn separator(last: SortKey, next: SortKey) -> Vec<u8> {
-    let (last, mut next) = (last.to_vec(), next.to_vec());
-    let common = last.iter().zip(&next).take_while(|(one, other)| one == other).count();
-    next.truncate(common + 1);
-    next
+/// Returns the indexes of `count` names in hash order. Of equal names only the last is kept.
+pub fn hash_order<'n>(count: usize, name: impl Fn(usize) -> &'n [u8]) -> Vec<usize> {
+    let hash = |at| SortKey::new(Order::Hash, name(at)).cursor();
+    let mut all: Vec<(u64, usize)> = (0..count).map(|at| (hash(at), at)).collect();
+    all.sort_unstable_by_key(|(hash, _)| *hash);
+    for same in all.chunk_by_mut(|one, other| one.0 == other.0).filter(|same| same.len() > 1) {
+        same.sort_unstable_by_key(|(_, at)| (name(*at), std::cmp::Reverse(*at)));
+    }
+    all.dedup_by(|one, other| one.0 == other.0 && name(one.1) == name(other.1));
+    all.into_iter().map(|(_, at)| at).collect()
 }
 
 #[cfg(test)]

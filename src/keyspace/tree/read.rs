@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::branch::{Child, by_key, by_key_with_rank, child_at, children, skip_bare};
+use super::branch::{Child, Search, child_at, children, skip_bare};
 use super::cache::Node;
 use super::leaf::{Entry, entries, entry_at, find};
 use super::order::{Form, Order, SortKey, bytes_of_cursor, cursor_of};
@@ -45,11 +45,15 @@ pub struct Reader<'a, N> {
 }
 
 impl<'a, N: Nodes> Reader<'a, N> {
+    fn search<'s>(&'s self, level: u8, branch: &'s [u8]) -> Search<'s, N> {
+        Search { nodes: self.nodes, form: self.form, level, branch }
+    }
+
     /// The element of this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
         let (key, mut leaf) = (SortKey::new(self.form.order, name), self.root.clone());
-        for _ in 0..self.level {
-            leaf = self.nodes.node(by_key(&leaf, &key)?.node)?;
+        for level in (1..=self.level).rev() {
+            leaf = self.nodes.node(self.search(level, &leaf).child(&key)?.node)?;
         }
         Ok(find(&leaf, name, self.form)?.map(|entry| Found::new(&leaf, &entry)))
     }
@@ -58,8 +62,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
     pub fn rank(&self, bytes: &[u8]) -> Result<u64, N::Error> {
         let (key, mut rank) = (SortKey::exact(bytes), 0);
         let mut node = self.root.clone();
-        for _ in 0..self.level {
-            let (child, before) = by_key_with_rank(&node, &key)?;
+        for level in (1..=self.level).rev() {
+            let (child, before) = self.search(level, &node).child_with_rank(&key)?;
             rank += before;
             node = self.nodes.node(child.node)?;
         }
@@ -181,10 +185,11 @@ impl<'a, N: Nodes> Reader<'a, N> {
     /// The leaf in which an element of this key is or would be, and the separator behind it.
     fn leaf_of(&self, key: &SortKey) -> Result<(Node<'a>, Option<Vec<u8>>), N::Error> {
         let (mut node, mut next) = (self.root.clone(), None);
-        for _ in 0..self.level {
-            let child = by_key(&node, key)?;
+        for level in (1..=self.level).rev() {
+            let search = self.search(level, &node);
+            let child = search.child(key)?;
             if let Some(behind) = child_at(&node, child.separator.end, 0)? {
-                next = Some(node[behind.separator].to_vec());
+                next = Some(search.lower_bound(&behind)?);
             }
             node = self.nodes.node(child.node)?;
         }

@@ -25,6 +25,35 @@ impl Tree {
         Tree { rows, root, form, next_node: 0, count: 0, bytes: 0 }
     }
 
+    fn cache(&self) -> Cache {
+        Cache::new(PLACE, self.next_node, true)
+    }
+
+    fn build(form: Form, names: &[Vec<u8>]) -> Tree {
+        let mut tree = Tree::new(form);
+        let mut cache = tree.cache();
+        let mut builder = Builder::new(form, &mut cache);
+        names.iter().for_each(|name| builder.push(name, &[]));
+        let (root, count, bytes) = builder.finish();
+        (tree.root, tree.count, tree.bytes) = (root, count as i64, bytes as i64);
+        tree.write(cache);
+        tree
+    }
+
+    fn write(&mut self, cache: Cache) {
+        self.next_node = cache.next_node();
+        cache.write(&mut self.rows);
+    }
+
+    fn retain(&mut self, ranks: std::ops::Range<u64>, keep: &mut Keep) {
+        let mut cache = self.cache();
+        let changed = self.root.retain(self.form, ranks, keep, &self.rows, &mut cache);
+        let changed = changed.expect("the tree is right");
+        self.count += changed.elements;
+        self.bytes += changed.bytes;
+        self.write(cache);
+    }
+
     fn change(&mut self, seek: Seek, action: Action) -> Option<Found> {
         self.change_all([(seek, action)]).pop().expect("one answer")
     }
@@ -34,7 +63,7 @@ impl Tree {
         &mut self,
         changes: impl IntoIterator<Item = (Seek<'a>, Action<'a>)>,
     ) -> Vec<Option<Found>> {
-        let mut cache = Cache::new(PLACE, self.next_node);
+        let mut cache = self.cache();
         let mut answers = Vec::new();
         for (seek, action) in changes {
             let changed = self.root.change(self.form, seek, action, &self.rows, &mut cache);
@@ -43,13 +72,12 @@ impl Tree {
             self.bytes += changed.bytes;
             answers.push(changed.old);
         }
-        self.next_node = cache.next_node();
-        cache.write(&mut self.rows);
+        self.write(cache);
         answers
     }
 
     fn read<R>(&self, read: impl FnOnce(Reader<Changing>) -> R) -> R {
-        let cache = Cache::new(PLACE, self.next_node);
+        let cache = self.cache();
         let nodes = Changing { rows: &self.rows, cache: &cache };
         let Root { level, node } = &self.root;
         read(Reader { nodes: &nodes, form: self.form, level: *level, root: node.look() })
@@ -289,4 +317,71 @@ fn a_damaged_node_is_an_error() {
             tree.read(|reader| reader.scan(random.u64(..1000), random.bool(), &mut |_| Ok(true)));
         tree.rows.0.insert(row.clone(), right);
     }
+}
+
+#[test]
+fn a_built_tree_survives_passes_and_single_changes() {
+    let mut random = fastrand::Rng::with_seed(7);
+    for order in [Order::Place, Order::Hash, Order::Bytes].repeat(4) {
+        let mut names: Vec<Vec<u8>> =
+            (0..random.usize(..20_000)).map(|_| string(&mut random, 100_000)).collect();
+        if order != Order::Place {
+            names.sort_by(|one, other| {
+                order::SortKey::new(order, one).cmp(&order::SortKey::new(order, other))
+            });
+            names.dedup();
+        }
+        let mut tree = Tree::build(Form { order, pairs: false }, &names);
+        for percent in [0, 1, 50, 95, 100] {
+            tree.check();
+            assert!(tree.all(false).iter().map(|(name, _)| name).eq(&names));
+            for name in names.iter().step_by(7).filter(|_| order != Order::Place) {
+                assert!(tree.change(Seek::Name(name), Action::Set(&[])).is_some());
+            }
+            let start = random.usize(..=names.len() / 4);
+            let ranks = start..random.usize(start..=names.len());
+            let stays = |name: &[u8]| xxhash_rust::xxh3::xxh3_64(name) % 100 >= percent;
+            tree.retain(ranks.start as u64..ranks.end as u64, &mut |name, _| stays(name));
+            let kept: Vec<_> =
+                names[ranks.clone()].iter().filter(|it| stays(it)).cloned().collect();
+            names.splice(ranks, kept);
+        }
+        tree.retain(0..names.len() as u64, &mut |_, _| false);
+        tree.check();
+        assert!(tree.rows.0.is_empty());
+    }
+}
+
+#[test]
+fn long_common_prefixes_do_not_make_large_branches() {
+    let mut random = fastrand::Rng::with_seed(8);
+    let form = Form { order: Order::Bytes, pairs: false };
+    // The names differ before, at and far behind the end of a truncated separator.
+    let name = |number: usize| {
+        let shared = [10, SEPARATOR_BYTES_MAX - 1, SEPARATOR_BYTES_MAX, 3 * SEPARATOR_BYTES_MAX];
+        [vec![b'5'; shared[number % 4]], number.to_string().into_bytes()].concat()
+    };
+    let mut model: std::collections::BTreeSet<Vec<u8>> = (0..40).map(name).collect();
+    let mut tree = Tree::build(form, &Vec::from_iter(model.clone()));
+    for _ in 0..600 {
+        let name = name(random.usize(..120));
+        let rank = tree.read(|reader| reader.rank(&name)).expect("reads");
+        assert_eq!(rank, model.range(..name.clone()).count() as u64);
+        let found = tree.read(|reader| reader.find(&name)).expect("reads");
+        assert_eq!(found.is_some(), model.contains(&name));
+        let action = if random.u8(..3) == 0 { Action::Remove } else { Action::Set(&[]) };
+        assert_eq!(tree.change(Seek::Name(&name), action).is_some(), model.remove(&name));
+        model.extend(matches!(action, Action::Set(_)).then_some(name));
+        let mut nodes = tree.root.children().expect("a branch");
+        let mut largest = tree.root.node.len();
+        while let Some((level, node)) = nodes.0.pop() {
+            if level > 0 {
+                let branch = &tree.rows.0[&PLACE.row(node).to_vec()];
+                largest = largest.max(branch.len());
+                nodes.add_children(level, branch).expect("a branch");
+            }
+        }
+        assert!(largest <= 2 * SEPARATOR_BYTES_MAX + NODE_BYTES_MAX, "a branch of {largest} bytes");
+    }
+    assert!(tree.all(false).iter().map(|(name, _)| name).eq(&model));
 }

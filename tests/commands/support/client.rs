@@ -31,6 +31,22 @@ impl Client {
         replies.pop().unwrap_or_else(|| panic!("no reply to {words:?}"))
     }
 
+    /// Sends a command whose words are separated by spaces, and returns its reply.
+    pub fn run(&mut self, line: &str) -> Reply {
+        self.ask(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>())
+    }
+
+    /// Sends such a command with further arguments, and returns its reply.
+    pub fn run_with(&mut self, line: &str, more: &[impl AsRef<[u8]>]) -> Reply {
+        let words = line.split(' ').map(str::as_bytes).chain(more.iter().map(AsRef::as_ref));
+        self.ask(&words.collect::<Vec<_>>())
+    }
+
+    /// Checks that all collections are consistent and that no row is left over.
+    pub fn verify(&self) {
+        arakoon::keyspace::verify(&self.node.0.lock().rows).expect("the rows are consistent");
+    }
+
     /// The submissions that the requests became, and their replies.
     pub fn send(&mut self, requests: Vec<Request>) -> (Vec<Submission>, Vec<Reply>) {
         let (mut requests, mut out) = (VecDeque::from(requests), BytesMut::new());
@@ -46,7 +62,7 @@ impl Client {
                 Step::Idle | Step::Close => break,
             }
         }
-        let mut decoder = ReplyDecoder::new(1 << 26, 1 << 20);
+        let mut decoder = ReplyDecoder::new(1 << 26, 1 << 22);
         let mut replies = Vec::new();
         while let Some(reply) = decoder.decode(&mut out).expect("RESP") {
             replies.push(reply);

@@ -1,0 +1,141 @@
+//! Fills a new collection with many elements at once.
+//!
+//! The `load_` methods are for an empty collection, such as one from [`super::Keyspace::replacement`]. They give it the
+//! elements that adding one after the other would, so the last of equal names counts. They do add one after the other
+//! before cluster version 2, whose trees have that shape, and for few elements, which keep their order in a small set
+//! or hash.
+
+use bytes::Bytes;
+
+use super::elements::{FIELDS, NAMES, PLACES, SCORES, score_bytes};
+use super::fields::{BY_DEADLINE, DEADLINES, by_deadline};
+use super::header::is_past;
+use super::tree::{Builder, Form, NODE_BYTES_MAX, Root, hash_order};
+use super::{Collection, V2};
+use crate::store::StoreError;
+
+/// A field for [`Collection::load_hash`].
+#[derive(Clone, Copy, Debug)]
+pub struct HashField<'a> {
+    /// The field's name.
+    pub name: &'a [u8],
+    /// The field's value.
+    pub value: &'a [u8],
+    /// The field's deadline by the log's clock; 0 means none.
+    pub deadline_ms: u64,
+}
+
+/// More elements than this never fit one leaf, since all but one of them take at least two bytes.
+const SINGLY_MAX: usize = NODE_BYTES_MAX / 2;
+
+impl Collection<'_, '_> {
+    pub(super) fn loads_in_bulk(&self, elements: usize) -> bool {
+        self.is_at_least(V2) && self.count == 0 && elements > SINGLY_MAX
+    }
+
+    /// Builds one of the trees, which must be empty or missing, from the elements that `fill` pushes.
+    pub(super) fn build(&mut self, tree: usize, form: Form, fill: impl FnOnce(&mut Builder)) {
+        let mut builder = Builder::new(form, &mut self.cache);
+        fill(&mut builder);
+        let (root, count, bytes) = builder.finish();
+        self.trees.resize_with(self.trees.len().max(tree + 1), Root::default);
+        self.trees[tree] = root;
+        self.bytes += bytes;
+        if tree == 0 {
+            self.count = count;
+        }
+        self.touch();
+    }
+
+    /// Fills an empty list.
+    pub fn load_list(&mut self, elements: &[Bytes]) -> Result<(), StoreError> {
+        if !self.loads_in_bulk(elements.len()) {
+            return elements.iter().try_for_each(|element| self.insert(self.count, element));
+        }
+        self.build(0, PLACES, |tree| elements.iter().for_each(|element| tree.push(element, &[])));
+        Ok(())
+    }
+
+    /// Fills an empty set.
+    pub fn load_set(&mut self, members: &[Bytes]) -> Result<(), StoreError> {
+        if !self.loads_in_bulk(members.len()) {
+            return members.iter().try_for_each(|member| self.set(member, &[]).map(drop));
+        }
+        let order = hash_order(members.len(), |at| &members[at]);
+        self.build(0, NAMES, |tree| order.iter().for_each(|at| tree.push(&members[*at], &[])));
+        Ok(())
+    }
+
+    /// Fills an empty hash with `count` fields. Fields whose deadline has passed are left out.
+    pub fn load_hash<'f>(
+        &mut self,
+        count: usize,
+        field: impl Fn(usize) -> HashField<'f>,
+    ) -> Result<(), StoreError> {
+        if !self.loads_in_bulk(count) {
+            for HashField { name, value, deadline_ms } in (0..count).map(field) {
+                self.set(name, value)?;
+                if deadline_ms != 0 {
+                    self.set_deadline(name, deadline_ms)?;
+                }
+            }
+            return Ok(());
+        }
+        let mut order = hash_order(count, |at| field(at).name);
+        order.retain(|at| !is_past(field(*at).deadline_ms, self.keyspace.clock_ms()));
+        self.build(0, FIELDS, |tree| {
+            order.iter().map(|at| field(*at)).for_each(|it| tree.push(it.name, it.value));
+        });
+        let mut expiring: Vec<HashField> =
+            order.into_iter().map(field).filter(|it| it.deadline_ms != 0).collect();
+        if expiring.is_empty() {
+            return Ok(());
+        }
+        self.build(DEADLINES, FIELDS, |tree| {
+            expiring.iter().for_each(|it| tree.push(it.name, &it.deadline_ms.to_be_bytes()));
+        });
+        expiring.sort_unstable_by_key(|it| (it.deadline_ms, it.name));
+        self.build(BY_DEADLINE, SCORES, |tree| {
+            expiring.iter().for_each(|it| tree.push(&by_deadline(it.deadline_ms, it.name), &[]));
+        });
+        Ok(())
+    }
+
+    /// Fills an empty sorted set. No score may be NaN.
+    pub fn load_sorted_set(&mut self, members: &[(Bytes, f64)]) -> Result<(), StoreError> {
+        if !self.loads_in_bulk(members.len()) {
+            return members
+                .iter()
+                .try_for_each(|(name, score)| self.set_score(name, *score).map(drop));
+        }
+        assert!(!members.iter().any(|(_, score)| score.is_nan()), "a score that is no number");
+        let order = hash_order(members.len(), |at| &members[at].0);
+        let scored = |at: &usize| (u64::from_be_bytes(score_bytes(members[*at].1)), *at);
+        let mut by_score: Vec<(u64, usize)> = order.iter().map(scored).collect();
+        by_score.sort_unstable_by(|(score, at), (other_score, other)| {
+            score.cmp(other_score).then_with(|| members[*at].0.cmp(&members[*other].0))
+        });
+        self.build(0, SCORES, |tree| {
+            let mut element = Vec::new();
+            for (score, at) in by_score {
+                element.clear();
+                element.extend_from_slice(&score.to_be_bytes());
+                element.extend_from_slice(&members[at].0);
+                tree.push(&element, &[]);
+            }
+        });
+        if self.trees[0].level > 0 {
+            self.build_member_index(members, &order);
+        }
+        Ok(())
+    }
+
+    /// Builds the tree in which a sorted set finds a member's score. `order` lists the members in hash order.
+    pub(super) fn build_member_index(&mut self, members: &[(Bytes, f64)], order: &[usize]) {
+        self.build(1, FIELDS, |tree| {
+            for (member, score) in order.iter().map(|at| &members[*at]) {
+                tree.push(member, &score_bytes(*score));
+            }
+        });
+    }
+}

@@ -1,0 +1,153 @@
+//! Removes many elements of a collection at once.
+//!
+//! Adjacent elements are cut out as whole subtrees, whose rows clock entries delete later (`dead.rs`). Scattered
+//! elements go in one pass over the leaves. Both write rows before [`Collection::finish`], so a command must not refuse
+//! after it has called them.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::elements::{FIELDS, PLACES, SCORE_BYTES, SCORES};
+use super::tree::{Action, Form, Keep, NODE_BYTES_MAX, NodeList, Seek, hash_order};
+use super::{Collection, V2};
+use crate::store::StoreError;
+
+/// Up to this many elements are removed one by one, which also merges short nodes and counts bytes exactly.
+const SINGLY_MAX: u64 = 16;
+/// A sorted set rebuilds its member index if at most one member in this many remains.
+const REBUILD_RATIO: u64 = 8;
+
+impl Collection<'_, '_> {
+    /// Whether this many adjacent elements are to be removed with [`Collection::cut_list`] or
+    /// [`Collection::cut_sorted_set`] rather than one by one.
+    pub fn removes_in_bulk(&self, elements: u64) -> bool {
+        self.is_at_least(V2) && elements > SINGLY_MAX
+    }
+
+    /// Removes neighbours in one of its trees, in time that does not depend on how many they are. The bytes of all
+    /// elements are only estimated afterwards.
+    pub(super) fn remove_range(
+        &mut self,
+        tree: usize,
+        form: Form,
+        places: Range<u64>,
+    ) -> Result<(), StoreError> {
+        if places.is_empty() {
+            return Ok(());
+        }
+        self.cache.flush(&mut self.keyspace.rows);
+        let (rows, mut gone) = (&self.keyspace.rows, NodeList::default());
+        let removed = places.end - places.start;
+        self.trees[tree].remove_range(form, places, rows, &mut self.cache, &mut gone)?;
+        self.keyspace.bury_below(self.cache.place(), &gone);
+        self.touch();
+        if tree == 0 {
+            let bytes = u128::from(self.bytes) * u128::from(removed) / u128::from(self.count);
+            self.bytes -= bytes as u64;
+            self.count -= removed;
+        }
+        Ok(())
+    }
+
+    /// Removes those elements at these ranks of a tree that `keep` rejects, and returns their number.
+    pub(super) fn retain(
+        &mut self,
+        tree: usize,
+        form: Form,
+        ranks: Range<u64>,
+        keep: &mut Keep,
+    ) -> Result<u64, StoreError> {
+        let rows = &self.keyspace.rows;
+        let changed = self.trees[tree].retain(form, ranks, keep, rows, &mut self.cache)?;
+        let removed = changed.elements.unsigned_abs();
+        self.bytes = self.bytes.saturating_add_signed(changed.bytes);
+        if tree == 0 {
+            self.count -= removed;
+        }
+        if removed > 0 {
+            self.touch();
+        }
+        Ok(removed)
+    }
+
+    /// Removes the elements at these ranks of a list, in logarithmic time.
+    pub fn cut_list(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        self.remove_range(0, PLACES, ranks)
+    }
+
+    /// Removes the elements at these ranks of a list that equal `element`, and returns their number.
+    pub fn remove_equal(&mut self, ranks: Range<u64>, element: &[u8]) -> Result<u64, StoreError> {
+        self.retain(0, PLACES, ranks, &mut |found, _| found != element)
+    }
+
+    /// Removes the members at these ranks of a sorted set. The range must not be empty.
+    ///
+    /// The members are adjacent in score order but scattered in the member index, so the index decides the cost.
+    pub fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        let (count, removed, bytes) = (self.count, ranks.end - ranks.start, self.bytes);
+        let rebuilds = count - removed <= count / REBUILD_RATIO;
+        if self.trees.len() > 1 && !rebuilds {
+            self.remove_from_member_index(ranks.clone())?;
+        }
+        // Both trees hold the same bytes, so the cut estimates the loss of both.
+        self.bytes = bytes;
+        self.remove_range(0, SCORES, ranks)?;
+        if self.trees.len() > 1 && (rebuilds || self.trees[0].level == 0) {
+            self.rebuild_member_index()?;
+        }
+        Ok(())
+    }
+
+    fn remove_from_member_index(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        let removed = ranks.end - ranks.start;
+        let leaves = (self.bytes / 2 / NODE_BYTES_MAX as u64).min(self.count);
+        if removed < leaves / 2 {
+            // Most leaves lose nothing, so lookups read less than a pass would.
+            for (member, _) in self.members_at(ranks)? {
+                self.change(1, FIELDS, Seek::Name(&member), Action::Remove)?;
+            }
+            return Ok(());
+        }
+        let bound = |rank| {
+            let found = self.at(rank)?.filter(|found| found.name.len() >= SCORE_BYTES);
+            found.ok_or_else(|| StoreError::Damaged("a sorted set lacks an element".into()))
+        };
+        let (first, last) = (bound(ranks.start)?.name, bound(ranks.end - 1)?.name);
+        let gone = sort_key(&first, &first[SCORE_BYTES..])..=sort_key(&last, &last[SCORE_BYTES..]);
+        let mut keep = |member: &[u8], score: &[u8]| !gone.contains(&sort_key(score, member));
+        self.retain(1, FIELDS, 0..self.count, &mut keep).map(drop)
+    }
+
+    /// Replaces the member index with one of the members that remain. A sorted set in a single leaf has none.
+    fn rebuild_member_index(&mut self) -> Result<(), StoreError> {
+        self.cache.flush(&mut self.keyspace.rows);
+        let old = self.trees.remove(1).children()?;
+        self.keyspace.bury_below(self.cache.place(), &old);
+        if self.trees[0].level > 0 {
+            let members = self.members_at(0..self.count)?;
+            self.bytes = 0;
+            self.build_member_index(&members, &hash_order(members.len(), |at| &members[at].0));
+            self.bytes *= 2;
+        }
+        Ok(())
+    }
+
+    /// Returns the members at these ranks of a sorted set, with their scores.
+    pub fn members_at(&self, ranks: Range<u64>) -> Result<Vec<(Bytes, f64)>, StoreError> {
+        let count = (ranks.end - ranks.start) as usize;
+        let mut members = Vec::with_capacity(count);
+        if count > 0 {
+            self.scan_scored(ranks.start, false, &mut |member, score| {
+                members.push((member, score));
+                Ok(members.len() < count)
+            })?;
+        }
+        Ok(members)
+    }
+}
+
+/// Returns what a sorted set is ordered by. `score` starts with a score's bytes.
+fn sort_key<'m>(score: &[u8], member: &'m [u8]) -> (u64, &'m [u8]) {
+    (score.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)), member)
+}

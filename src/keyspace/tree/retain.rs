@@ -1,0 +1,125 @@
+//! Removes many scattered elements in one pass, which reads and rewrites each leaf at most once.
+
+use std::ops::Range;
+
+use super::branch::{Member, children, concatenate, encode};
+use super::cache::{Cache, Data};
+use super::content::Root;
+use super::edit::Changed;
+use super::leaf::entry_at;
+use super::order::Form;
+use super::{JOINED_BYTES_MAX, damaged};
+use crate::store::{Rows, StoreError};
+
+/// Decides by name and value whether an element stays.
+pub type Keep<'f> = dyn FnMut(&[u8], &[u8]) -> bool + 'f;
+
+impl Root {
+    /// Offers the elements at these ranks to `keep`, in order, and removes those that it rejects.
+    pub fn retain(
+        &mut self,
+        form: Form,
+        ranks: Range<u64>,
+        keep: &mut Keep,
+        rows: &dyn Rows,
+        cache: &mut Cache,
+    ) -> Result<Changed, StoreError> {
+        let mut pass = Pass { form, keep, rows, cache, changed: Changed::default() };
+        self.node = pass.node(self.level, std::mem::take(&mut self.node), ranks)?;
+        let changed = pass.changed;
+        self.sink(cache, rows)?;
+        Ok(changed)
+    }
+}
+
+struct Pass<'p, 'f> {
+    form: Form,
+    keep: &'p mut Keep<'f>,
+    rows: &'p dyn Rows,
+    cache: &'p mut Cache,
+    changed: Changed,
+}
+
+impl Pass<'_, '_> {
+    /// Returns the node itself if it lost nothing, and no bytes if it lost everything.
+    fn node(&mut self, level: u8, node: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
+        if level == 0 { self.leaf(node, ranks) } else { self.branch(level, node, ranks) }
+    }
+
+    fn leaf(&mut self, leaf: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
+        // The elements from `uncopied` up to `at` stay and are not in `kept` yet.
+        let (mut kept, mut uncopied, mut at) = (Vec::new(), 0, 0);
+        for rank in 0..ranks.end {
+            let entry = entry_at(&leaf, at, self.form)?;
+            let entry = entry.ok_or_else(|| damaged("leaf: it has fewer elements"))?;
+            at = entry.end();
+            if rank >= ranks.start && !(self.keep)(&leaf[entry.name], &leaf[entry.value]) {
+                if uncopied == 0 {
+                    kept.reserve_exact(leaf.len() - (at - entry.start));
+                }
+                kept.extend_from_slice(&leaf[uncopied..entry.start]);
+                uncopied = at;
+                self.changed.elements -= 1;
+            }
+        }
+        if uncopied == 0 {
+            return Ok(leaf);
+        }
+        kept.extend_from_slice(&leaf[uncopied..]);
+        self.changed.bytes -= (leaf.len() - kept.len()) as i64;
+        Ok(Data::Own(kept))
+    }
+
+    fn branch(&mut self, level: u8, branch: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
+        let (mut kept, mut end, at_start) = (Vec::<Member>::new(), 0, self.changed.elements);
+        // The bytes of the last kept child if it has shrunk, because the next child may be merged into it.
+        let mut shrunk_bytes = None;
+        for mut child in children(&branch)? {
+            let start = end;
+            end += child.count;
+            let within = ranks.start.max(start)..ranks.end.min(end);
+            if within.is_empty() {
+                kept.push(child);
+                continue;
+            }
+            let (node, before) = (self.cache.take(self.rows, child.node)?, self.changed.elements);
+            let node = self.node(level - 1, node, within.start - start..within.end - start)?;
+            let removed = before.abs_diff(self.changed.elements);
+            child.count -= removed;
+            let fits = shrunk_bytes.is_some_and(|bytes| bytes + node.len() <= JOINED_BYTES_MAX);
+            if node.is_empty() {
+                self.cache.delete(child.node);
+            } else if fits && let Some(last) = kept.last_mut() {
+                shrunk_bytes = Some(self.merge(level - 1, last, child, &node)?);
+            } else {
+                shrunk_bytes = (removed > 0).then_some(node.len());
+                // An unchanged node stays out of the cache, so that a pass holds only what it writes.
+                if matches!(node, Data::Own(_)) {
+                    self.cache.put(child.node, node);
+                }
+                kept.push(child);
+            }
+        }
+        Ok(if self.changed.elements == at_start { branch } else { Data::Own(encode(&kept)) })
+    }
+
+    /// Appends a child, whose bytes are `node`, to its left sibling. Returns the sibling's new size.
+    fn merge(
+        &mut self,
+        level: u8,
+        left: &mut Member,
+        right: Member,
+        node: &[u8],
+    ) -> Result<usize, StoreError> {
+        let first = self.cache.take(self.rows, left.node)?;
+        let merged = match level {
+            0 => [&first[..], node].concat(),
+            _ => concatenate(&first, node, right.separator)?,
+        };
+        let bytes = merged.len();
+        self.cache.put(left.node, Data::Own(merged));
+        self.cache.delete(right.node);
+        left.count += right.count;
+        Ok(bytes)
+    }
+}
