@@ -25,6 +25,8 @@ pub struct WallClocks {
     agreed_since_us: Option<u64>,
     /// By how much the master's own wall clock is behind that of a majority.
     pub own_behind_ms: i64,
+    /// The last correction that this master proposed. Its entry may not be applied yet.
+    corrected_ms: i64,
 }
 
 impl WallClocks {
@@ -43,7 +45,9 @@ impl WallClocks {
         let near = |one: i64, other: i64| one.abs_diff(other) <= AGREE_WITHIN_MS.unsigned_abs();
         let by_majority =
             said().find(|one| 2 * said().filter(|it| near(*it, *one)).count() > seats);
-        if own_ms.abs_diff(known_ms) <= SLEWED_MS_MAX.unsigned_abs() {
+        // The master's wall clock was put right if it is now nearer to the majority's than to where it was.
+        let wrong_ms = self.corrected_ms.saturating_add(self.own_behind_ms);
+        if own_ms.abs_diff(self.corrected_ms) < own_ms.abs_diff(wrong_ms) {
             self.own_behind_ms = 0;
         }
         let off = |ahead_ms: &i64| ahead_ms.abs_diff(known_ms) > SLEWED_MS_MAX.unsigned_abs();
@@ -56,6 +60,7 @@ impl WallClocks {
             return None;
         }
         self.agreed_since_us = None;
+        self.corrected_ms = ahead_ms;
         self.own_behind_ms = if near(own_ms, ahead_ms) { 0 } else { own_ms - ahead_ms };
         Some(ahead_ms)
     }
@@ -94,5 +99,22 @@ mod tests {
     fn a_master_whose_own_clock_is_wrong_follows_the_others() {
         let found = found(0, &[HOUR_MS, HOUR_MS], 0);
         assert_eq!(found, Some((3, HOUR_MS, -HOUR_MS)));
+    }
+
+    #[test]
+    fn a_masters_own_error_is_remembered_until_its_clock_is_put_right() {
+        let mut clocks = WallClocks::default();
+        for second in 0..=3 {
+            (1..3).for_each(|seat| clocks.hear(NodeId(seat), HOUR_MS, second * SECOND_US));
+            let found = clocks.look(0, 0, 3, second * SECOND_US);
+            assert_eq!(found, (second == 3).then_some(HOUR_MS));
+        }
+        // Before the correction is applied, after it, and after the clock was put right.
+        for (own_ms, known_ms, behind_ms) in
+            [(0, 0, -HOUR_MS), (0, HOUR_MS, -HOUR_MS), (HOUR_MS, HOUR_MS, 0)]
+        {
+            assert_eq!(clocks.look(own_ms, known_ms, 3, 4 * SECOND_US), None);
+            assert_eq!(clocks.own_behind_ms, behind_ms, "{own_ms}, {known_ms}");
+        }
     }
 }
