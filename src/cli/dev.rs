@@ -48,7 +48,8 @@ enum Event {
 
 /// Runs the cluster until a signal stops it or all nodes are gone.
 pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
-    let (config, file) = layout::prepare(args)?;
+    let (mut config, file) = layout::prepare(args)?;
+    config.cluster.redis_cluster &= !args.no_redis_cluster;
     let members = status::config_members(&config);
     let (sender, events) = mpsc::channel();
     watch_signals(sender.clone())?;

@@ -76,7 +76,7 @@ enum Command {
     Serve(ServeArgs),
     /// Run a whole cluster on this machine, each node a process of its own.
     Dev(DevArgs),
-    /// Show each node's role and progress; exit code 0 only with a master and a quorum.
+    /// Show each node's role and progress; exit code 0 only with a master, a quorum and equal data.
     Status(StatusArgs),
     /// Make a new cluster from what one node has left, after a majority was lost for good.
     Recover(RecoverArgs),
@@ -107,6 +107,9 @@ pub struct ServeArgs {
         value_parser = path_parser()
     )]
     pub dir: PathBuf,
+    /// Answer as Redis does without a cluster, like `redis_cluster = false` in the config file.
+    #[arg(long)]
+    pub no_redis_cluster: bool,
     /// End when this process, the parent, is gone; how `dev` keeps nodes from staying behind.
     #[arg(long, value_name = "PID", hide = true)]
     pub exit_with_parent: Option<i32>,
@@ -138,6 +141,9 @@ pub struct DevArgs {
     /// Where config and data are; kept when the cluster stops.
     #[arg(long, default_value = "arakoon-dev", value_parser = path_parser())]
     pub dir: PathBuf,
+    /// Answer as Redis does without a cluster, like `redis_cluster = false` in the config file.
+    #[arg(long)]
+    pub no_redis_cluster: bool,
 }
 
 /// Arguments of `arakoon status`.

@@ -77,11 +77,15 @@ pub fn options(args: &ServeArgs) -> anyhow::Result<ServeOptions> {
     if let Some(parent) = args.exit_with_parent {
         exit_with_parent(parent)?;
     }
-    let (Some(file), Some(name)) = (&args.config, &args.node) else {
-        let config = Config::single(args.bind, args.port, &args.dir);
-        return Ok(ServeOptions { config, seat: NodeId(0), alone: true });
+    let mut options = match (&args.config, &args.node) {
+        (Some(file), Some(name)) => options_of(Config::load(file)?, name, file)?,
+        _ => {
+            let config = Config::single(args.bind, args.port, &args.dir);
+            ServeOptions { config, seat: NodeId(0), alone: true }
+        }
     };
-    options_of(Config::load(file)?, name, file)
+    options.config.cluster.redis_cluster &= !args.no_redis_cluster;
+    Ok(options)
 }
 
 /// For the node of that name in the config, which was read from `file`.
@@ -569,6 +573,7 @@ mod tests {
             bind: "127.0.0.1".parse().expect("an address"),
             port: 4000,
             dir: "arakoon-data".into(),
+            no_redis_cluster: false,
             exit_with_parent: None,
         }
     }

@@ -30,6 +30,9 @@ impl Children {
             let mut command = Command::new(&program);
             command.arg("serve").arg("--config").arg(file).args(["--node", &node.name]);
             command.args(["--exit-with-parent", &std::process::id().to_string()]);
+            if !config.cluster.redis_cluster {
+                command.arg("--no-redis-cluster");
+            }
             if let Some(log) = log {
                 command.args(["--log", log]);
             }

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     fn args(dir: &std::path::Path, nodes: u16, port: u16) -> DevArgs {
-        DevArgs { nodes, port, dir: dir.to_path_buf() }
+        DevArgs { nodes, port, dir: dir.to_path_buf(), no_redis_cluster: false }
     }
 
     /// A port that is free, as are the two next ones and those 500 above: below the range that the
