@@ -130,6 +130,12 @@ pub enum Bug {
     StuckLeaderStays,
     /// Leases are counted by a clock that a time daemon steers.
     LeasesBySteeredClock,
+    /// A recovered node takes the members of the old cluster from a node that has heard of them.
+    RecoveredNodeJoinsOldCluster,
+    /// `recover` ranks survivors by the length of their logs.
+    RecoveryPrefersLongestLog,
+    /// `recover` leaves out the entries that the survivor does not know to be chosen.
+    RecoveryDropsTail,
     /// TIME in a script is the node's, not the entry's.
     ScriptTimeOfNode,
     /// The order of `pairs` in a script depends on the node.

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use bytes::Bytes;
 
 use super::info::Report;
 use super::serve::{self, Belonging, ServeOptions};
@@ -25,7 +24,7 @@ use crate::node::environment::ApplyJob;
 use crate::node::heads::HeadDirectory;
 use crate::node::recovery::OpenedNode;
 use crate::node::{Frozen, clock};
-use crate::paxos::{Ballot, DurableState, Entry, Incarnation, Index, Position, Save, Value};
+use crate::paxos::{Ballot, DurableState, Incarnation, Index, Position, Save};
 use crate::transaction_log::{self, Identity as LogIdentity, TransactionLog};
 
 /// What another node may take to say whether the cluster lives.
@@ -141,7 +140,7 @@ fn write_new(
     rows.commit(position.index.0);
     let applied = opened.applier.applied();
     let frozen = Frozen {
-        entry: Entry { index: position.index, ballot, value: Value::Batch(Bytes::new()) },
+        position,
         stamp_ms: applied.stamp_ms,
         changes: applied.changes,
         view: opened.store.freeze(),

@@ -28,7 +28,7 @@ struct ClusterStatus {
     nodes: Vec<NodeStatus>,
 }
 
-/// Prints the state; success only with a master that has a quorum.
+/// Prints the state; success only with a master that has a quorum, and with no node whose data differs.
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let members = match (&args.target.config, &args.target.connect) {
         (Some(file), _) => config_members(&Config::load(file)?),
@@ -37,7 +37,7 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     };
     let status = ClusterStatus::ask(&members);
     super::print(&if args.json { format!("{:#}\n", status.to_json()) } else { status.to_text() })?;
-    Ok(if status.serves() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// The nodes of a config file, by seat.
@@ -112,6 +112,21 @@ impl ClusterStatus {
         self.master().is_some_and(|(_, report)| report.has_quorum())
     }
 
+    /// The nodes that report a conflicting history or different snapshots.
+    fn inconsistent(&self) -> Vec<&str> {
+        let differs = |report: &Report| {
+            ["history_conflict", "head_mismatch"]
+                .iter()
+                .any(|key| !matches!(report.text(key), "" | "0"))
+        };
+        let nodes = self.nodes.iter().filter(|node| node.report.as_ref().is_ok_and(differs));
+        nodes.map(|node| node.name.as_str()).collect()
+    }
+
+    fn is_healthy(&self) -> bool {
+        self.serves() && self.inconsistent().is_empty()
+    }
+
     /// Chosen entries that a node has not applied yet; none without a master to compare with.
     fn lag(&self, report: &Report) -> Option<u64> {
         let chosen = self.master()?.1.number("chosen_index")?;
@@ -136,6 +151,10 @@ impl ClusterStatus {
             }
             Some((node, _)) => format!("\nMaster {} at {}.\n", node.name, node.client),
         };
+        let inconsistent = self.inconsistent().join(", ");
+        if !inconsistent.is_empty() {
+            text += &format!("The nodes' data differs; see the note of {inconsistent}.\n");
+        }
         text
     }
 
@@ -197,6 +216,7 @@ impl ClusterStatus {
         json!({
             "master": self.master().map(|(node, _)| node.name.as_str()),
             "quorum": self.serves(),
+            "consistent": self.inconsistent().is_empty(),
             "nodes": nodes,
         })
     }
@@ -278,6 +298,18 @@ Master n1 at n1:4000.
         none.nodes.remove(0);
         assert!(!none.serves());
         assert!(none.to_text().ends_with("\nNo master: clients get CLUSTERDOWN.\n"));
+    }
+
+    #[test]
+    fn data_that_differs_is_a_failure() {
+        assert!(cluster(1).is_healthy());
+        for field in ["history_conflict:4", "head_mismatch:at index 9, seen with n1"] {
+            let mut status = cluster(1);
+            status.nodes[1].report = Ok(Report::parse(&format!("part:replica\n{field}\n")));
+            assert!(status.serves() && !status.is_healthy(), "{field}");
+            assert!(status.to_text().ends_with("differs; see the note of n2.\n"), "{field}");
+            assert_eq!(status.to_json()["consistent"], false);
+        }
     }
 
     #[test]

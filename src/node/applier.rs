@@ -17,7 +17,7 @@ use crate::command::apply::{
     ApplyError, CountedLater, Effects, Mode, Replies, apply_batch_observed,
 };
 use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published};
-use crate::paxos::{Entry, Index, Value};
+use crate::paxos::{Entry, Position, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{FrozenView, Rows, RowsMut, Store, StoreError};
 use resp::Reply;
@@ -29,7 +29,7 @@ const MEMBERS_ROW: [u8; 5] = [0, 0, 0, 0, b'L'];
 /// The state at an entry that asked for a head.
 pub struct Frozen {
     /// That entry.
-    pub entry: Entry,
+    pub position: Position,
     /// The log's clock there.
     pub stamp_ms: u64,
     /// Changes made to keys since the node began.
@@ -78,7 +78,8 @@ pub struct Applier {
     /// Which they are told of now.
     events: EventClasses,
     /// Events up to here are old: whoever subscribed when they happened has lost this node since.
-    old: Index,
+    /// An entry of a later ballot is new at any index: it has replaced the end of the log.
+    old: Position,
 }
 
 impl Applier {
@@ -92,12 +93,12 @@ impl Applier {
             on_news: None,
             events_at_first: EventClasses::NONE,
             events: EventClasses::NONE,
-            old: Index(0),
+            old: Position::default(),
         }
     }
 
     /// Subscribers are told of events behind `old`: of `at_first`, until the cluster says otherwise.
-    pub fn tell_events(&mut self, at_first: EventClasses, old: Index) -> Result<(), StoreError> {
+    pub fn tell_events(&mut self, at_first: EventClasses, old: Position) -> Result<(), StoreError> {
         (self.events_at_first, self.old) = (at_first, old);
         self.read_events()
     }
@@ -153,6 +154,13 @@ impl Applier {
     /// An entry that deleted expired keys took so long.
     pub fn note_expiry(&mut self, us: u64) {
         self.applied.expiry_us += us;
+    }
+
+    /// The present state, which is that after the entry at `position`.
+    pub fn freeze(&self, position: Position) -> Frozen {
+        let Applied { index, stamp_ms, changes, .. } = self.applied;
+        assert_eq!(index, position.index, "the store is at another entry");
+        Frozen { position, stamp_ms, changes, view: self.store.freeze() }
     }
 
     /// Checks a fetched head and replaces the store's state by it. `None`: it is damaged, or the
@@ -215,7 +223,9 @@ impl Applier {
             let mut published = std::mem::take(&mut effects.published);
             published.retain(|it| match it {
                 Published::Message(_) => wanted == Replies::Wanted,
-                Published::Event(_) => entry.index > self.old,
+                Published::Event(_) => {
+                    entry.index > self.old.index || entry.ballot > self.old.ballot
+                }
             });
             if !published.is_empty() {
                 self.tell(News::Published(published));
@@ -229,9 +239,7 @@ impl Applier {
                 _ => then(),
             }
             if head_requested {
-                let view = self.store.freeze();
-                let Applied { stamp_ms, changes, .. } = self.applied;
-                frozen.push(Frozen { entry, stamp_ms, changes, view });
+                frozen.push(self.freeze(entry.position()));
             }
         }
         Ok(frozen)
@@ -404,7 +412,7 @@ mod tests {
     use super::*;
     use crate::command::batch::{encode_command, seal};
     use crate::keyspace::View;
-    use crate::paxos::Ballot;
+    use crate::paxos::{Ballot, Index};
     use crate::store::{StoreOptions, StorePlace};
 
     /// It would end every node, at each start again.

@@ -8,10 +8,12 @@ use super::applier::Applier;
 use super::environment::{Applied, ApplyJob, Input};
 use super::message::HeadName;
 use super::runtime::{Common, timed};
+use crate::paxos::Position;
 
 pub(super) enum StoreJob {
     Apply(ApplyJob),
     Install(HeadName),
+    Freeze(Position),
 }
 
 /// Does what is there in order, until the mailbox is closed.
@@ -22,6 +24,10 @@ pub(super) fn run(mut applier: Applier, common: &Common) {
             let done = match job {
                 StoreJob::Apply(job) => apply(&mut applier, job, common),
                 StoreJob::Install(name) => install(&mut applier, name, common),
+                StoreJob::Freeze(position) => {
+                    common.frozen.replace(applier.freeze(position));
+                    Ok(())
+                }
             };
             if let Err(error) = done {
                 return (common.fatal)(&format!("the store failed: {error}"));

@@ -1,54 +1,35 @@
-//! Catching up by a head: fetching it in chunks, resumable, then putting it under log and store.
+//! Catching up by a head: fetching it in chunks (`head_fetch.rs`), then putting it under log and store.
 //!
-//! The receiver asks for one chunk at a time, so the sender keeps no state and a lost chunk costs
-//! one timeout. The order of an installation: head file, store, log; a crash in between is repaired
-//! at the start, because the head file says it all.
+//! The order of an installation: head file, store, log; a crash in between is repaired at the start,
+//! because the head file says it all.
 
 use super::driver::Driver;
 use super::environment::{Environment, HeadJob, InstalledHead};
+use super::head_fetch::Fetch;
 use super::head_plan::HeadSize;
 use super::message::{HeadChunk, HeadName, NodeMessage};
 use super::status::CatchUp;
 use crate::paxos::NodeId;
 
-/// Without a chunk for that long the request is sent again.
-const CHUNK_TIMEOUT_US: u64 = 1_000_000;
-
 #[derive(Debug, Default)]
 pub(super) struct CatchUpState {
-    transfer: Option<Transfer>,
+    fetch: Option<Fetch>,
     /// The store holds this head, the log does not know yet.
     installed: Option<InstalledHead>,
 }
 
-#[derive(Debug)]
-struct Transfer {
-    from: NodeId,
-    name: Option<HeadName>,
-    kept_bytes: u64,
-    size_bytes: u64,
-    asked_at_us: u64,
-    /// A chunk is on its way to the disk; a repeated one must not start the file anew meanwhile.
-    keeping: bool,
-    /// All chunks are here; the store is being replaced.
-    installing: bool,
-}
-
 impl CatchUpState {
     pub fn installing(&self) -> bool {
-        self.installed.is_some() || self.transfer.as_ref().is_some_and(|t| t.installing)
+        self.installed.is_some() || self.fetch.as_ref().is_some_and(Fetch::is_complete)
     }
 
     /// Whoever leads has caught up.
     pub fn give_up(&mut self) {
-        self.transfer.take_if(|transfer| !transfer.installing);
+        self.fetch.take_if(|fetch| !fetch.is_complete());
     }
 
     pub fn progress(&self) -> Option<CatchUp> {
-        self.transfer.as_ref().map(|transfer| CatchUp {
-            kept_bytes: transfer.kept_bytes,
-            size_bytes: transfer.size_bytes,
-        })
+        self.fetch.as_ref().map(Fetch::progress)
     }
 }
 
@@ -57,47 +38,31 @@ impl Driver {
         if self.catch_up.installing() {
             return;
         }
-        match &mut self.catch_up.transfer {
-            Some(transfer) if transfer.from == from => return,
+        let (now_us, leads) = (self.now_us(), self.replica.leader() == Some(from));
+        match &mut self.catch_up.fetch {
             // A new leader: its head may be the same one.
-            Some(transfer) => transfer.from = from,
+            Some(fetch) if leads => fetch.switch_to(from, now_us),
+            // Before a recovered cluster is founded, every node that has the snapshot offers it.
+            Some(fetch) => fetch.fall_back_to(from),
             None => {
                 tracing::info!(%from, "too far behind for the log: fetches a head");
-                self.catch_up.transfer = Some(Transfer {
-                    from,
-                    name: None,
-                    kept_bytes: 0,
-                    size_bytes: 0,
-                    asked_at_us: 0,
-                    keeping: false,
-                    installing: false,
-                });
+                self.catch_up.fetch = Some(Fetch::new(from, now_us));
             }
         }
-        self.ask_for_chunk(environment);
+        self.catch_up_again(environment);
     }
 
-    fn ask_for_chunk(&mut self, environment: &mut dyn Environment) {
-        let now_us = self.now_us();
-        let Some(transfer) = &mut self.catch_up.transfer else { return };
-        transfer.asked_at_us = now_us;
-        let request =
-            NodeMessage::HeadRequest { partial: transfer.name, offset_bytes: transfer.kept_bytes };
-        environment.send(transfer.from, request);
-    }
-
+    /// Sends the requests that are due.
     pub(super) fn catch_up_again(&mut self, environment: &mut dyn Environment) {
         let now_us = self.now_us();
-        let leader = self.replica.leader();
-        let node = self.node();
-        let Some(transfer) = &mut self.catch_up.transfer else { return };
-        if transfer.installing || now_us < transfer.asked_at_us + CHUNK_TIMEOUT_US {
-            return;
+        let leader = self.replica.leader().filter(|leader| *leader != self.node());
+        let Some(fetch) = &mut self.catch_up.fetch else { return };
+        if let Some(leader) = leader {
+            fetch.fall_back_to(leader);
         }
-        if let Some(leader) = leader.filter(|leader| *leader != node) {
-            transfer.from = leader;
+        while let Some((to, request)) = fetch.next_request(now_us) {
+            environment.send(to, request);
         }
-        self.ask_for_chunk(environment);
     }
 
     pub(super) fn take_chunk(
@@ -106,36 +71,11 @@ impl Driver {
         chunk: HeadChunk,
         environment: &mut dyn Environment,
     ) {
-        let Some(transfer) = &mut self.catch_up.transfer else { return };
-        let busy = transfer.installing || transfer.keeping;
-        if busy || from != transfer.from {
-            return;
+        let now_us = self.now_us();
+        let Some(fetch) = &mut self.catch_up.fetch else { return };
+        for chunk in fetch.receive(from, chunk, now_us) {
+            environment.head(HeadJob::Keep(chunk));
         }
-        let other_file =
-            transfer.name == Some(chunk.name) && transfer.size_bytes != chunk.size_bytes;
-        if other_file && chunk.offset_bytes > 0 {
-            // The same head in other blocks, from another node: from its start.
-            transfer.name = None;
-            transfer.kept_bytes = 0;
-            return self.ask_for_chunk(environment);
-        }
-        let same = transfer.name == Some(chunk.name) && transfer.size_bytes == chunk.size_bytes;
-        let fits = match same {
-            true => chunk.offset_bytes == transfer.kept_bytes,
-            false => chunk.offset_bytes == 0,
-        };
-        let end = chunk.offset_bytes.checked_add(chunk.bytes.len() as u64);
-        let within = end.is_some_and(|end| end <= chunk.size_bytes) && !chunk.bytes.is_empty();
-        if !fits || !within {
-            return;
-        }
-        transfer.keeping = true;
-        if !same {
-            transfer.name = Some(chunk.name);
-            transfer.size_bytes = chunk.size_bytes;
-            transfer.kept_bytes = 0;
-        }
-        environment.head(HeadJob::Keep(chunk));
     }
 
     pub(super) fn take_chunk_kept(
@@ -145,22 +85,16 @@ impl Driver {
         size_bytes: u64,
         environment: &mut dyn Environment,
     ) {
-        let Some(transfer) = &mut self.catch_up.transfer else { return };
-        if transfer.name != Some(name) || transfer.installing {
-            return;
+        let now_us = self.now_us();
+        let Some(fetch) = &mut self.catch_up.fetch else { return };
+        if fetch.kept(name, kept_bytes, now_us) {
+            tracing::info!(index = %name.index, size_bytes, "the head is here: installs it");
+            environment.head(HeadJob::Install(name));
         }
-        transfer.keeping = false;
-        transfer.kept_bytes = kept_bytes;
-        if kept_bytes < size_bytes {
-            return self.ask_for_chunk(environment);
-        }
-        transfer.installing = true;
-        tracing::info!(index = %name.index, size_bytes, "the head is here: installs it");
-        environment.head(HeadJob::Install(name));
     }
 
     pub(super) fn take_head_installed(&mut self, installed: Option<InstalledHead>) {
-        self.catch_up.transfer = None;
+        self.catch_up.fetch = None;
         let Some(installed) = installed else { return };
         let node = self.node();
         // It is one of this node's heads now.
@@ -195,8 +129,7 @@ impl Driver {
         for other in self.others() {
             environment.send(other, NodeMessage::HeadDigest(name));
         }
-        if let Some(below) = self.heads.log_needed_from() {
-            environment.collapse_log(below);
-        }
+        self.head_requests.written();
+        self.collapse_log(environment);
     }
 }

@@ -82,7 +82,7 @@ pub(super) fn run_head(common: &Common) {
                 false => Ok(()),
             }
         });
-        let index = frozen.entry.index;
+        let index = frozen.position.index;
         drop(frozen);
         match written {
             Ok(head) => {

@@ -13,9 +13,10 @@ use std::sync::Arc;
 
 use super::catch_up::CatchUpState;
 use super::clock_entries::ClockEntries;
-use super::environment::{Applied, Environment, HeadJob, Input, ReadPurpose};
+use super::environment::{Applied, Environment, Input, ReadPurpose};
 use super::handover::{HandOver, HandOverState};
 use super::head_plan::{HeadPlan, HeadSize};
+use super::head_requests::HeadRequests;
 use super::message::{HeadName, NodeMessage};
 use super::proposals::Proposals;
 use super::refusal::Refusal;
@@ -23,7 +24,7 @@ use super::stamp::StampClock;
 use super::status::{Role, Status};
 use super::wall_clocks::{SLEWED_MS_MAX, WallClocks};
 use crate::paxos::{
-    Ballot, Event, Incarnation, Index, Message, NodeId, Recovered, Replica, Settings,
+    Ballot, Event, Incarnation, Index, Message, NodeId, Rank, Recovered, Replica, Settings,
 };
 
 /// A node with more chosen entries left to apply leaves elections to others: about a tenth of a
@@ -97,7 +98,8 @@ pub struct Driver {
 
     pub(super) heads: HeadPlan,
     pub(super) catch_up: CatchUpState,
-    disk_nearly_full: bool,
+    pub(super) head_requests: HeadRequests,
+    pub(super) disk_nearly_full: bool,
     stopping_since_us: Option<u64>,
     handed_over: bool,
     pub(super) hand_over: Option<HandOver>,
@@ -134,6 +136,7 @@ impl Driver {
             handover: HandOverState::None,
             ballot: Ballot::ZERO,
             incarnation: settings.incarnation,
+            rank: Rank::default(),
             last: Index(0),
             durable: Index(0),
             chosen: Index(0),
@@ -144,6 +147,7 @@ impl Driver {
             queued: 0,
             head: None,
             head_mismatch: None,
+            conflict: None,
             catch_up: None,
             cluster: applied.cluster,
             founding_lacks: Vec::new(),
@@ -171,6 +175,7 @@ impl Driver {
             cluster_proposed_until_us: 0,
             heads: HeadPlan::new(start.heads, start.head_every_bytes, start.log_bytes_since_head),
             catch_up: CatchUpState::default(),
+            head_requests: HeadRequests::default(),
             disk_nearly_full: false,
             stopping_since_us: None,
             handed_over: false,
@@ -216,6 +221,7 @@ impl Driver {
         self.dispatch(environment);
         self.go_on_handing_over(environment);
         self.catch_up_again(environment);
+        self.watch_head_requests(environment);
         self.stop_if_asked(environment);
         self.publish(environment);
     }
@@ -318,7 +324,11 @@ impl Driver {
             Input::HeadWritten { name, size } => {
                 self.take_head_written(name, size, environment);
             }
-            Input::HeadFailed(index) => self.heads.failed(index, now_us),
+            Input::HeadFailed(index) => {
+                self.heads.failed(index, now_us);
+                self.head_requests.write_failed(now_us);
+            }
+            Input::HeadDamaged(name) => self.take_head_damaged(name, environment),
             Input::HeadChunkKept { name, kept_bytes, size_bytes } => {
                 self.take_chunk_kept(name, kept_bytes, size_bytes, environment);
             }
@@ -360,7 +370,7 @@ impl Driver {
             }
             NodeMessage::HeadDigest(name) => self.heads.compare(from, name),
             NodeMessage::HeadRequest { partial, offset_bytes } => {
-                environment.head(HeadJob::Serve { to: from, partial, offset_bytes });
+                self.take_head_request(from, partial, offset_bytes, environment);
             }
             NodeMessage::HeadChunk(chunk) => self.take_chunk(from, chunk, environment),
             NodeMessage::AskForMastership { ballot } => self.asked_for_mastership(from, ballot),

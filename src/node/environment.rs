@@ -144,6 +144,11 @@ pub enum HeadJob {
         /// How much of it.
         offset_bytes: u64,
     },
+    /// That node fetches no longer: close the snapshot that was held open for it.
+    Release(NodeId),
+    /// Write a snapshot on this node only, once all up to this position is applied. Answered by
+    /// [`Input::HeadWritten`] or [`Input::HeadFailed`].
+    Write(Position),
     /// Keep a part. Answered by [`Input::HeadChunkKept`].
     Keep(HeadChunk),
     /// Check the whole head, replace the store by it. Answered by [`Input::HeadInstalled`].
@@ -180,6 +185,8 @@ pub enum Input {
     /// The head at this index will not be written here: there was no room for it, or the state that
     /// it was of is gone.
     HeadFailed(Index),
+    /// This snapshot was found damaged while it was served, and has been removed.
+    HeadDamaged(HeadName),
     /// A part of a head is on disk; the transfer goes on from there.
     HeadChunkKept {
         /// Which.

@@ -40,7 +40,8 @@ pub(super) struct HeadPlan {
     /// Failures in a row.
     failures: u32,
     digests: Vec<(NodeId, HeadName)>,
-    mismatch: Option<(Index, NodeId)>,
+    /// An index, and two nodes whose snapshots of it differ.
+    mismatch: Option<(Index, [NodeId; 2])>,
 }
 
 impl HeadPlan {
@@ -68,7 +69,7 @@ impl HeadPlan {
     /// state, up to a bound, since the log has to be on the disk as well. Or the last one failed a while
     /// ago: without one the log stays, and with it a full disk.
     pub fn due(&self, now_us: u64) -> bool {
-        let newest = self.here.last().map_or(HeadSize::default(), |(_, size)| *size);
+        let newest = self.newest_size();
         let of_state = newest.state_bytes.min(self.every_bytes.saturating_mul(GROWN_MAX));
         self.wanted
             || self.again_at_us.is_some_and(|at_us| at_us <= now_us)
@@ -110,6 +111,16 @@ impl HeadPlan {
         self.here.last().map(|(name, _)| *name)
     }
 
+    /// The size of the newest snapshot.
+    pub fn newest_size(&self) -> HeadSize {
+        self.here.last().map_or(HeadSize::default(), |(_, size)| *size)
+    }
+
+    /// This snapshot was damaged and has been removed.
+    pub fn remove(&mut self, name: HeadName) {
+        self.here.retain(|(here, _)| *here != name);
+    }
+
     /// The log is not needed below the older of the two newest heads.
     pub fn log_needed_from(&self) -> Option<Index> {
         let older = self.here.len().checked_sub(2)?;
@@ -141,16 +152,20 @@ impl HeadPlan {
                 "STORES DIFFER: two nodes hold different states at one index; \
                  wipe the directory of the wrong one and start it again"
             );
-            self.mismatch = Some((name.index, node));
+            self.mismatch = Some((name.index, [node, *other]));
         }
         self.digests.push((node, name));
+        // The two agree again once the wrong one has been wiped.
+        self.mismatch.take_if(|(index, nodes)| {
+            *index < name.index && nodes.iter().all(|node| self.digests.contains(&(*node, name)))
+        });
         if self.digests.len() > DIGESTS_MAX {
             self.digests.remove(0);
         }
     }
 
     pub fn mismatch(&self) -> Option<(Index, NodeId)> {
-        self.mismatch
+        self.mismatch.map(|(index, [node, _])| (index, node))
     }
 }
 
@@ -252,5 +267,10 @@ mod tests {
         assert_eq!(plan.mismatch(), None);
         plan.compare(NodeId(2), name(10, 2));
         assert_eq!(plan.mismatch(), Some((Index(10), NodeId(2))));
+        plan.written(NodeId(0), name(20, 3), HeadSize::default());
+        plan.compare(NodeId(1), name(20, 3));
+        assert!(plan.mismatch().is_some(), "the node that differed has not reported yet");
+        plan.compare(NodeId(2), name(20, 3));
+        assert_eq!(plan.mismatch(), None);
     }
 }

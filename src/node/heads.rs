@@ -4,6 +4,9 @@
 //! Names in the directory: `INDEX.head` for heads, `INDEX.HASH.part` for one being fetched,
 //! `writing` for one being written (INDEX: 16 hexadecimal digits).
 
+mod serving;
+
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,6 +15,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+pub use self::serving::DamagedHead;
+use self::serving::Served;
 use super::applier::{Frozen, members};
 use super::head_plan::HeadSize;
 use super::message::{HeadChunk, HeadName};
@@ -111,6 +116,10 @@ pub struct HeadDirectory {
     failures: Arc<AtomicU64>,
     /// Changes since the node began that the newest head has.
     saved: Arc<AtomicU64>,
+    /// The snapshot that each other node is fetching.
+    served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
+    /// The snapshot whose last chunk each other node was sent.
+    sent_whole: Arc<Mutex<BTreeMap<NodeId, HeadName>>>,
 }
 
 impl HeadDirectory {
@@ -136,6 +145,8 @@ impl HeadDirectory {
             failed: Arc::default(),
             failures: Arc::default(),
             saved: Arc::default(),
+            served: Arc::default(),
+            sent_whole: Arc::default(),
         };
         let mut heads = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
@@ -229,7 +240,7 @@ impl HeadDirectory {
     ) -> Result<HeadInfo, HeadFileError> {
         let path = self.directory.join(WRITING);
         let keys = Meta::read(&frozen.view)?.databases.iter().map(|database| database.keys).sum();
-        let Position { index, ballot } = frozen.entry.position();
+        let Position { index, ballot } = frozen.position;
         let meta = HeadMeta {
             cluster_id: self.cluster_id.clone(),
             index: index.0 + u64::from(plants(Bug::HeadAheadOfItsRows))
@@ -280,38 +291,6 @@ impl HeadDirectory {
             self.disk.remove(&path).map_err(io_at(&path))?;
         }
         Ok(info)
-    }
-
-    /// The part at `offset_bytes` of the head that `partial` names, or, if that is not here, the
-    /// first part of the newest one. `None`: there is none.
-    pub fn serve(
-        &self,
-        partial: Option<HeadName>,
-        offset_bytes: u64,
-    ) -> Result<Option<HeadChunk>, HeadFileError> {
-        let (head, offset_bytes) = {
-            let heads = self.heads.lock();
-            let known = heads.iter().find(|head| Some(head.name) == partial);
-            match (known, heads.last()) {
-                (Some(head), _) if offset_bytes < head.size.file_bytes => {
-                    (head.clone(), offset_bytes)
-                }
-                (_, Some(newest)) => (newest.clone(), 0),
-                (_, None) => return Ok(None),
-            }
-        };
-        let path = self.path(head.name.index);
-        let file = self.disk.open(&path, Open::Read).map_err(io_at(&path))?;
-        let rest = (head.size.file_bytes - offset_bytes) as usize;
-        let mut bytes = vec![0; rest.min(CHUNK_BYTES)];
-        let read = file.read_at(&mut bytes, offset_bytes).map_err(io_at(&path))?;
-        bytes.truncate(read);
-        Ok(Some(HeadChunk {
-            name: head.name,
-            size_bytes: head.size.file_bytes,
-            offset_bytes,
-            bytes: bytes.into(),
-        }))
     }
 
     /// Adds a part to a head that is being fetched. Returns how much of it is here: 0 when there is

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::applier::Frozen;
-use super::heads::{HeadDirectory, HeadFileError};
+use super::heads::{DamagedHead, HeadDirectory, HeadFileError};
 use super::message::{HeadChunk, HeadName};
 use crate::disk::{Disk as _, SimulatedDisk};
-use crate::paxos::{Ballot, Entry, Incarnation, Index, NodeId, Value};
+use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::store::{RowsMut, Store, StorePlace};
 
 const DIRECTORY: &str = "/node/heads";
@@ -24,8 +24,12 @@ fn frozen() -> Frozen {
     rows.put(b"\0\0\0\x01row", Bytes::from_static(b"value"));
     rows.commit(1);
     let ballot = Ballot { round: 1, node: NodeId(0), incarnation: Incarnation(1) };
-    let entry = Entry { index: Index(1), ballot, value: Value::Establish { members: Vec::new() } };
-    Frozen { entry, stamp_ms: 0, changes: 0, view: store.freeze() }
+    Frozen {
+        position: Position { index: Index(1), ballot },
+        stamp_ms: 0,
+        changes: 0,
+        view: store.freeze(),
+    }
 }
 
 /// The simulator found it: the log was reset to a head that was fetched but whose name was not on
@@ -35,7 +39,7 @@ fn a_head_that_was_found_at_the_start_survives_a_power_cut() {
     let source = SimulatedDisk::new(1);
     let heads = open(&source);
     let info = heads.write(&frozen(), |_| Ok(())).unwrap();
-    let chunk = heads.serve(None, 0).unwrap().unwrap();
+    let chunk = heads.serve(NodeId(1), None, 0).unwrap().unwrap();
     let mut found_after_a_restart = 0;
     for step in 0..40 {
         let disk = SimulatedDisk::new(step);
@@ -100,4 +104,50 @@ fn what_was_fetched_of_another_head_goes_when_the_next_one_begins() {
     assert_eq!((heads.keep(&chunk(1, 4)).unwrap(), files()), (8, 1));
     assert_eq!((heads.keep(&chunk(2, 0)).unwrap(), files()), (4, 1), "only the newer one");
     assert_eq!((heads.keep(&chunk(1, 8)).unwrap(), files()), (0, 1), "nothing to follow");
+}
+
+/// Fetches a whole snapshot in small chunks; `between` runs after each. Returns whether it verified.
+fn fetch(source: &HeadDirectory, mut between: impl FnMut()) -> Result<bool, DamagedHead> {
+    let target = open(&SimulatedDisk::new(2));
+    let (mut partial, mut offset_bytes) = (None, 0);
+    loop {
+        let chunk = source.serve_at_most(NodeId(1), partial, offset_bytes, 50)?.unwrap();
+        assert_eq!(chunk.offset_bytes, offset_bytes, "the transfer started over");
+        (partial, offset_bytes) = (Some(chunk.name), target.keep(&chunk).unwrap());
+        if offset_bytes == chunk.size_bytes {
+            return Ok(target.adopt(chunk.name).unwrap().is_some());
+        }
+        between();
+    }
+}
+
+#[test]
+fn a_transfer_survives_the_replacement_of_its_snapshot() {
+    let heads = open(&SimulatedDisk::new(1));
+    let first = heads.write(&frozen(), |_| Ok(())).unwrap();
+    let mut position = first.position;
+    let replace = || {
+        position.index = position.index.next();
+        heads.write(&Frozen { position, ..frozen() }, |_| Ok(())).unwrap();
+    };
+    assert_eq!(fetch(&heads, replace), Ok(true));
+    assert!(!heads.list().contains(&first), "it was not replaced");
+}
+
+#[test]
+fn the_sender_finds_damage_anywhere_in_a_snapshot() {
+    let path = Path::new(DIRECTORY).join("0000000000000001.head");
+    let info = open(&SimulatedDisk::new(1)).write(&frozen(), |_| Ok(())).unwrap();
+    for offset in 0..info.size.file_bytes {
+        let disk = SimulatedDisk::new(1);
+        let heads = open(&disk);
+        heads.write(&frozen(), |_| Ok(())).unwrap();
+        match offset % 4 {
+            0 => assert!(disk.truncate(&path, offset)),
+            _ => assert!(disk.flip_bit(&path, offset, 0)),
+        }
+        let second = fetch(&heads, || ()).and_then(|_| fetch(&heads, || ()));
+        assert_eq!(second, Err(DamagedHead(info.name)), "byte {offset}");
+        assert!(heads.list().is_empty() && disk.contents(&path).is_none());
+    }
 }

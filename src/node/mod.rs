@@ -14,7 +14,9 @@ mod engine_watch;
 pub mod environment;
 mod handle;
 mod handover;
+mod head_fetch;
 mod head_plan;
+mod head_requests;
 pub mod heads;
 #[cfg(test)]
 mod heads_tests;

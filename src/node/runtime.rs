@@ -111,6 +111,7 @@ pub struct Surroundings {
 pub(super) enum ReadJob {
     Log(ReadPurpose),
     Serve { to: NodeId, partial: Option<HeadName>, offset_bytes: u64 },
+    Release(NodeId),
     Keep(super::message::HeadChunk),
     HeadWritten(HeadName, HeadSize),
 }
@@ -168,7 +169,7 @@ impl Node {
         applier.tell_cluster(surroundings.cluster_known.clone());
         applier.tell_news(surroundings.on_news.clone());
         applier
-            .tell_events(surroundings.events_at_first, start.recovered.last)
+            .tell_events(surroundings.events_at_first, log.last())
             .map_err(std::io::Error::other)?;
         let (reader, drained_log, preparer) = (log.reader(), log.reader(), log.preparer());
         let counts = applier.counts();
@@ -351,13 +352,13 @@ fn read(
             common.inbox.push(Input::Read(purpose, entries));
         }
         ReadJob::Serve { to, partial, offset_bytes } => {
-            match common.heads.serve(partial, offset_bytes) {
+            match common.heads.serve(to, partial, offset_bytes) {
                 Ok(Some(chunk)) => outbox.lock().send(to, &NodeMessage::HeadChunk(chunk)),
                 Ok(None) => {}
-                // It may have been replaced by a newer one just now; the other asks again.
-                Err(error) => tracing::warn!(%error, "a head cannot be served"),
+                Err(damaged) => common.inbox.push(Input::HeadDamaged(damaged.0)),
             }
         }
+        ReadJob::Release(node) => common.heads.release(node),
         ReadJob::Keep(chunk) => {
             let kept_bytes = common.heads.keep(&chunk).map_err(|error| error.to_string())?;
             let (name, size_bytes) = (chunk.name, chunk.size_bytes);

@@ -4,7 +4,7 @@ use super::handover::HandOverState;
 use super::message::HeadName;
 use super::refusal::Refusal;
 use crate::keyspace::Identity;
-use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId};
+use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 
 /// The part a node plays, in the words of `docs/paxos.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +70,8 @@ pub struct Status {
     pub ballot: Ballot,
     /// This life.
     pub incarnation: Incarnation,
+    /// How this log compares with those of other nodes.
+    pub rank: Rank,
     /// The log's end.
     pub last: Index,
     /// The log is on this node's disk up to here. The store's engine may have entries up to here: what a
@@ -91,6 +93,8 @@ pub struct Status {
     pub head: Option<HeadName>,
     /// Heads of one index differ between nodes: index and the other node.
     pub head_mismatch: Option<(Index, NodeId)>,
+    /// The leader's log contradicts what this node knows to be chosen at this index.
+    pub conflict: Option<Index>,
     /// A head is on its way here.
     pub catch_up: Option<CatchUp>,
     /// Which cluster this is, and what all of its nodes understand.

@@ -59,6 +59,8 @@ impl Environment for World {
             HeadJob::Serve { to, partial, offset_bytes } => {
                 self.common.read_jobs.push(ReadJob::Serve { to, partial, offset_bytes });
             }
+            HeadJob::Release(node) => self.common.read_jobs.push(ReadJob::Release(node)),
+            HeadJob::Write(position) => self.common.store_jobs.push(StoreJob::Freeze(position)),
             HeadJob::Keep(chunk) => self.common.read_jobs.push(ReadJob::Keep(chunk)),
             HeadJob::Install(name) => self.common.store_jobs.push(StoreJob::Install(name)),
         }

@@ -27,6 +27,8 @@ pub(super) struct Following {
     head_asked_until_us: u64,
     /// Its leader handed its lease back: what it sent before and comes only now does not count.
     released: Ballot,
+    /// See [`Replica::conflict`].
+    pub conflict: Option<Index>,
 }
 
 impl Following {
@@ -91,11 +93,13 @@ impl Replica {
         }
         self.following.adopted = Some(adopted);
         if self.log.holds(previous) == Holds::No {
+            if previous.index <= self.chosen {
+                self.note_conflict(ballot, previous.index);
+            }
             return self.send(from, Message::Gap { ballot, chosen: self.chosen });
         }
-        if self.contradicts(&entries) {
-            tracing::error!(%from, %ballot, "entries contradict what is chosen or acknowledged here");
-            return;
+        if let Some(index) = self.contradiction(&entries) {
+            return self.note_conflict(ballot, index);
         }
         let end = previous.index.0 + entries.len() as u64;
         if self.state.accepted == ballot && plants(Bug::LateSyncTruncates) {
@@ -103,6 +107,7 @@ impl Replica {
         }
         let end = self.merge(previous, entries);
         self.following.matched = self.following.matched.max(end);
+        self.following.conflict.take_if(|index| *index <= end && end > self.log.base().index);
         self.raise_accepted(ballot);
         self.advance_chosen(chosen.min(self.following.matched));
         self.answer_accepted(from, ballot);
@@ -111,12 +116,27 @@ impl Replica {
     /// Whether `entries` differ from this log where it cannot change any more: at a chosen index, or
     /// where this node has told the leader of this ballot that it agrees. No honest node says so.
     pub(super) fn contradicts(&self, entries: &[Entry]) -> bool {
+        self.contradiction(entries).is_some()
+    }
+
+    fn contradiction(&self, entries: &[Entry]) -> Option<Index> {
         let fixed = self.chosen.max(self.following.matched);
-        entries.iter().any(|entry| {
+        let found = entries.iter().find(|entry| {
             entry.index <= fixed
                 && entry.index > self.log.base().index
                 && self.log.ballot_at(entry.index) != Some(entry.ballot)
-        })
+        });
+        found.map(|entry| entry.index)
+    }
+
+    /// The log of the leader of `ballot` differs at `index` from what is chosen here. That is harmless if the
+    /// leader is outdated: a snapshot may have brought this node entries of a later ballot.
+    fn note_conflict(&mut self, ballot: Ballot, index: Index) {
+        let outdated = self.log.ballot_at(self.chosen).is_some_and(|chosen| chosen > ballot);
+        if !outdated && self.following.conflict.is_none() {
+            tracing::error!(%ballot, %index, "the leader's entries contradict what is chosen or acknowledged here");
+            self.following.conflict = Some(index);
+        }
     }
 
     /// Takes over `entries`, which follow a position that this log holds and do not contradict it:
@@ -186,13 +206,17 @@ impl Replica {
         ballot: Ballot,
         sent_at_us: u64,
         lease_us: u64,
-        _last: Index,
+        last: Index,
         chosen: Index,
     ) {
         if !self.follow(from, ballot) {
             return;
         }
         self.advance_chosen(chosen.min(self.following.matched));
+        // Every leader's log holds what is chosen. A late heartbeat may precede the leader's own entries.
+        if last < self.chosen && self.log.ballot_at(self.chosen) != Some(ballot) {
+            self.note_conflict(ballot, last.next());
+        }
         let until_us = self.now_us.saturating_add(lease_us);
         if lease_us > self.state.lease_bound_us {
             // Longer than ever before: a restart must wait that long, so it is saved first.
@@ -212,7 +236,8 @@ impl Replica {
         self.election_at_us = until_us + self.jitter_us();
         // Every leader's log holds what is chosen. A restarted node knows no more than that of its
         // agreement with the leader, and an idle leader has nothing else to find out by.
-        let index = self.durable().min(self.following.matched.max(self.chosen));
+        let common = if self.following.conflict.is_some() { Index(0) } else { self.chosen };
+        let index = self.durable().min(self.following.matched.max(common));
         let vote = self.votes_under(ballot);
         let disk_is_well = Some(self.disk_stall_us() <= self.settings.lease_us);
         let reply =
@@ -245,6 +270,11 @@ impl Replica {
         members: &[Incarnation],
     ) -> bool {
         self.tick(now_us);
+        // The snapshot that `arakoon recover` wrote names no members, and stays the newest until the next one.
+        let is_origin = members.is_empty();
+        if is_origin {
+            self.leave_cluster_before(position);
+        }
         if self.state.members.is_empty() {
             // A cluster will be founded on it.
             let is_new =
@@ -252,11 +282,14 @@ impl Replica {
             if is_new {
                 self.reset_log(position);
                 self.advance_chosen(position.index);
+                self.round_seen = self.round_seen.max(position.ballot.round);
+                self.on_found(members.to_vec());
             }
             return is_new;
         }
         let follows = matches!(self.role, Role::Follower) && self.following.ballot > Ballot::ZERO;
-        if !follows || position.index <= self.chosen || members.len() != self.settings.seats {
+        let fits = is_origin || members.len() == self.settings.seats;
+        if !follows || position.index <= self.chosen || !fits {
             return false;
         }
         if !is_plausible_index(position.index) {
@@ -271,6 +304,7 @@ impl Replica {
             self.admit(NodeId(seat as u8), *incarnation);
         }
         self.following.matched = self.following.matched.max(position.index);
+        self.following.conflict = None;
         self.advance_chosen(position.index);
         let ballot = self.following.ballot;
         self.raise_accepted(ballot);

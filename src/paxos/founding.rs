@@ -6,10 +6,15 @@
 //!
 //! After `arakoon recover` one node has a state but no cluster. The others then fetch it as a head, and
 //! the cluster is founded once all of them begin at the same position, as if none had ever been before.
+//!
+//! That position is the new cluster's *origin*. Its ballot names the recovered seat and that seat's new
+//! incarnation, which is above every earlier one. So a list of members shows whether it is of the old cluster or
+//! of the new one, also to an empty node, which has no cluster identity to compare.
 
 use super::message::Message;
 use super::replica::{Deferred, Event, Replica};
-use super::types::{Incarnation, NodeId, Position};
+use super::types::{Ballot, Incarnation, Index, NodeId, Position};
+use crate::planted::{Bug, plants};
 
 /// How often an empty node asks again.
 const HAIL_EVERY_US: u64 = 50_000;
@@ -23,7 +28,44 @@ pub(super) struct Founding {
     hail_at_us: u64,
 }
 
+/// Whether `members` are those of a cluster that existed before the recovery at `origin`.
+fn precede(members: &[Incarnation], origin: Position) -> bool {
+    let Ballot { node, incarnation, .. } = origin.ballot;
+    members.get(usize::from(node.0)).is_some_and(|member| *member < incarnation)
+        && !plants(Bug::RecoveredNodeJoinsOldCluster)
+}
+
 impl Replica {
+    /// The origin that a node without a cluster holds, or has heard another such node to hold.
+    fn origin(&self) -> Option<Position> {
+        let heard = self.founding.empty.iter().map(|(.., base)| *base);
+        std::iter::once(self.log.base()).chain(heard).find(|base| base.index > Index(0))
+    }
+
+    /// Forgets the members of a cluster that existed before the recovery at `origin`, if this node only heard of
+    /// that cluster: it never had a vote there and holds none of its entries.
+    pub(super) fn leave_cluster_before(&mut self, origin: Position) {
+        let last = self.log.last();
+        let holds_nothing = last.index == Index(0) || (last == origin && last == self.log.base());
+        if !self.state.voting && holds_nothing && precede(&self.state.members, origin) {
+            tracing::info!("leaving the old cluster for the recovered one");
+            self.state.members.clear();
+            self.following.start(self.state.promised);
+            self.save_state();
+        }
+    }
+
+    /// The recovered seat must not found the new cluster with a lower incarnation than the origin names, as it
+    /// might after losing its disk while its wall clock went back. Returns whether it has to start again.
+    fn is_below(&mut self, origin: Position) -> bool {
+        let Ballot { node, incarnation, .. } = origin.ballot;
+        let below = node == self.settings.node && incarnation > self.settings.incarnation;
+        if below {
+            self.event(Event::Outlived { above: incarnation });
+        }
+        below
+    }
+
     /// For a node that waits for its cluster: who has not said that it is empty, too.
     pub fn founding_lacks(&self) -> Vec<NodeId> {
         let heard = |node: &NodeId| self.founding.empty.iter().any(|(empty, ..)| empty == node);
@@ -35,7 +77,10 @@ impl Replica {
 
     pub(super) fn begin_founding(&mut self) {
         self.founding.hail_at_us = self.now_us;
-        if self.state.members.is_empty() {
+        // The previous release let a recovered node take the old cluster's members.
+        let base = self.log.base();
+        self.leave_cluster_before(base);
+        if self.state.members.is_empty() && !self.is_below(base) {
             self.found_if_all_are_empty();
         }
     }
@@ -74,6 +119,9 @@ impl Replica {
         if to != self.settings.incarnation {
             return;
         }
+        if members.is_empty() {
+            self.leave_cluster_before(base);
+        }
         if !self.state.members.is_empty() {
             // It joined by what a node said that had not heard of a later life yet.
             let seat = usize::from(self.settings.node.0);
@@ -83,12 +131,12 @@ impl Replica {
             }
             return;
         }
+        self.founding.empty.retain(|(node, ..)| *node != from);
         if !members.is_empty() {
             return self.on_found(members);
         }
-        self.founding.empty.retain(|(node, ..)| *node != from);
         self.founding.empty.push((from, incarnation, base));
-        if base.index > self.log.base().index {
+        if base.index > self.log.base().index && !self.is_below(base) {
             return self.event(Event::HeadNeeded { from });
         }
         self.found_if_all_are_empty();
@@ -102,7 +150,11 @@ impl Replica {
         }
         self.founding.empty.sort_by_key(|(node, ..)| *node);
         let others = self.founding.empty.iter().map(|(_, incarnation, _)| *incarnation);
-        self.state.members = std::iter::once(self.settings.incarnation).chain(others).collect();
+        let members: Vec<_> = std::iter::once(self.settings.incarnation).chain(others).collect();
+        if precede(&members, own) {
+            return;
+        }
+        self.state.members = members;
         self.state.voting = true;
         self.save_state();
         self.after_saves(Deferred::Founded { announce: true });
@@ -112,6 +164,10 @@ impl Replica {
         if !self.state.members.is_empty() || members.len() != self.settings.seats {
             return;
         }
+        if self.origin().is_some_and(|origin| precede(&members, origin)) {
+            return;
+        }
+        self.founding.empty.clear();
         let (known, me) = (members[usize::from(self.settings.node.0)], self.settings.incarnation);
         if known > me {
             return self.event(Event::Outlived { above: known });

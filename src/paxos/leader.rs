@@ -5,9 +5,9 @@
 //! that misses something is probed with one chunk at a time; one whose entries are gone is told to take a head.
 
 use super::message::Message;
+use super::progress::{Flow, Progress};
 use super::quorum::NodeSet;
 use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
-use super::settings::Settings;
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position, Value};
 use crate::planted::{Bug, plants};
 
@@ -20,56 +20,6 @@ const STUCK_DOUBLINGS_MAX: u32 = 5;
 
 /// Entries that a newcomer may lack when it is admitted; its votes still wait until it has them.
 const CAUGHT_UP_WITHIN: u64 = 1000;
-
-/// How entries go to one follower.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Flow {
-    /// Where its log parts from ours is not known: one message at a time, the next one when it is
-    /// answered, or again after a while.
-    Probe { waiting_until_us: u64 },
-    /// As fast as the window allows.
-    Stream,
-    /// The transaction log is being read for it.
-    Reading,
-}
-
-/// An Accept on its way.
-#[derive(Clone, Copy, Debug)]
-struct InFlight {
-    first: Index,
-    end: Index,
-    bytes: usize,
-}
-
-/// What the leader knows of one follower.
-#[derive(Clone, Debug)]
-struct Progress {
-    node: NodeId,
-    /// The life that answers.
-    incarnation: Incarnation,
-    /// Its log agrees with ours up to here, durably.
-    matched: Index,
-    /// Its answers are votes.
-    votes: bool,
-    /// The next entry to send.
-    next: Index,
-    flow: Flow,
-    /// Messages sent and not answered, oldest first.
-    in_flight: std::collections::VecDeque<InFlight>,
-    in_flight_bytes: usize,
-    /// When it last answered anything.
-    heard_at_us: u64,
-    /// When the window last moved.
-    moved_at_us: u64,
-    /// The newest question of ours that it granted: our own clock then.
-    granted_us: Option<u64>,
-    /// It was told to take a head.
-    behind: bool,
-    /// It said so with its last heartbeat.
-    disk_is_well: bool,
-    /// Its last Gap came to this place: what was sent there did not help.
-    gap_at: Option<Index>,
-}
 
 /// What a heartbeat's answer says about the lease.
 pub(super) struct HeartbeatGrant {
@@ -96,9 +46,23 @@ pub(super) struct Leading {
     chosen_at_us: u64,
     /// Our own vote.
     own: Index,
+    /// Bytes of the values proposed under this ballot.
+    pub proposed_bytes: u64,
+}
+
+/// The part of the leader's state that sending entries needs.
+#[derive(Clone, Copy)]
+struct Sender {
+    ballot: Ballot,
+    adopted: Index,
+    proposed_bytes: u64,
 }
 
 impl Leading {
+    fn sender(&self) -> Sender {
+        Sender { ballot: self.ballot, adopted: self.adopted, proposed_bytes: self.proposed_bytes }
+    }
+
     /// The follower that should lead next: it answers, votes, and has the most.
     pub fn heir(&self, now_us: u64) -> Option<NodeId> {
         self.progress
@@ -148,22 +112,7 @@ impl Replica {
                 Some(promise) => promise.chosen.next(),
                 None => last.index.next(),
             };
-            Progress {
-                node,
-                incarnation: self.latest_incarnation(node),
-                matched: Index(0),
-                votes: false,
-                next,
-                flow: Flow::Probe { waiting_until_us: 0 },
-                in_flight: Default::default(),
-                in_flight_bytes: 0,
-                heard_at_us: now_us,
-                moved_at_us: now_us,
-                granted_us: None,
-                behind: false,
-                disk_is_well: false,
-                gap_at: None,
-            }
+            Progress::new(node, self.latest_incarnation(node), next, now_us)
         });
         let leading = Leading {
             ballot,
@@ -175,6 +124,7 @@ impl Replica {
             elected_at_us: now_us,
             chosen_at_us: now_us,
             own: Index(0),
+            proposed_bytes: 0,
         };
         self.role = Role::Leader(Box::new(leading));
         self.advance_chosen(chosen);
@@ -337,15 +287,14 @@ impl Replica {
         }
         for progress in &mut leading.progress {
             let Some(oldest) = progress.in_flight.front().copied() else { continue };
-            let patience_us = self.settings.resend_entries_us(progress.in_flight_bytes);
+            let patience_us = progress.timeout_us(progress.in_flight_bytes, &self.settings);
             let due_at_us = match progress.flow {
                 Flow::Stream => progress.moved_at_us + patience_us,
                 Flow::Probe { waiting_until_us } => waiting_until_us,
-                Flow::Reading => continue,
+                Flow::Reading { .. } => continue,
             };
             if now_us >= due_at_us {
-                progress.next = oldest.first.max(progress.matched.next());
-                progress.restart(now_us);
+                progress.time_out(oldest, now_us);
             }
         }
     }
@@ -375,13 +324,14 @@ impl Replica {
         }
         progress.disk_is_well = disk_is_well;
         progress.votes |= vote;
-        if index > progress.matched {
-            progress.acknowledge(index, now_us);
-        }
+        progress.note_round_trip(now_us - sent_at_us);
         // It has started again, and no longer knows that its log agrees with ours: an Accept
         // without entries tells it.
         let forgot = index < progress.matched && progress.next > last;
         let matched = (forgot && progress.in_flight.is_empty()).then_some(progress.matched);
+        if index > progress.matched {
+            self.acknowledge(from, index);
+        }
         if let Some(previous) = matched.and_then(|index| self.log.position_at(index)) {
             self.remind(from, ballot, previous);
         }
@@ -469,15 +419,22 @@ impl Replica {
         index: Index,
         vote: bool,
     ) {
-        let now_us = self.now_us;
         if !self.leads(ballot) || index > self.log.last().index {
             return;
         }
         let Some(progress) = self.progress(from, incarnation) else { return };
         progress.votes |= vote;
         progress.behind = false;
-        progress.acknowledge(index, now_us);
+        self.acknowledge(from, index);
         self.count_votes();
+    }
+
+    fn acknowledge(&mut self, node: NodeId, index: Index) {
+        if let Role::Leader(leading) = &mut self.role
+            && let Some(progress) = leading.progress.iter_mut().find(|it| it.node == node)
+        {
+            progress.acknowledge(index, self.now_us, &self.settings);
+        }
     }
 
     pub(super) fn on_gap(
@@ -543,20 +500,23 @@ impl Replica {
         let Role::Leader(mut leading) = std::mem::replace(&mut self.role, Role::Follower) else {
             unreachable!("checked above")
         };
-        let (ballot, adopted) = (leading.ballot, leading.adopted);
+        let sender = leading.sender();
         for progress in &mut leading.progress {
-            self.pump_one(ballot, adopted, progress);
+            self.pump_one(sender, progress);
         }
         self.role = Role::Leader(leading);
     }
 
-    fn pump_one(&mut self, ballot: Ballot, adopted: Index, progress: &mut Progress) {
+    fn pump_one(&mut self, sender: Sender, progress: &mut Progress) {
+        let Sender { ballot, adopted, proposed_bytes } = sender;
         let last = self.log.last().index;
         // A follower that is silent for a lease costs heartbeats only.
         if self.now_us > progress.heard_at_us + self.settings.lease_us {
             return;
         }
-        while progress.next <= last && progress.may_send(self.now_us, self.chosen, &self.settings) {
+        while progress.next <= last
+            && progress.may_send(self.now_us, self.chosen, proposed_bytes, &self.settings)
+        {
             if progress.next <= self.log.base().index {
                 let until_us = self.now_us + self.settings.lease_us / 2;
                 progress.flow = Flow::Probe { waiting_until_us: until_us };
@@ -564,9 +524,9 @@ impl Replica {
                 return self.send(progress.node, Message::Behind { ballot, adopted });
             }
             match self.log.cached(progress.next, self.settings.chunk_bytes_max) {
-                Some(entries) => self.send_accept(ballot, adopted, progress, entries),
+                Some(entries) => self.send_accept(sender, progress, entries),
                 None => {
-                    progress.flow = Flow::Reading;
+                    progress.flow = Flow::Reading { streams: progress.flow == Flow::Stream };
                     let reader = Reader::Follower(progress.node);
                     let from = progress.next;
                     return self.read(ReadRequest { reader, from, to: last });
@@ -575,29 +535,15 @@ impl Replica {
         }
     }
 
-    fn send_accept(
-        &mut self,
-        ballot: Ballot,
-        adopted: Index,
-        progress: &mut Progress,
-        entries: Vec<Entry>,
-    ) {
+    fn send_accept(&mut self, sender: Sender, progress: &mut Progress, entries: Vec<Entry>) {
+        let Sender { ballot, adopted, proposed_bytes } = sender;
         let previous: Position = self
             .log
             .position_at(progress.next.previous())
             .expect("next is past the base and at most one past the end");
         let bytes: usize = entries.iter().map(|entry| entry.value.size_bytes()).sum();
         let end = Index(previous.index.0 + entries.len() as u64);
-        if progress.in_flight.is_empty() {
-            progress.moved_at_us = self.now_us;
-        }
-        progress.in_flight.push_back(InFlight { first: progress.next, end, bytes });
-        progress.in_flight_bytes += bytes;
-        progress.next = end.next();
-        if let Flow::Probe { .. } | Flow::Reading = progress.flow {
-            let waiting_until_us = self.now_us + self.settings.resend_entries_us(bytes);
-            progress.flow = Flow::Probe { waiting_until_us };
-        }
+        progress.sent(end, bytes, proposed_bytes, self.now_us, &self.settings);
         let chosen = self.chosen;
         let accept = Message::Accept { ballot, previous, entries, chosen, adopted };
         self.send(progress.node, accept);
@@ -622,17 +568,20 @@ impl Replica {
         let Role::Leader(mut leading) = std::mem::replace(&mut self.role, Role::Follower) else {
             unreachable!("checked above")
         };
-        let (ballot, adopted) = (leading.ballot, leading.adopted);
+        let sender = leading.sender();
         let resend_us = self.settings.resend_us();
         if let Some(progress) = leading.progress.iter_mut().find(|progress| progress.node == node)
-            && progress.flow == Flow::Reading
+            && let Flow::Reading { streams } = progress.flow
         {
             // What the log has lost is tried again, but not at once.
-            let waiting_until_us = if entries.is_empty() { self.now_us + resend_us } else { 0 };
-            progress.flow = Flow::Probe { waiting_until_us };
+            progress.flow = match (entries.is_empty(), streams) {
+                (true, _) => Flow::Probe { waiting_until_us: self.now_us + resend_us },
+                (false, true) => Flow::Stream,
+                (false, false) => Flow::Probe { waiting_until_us: 0 },
+            };
             let within = from > self.log.base().index && from <= self.log.last().index;
             if from == progress.next && !entries.is_empty() && within {
-                self.send_accept(ballot, adopted, progress, entries);
+                self.send_accept(sender, progress, entries);
             }
         }
         self.role = Role::Leader(leading);
@@ -669,59 +618,5 @@ impl Replica {
             in_flight_bytes: progress.in_flight_bytes,
         };
         leading.progress.iter().map(status).collect()
-    }
-}
-
-impl Progress {
-    /// Starts over from `next`, carefully.
-    fn restart(&mut self, now_us: u64) {
-        self.in_flight.clear();
-        self.in_flight_bytes = 0;
-        self.moved_at_us = now_us;
-        self.flow = Flow::Probe { waiting_until_us: 0 };
-    }
-
-    fn may_send(&self, now_us: u64, chosen: Index, settings: &Settings) -> bool {
-        match self.flow {
-            Flow::Reading => false,
-            Flow::Probe { waiting_until_us } => {
-                self.in_flight.is_empty() && now_us >= waiting_until_us
-            }
-            Flow::Stream => {
-                let fits = self.in_flight_bytes < self.window_bytes(chosen, settings)
-                    && self.in_flight.len() < settings.window_messages_max;
-                self.in_flight.is_empty() || fits || plants(Bug::WindowIgnored)
-            }
-        }
-    }
-
-    /// Only the follower itself waits for what was chosen without it, and it may share disk and network with
-    /// those that clients wait for: so it gets that one chunk at a time. Chunks are at least half full.
-    fn window_bytes(&self, chosen: Index, settings: &Settings) -> usize {
-        match self.next <= chosen {
-            true => settings.window_bytes_max.min(settings.chunk_bytes_max / 2),
-            false => settings.window_bytes_max,
-        }
-    }
-
-    /// Its log agrees with ours up to `index`.
-    fn acknowledge(&mut self, index: Index, now_us: u64) {
-        if index > self.matched {
-            self.gap_at = None;
-            self.matched = index;
-            self.moved_at_us = now_us;
-        }
-        while let Some(answered) = self.in_flight.pop_front_if(|sent| sent.end <= index) {
-            self.in_flight_bytes -= answered.bytes;
-            self.moved_at_us = now_us;
-        }
-        if self.next <= self.matched {
-            self.next = self.matched.next();
-        }
-        if let Flow::Probe { .. } = self.flow
-            && self.in_flight.is_empty()
-        {
-            self.flow = Flow::Stream;
-        }
     }
 }

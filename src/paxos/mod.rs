@@ -22,6 +22,7 @@ mod handover;
 mod leader;
 mod log;
 mod message;
+mod progress;
 mod quorum;
 mod replica;
 mod settings;
@@ -35,5 +36,5 @@ pub use quorum::{NodeSet, Quorums};
 pub use replica::{Event, NotLeader, ReadRequest, Reader, Ready, Recovered, Replica};
 pub use settings::{CLOCK_RATE_BOUND_PPM, LEASE_US_MAX, Settings};
 pub use types::{
-    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Save, SaveId, Value,
+    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, SaveId, Value,
 };

@@ -199,7 +199,7 @@ impl Replica {
             true => 0,
             false => settings.stretched(state.lease_bound_us),
         };
-        let round_seen = state.promised.round;
+        let round_seen = state.promised.round.max(base.ballot.round);
         let mut replica = Replica {
             quorums,
             random: fastrand::Rng::with_seed(seed),
@@ -370,7 +370,8 @@ impl Replica {
     /// Puts a value behind the log's end, if this node leads. Its fate is known once `chosen`
     /// passes the index, or never, if [`Event::Deposed`] comes first.
     pub fn propose(&mut self, value: Value) -> Result<Position, NotLeader> {
-        let Role::Leader(leading) = &self.role else { return Err(NotLeader) };
+        let Role::Leader(leading) = &mut self.role else { return Err(NotLeader) };
+        leading.proposed_bytes += value.size_bytes() as u64;
         let position = Position { index: self.log.last().index.next(), ballot: leading.ballot };
         self.append(Entry { index: position.index, ballot: position.ballot, value });
         self.own_vote();
@@ -436,6 +437,12 @@ impl Replica {
             Role::Follower => self.following.silent_us(self.now_us, self.settings.lease_us),
             _ => 0,
         }
+    }
+
+    /// An index at which the leader's log contradicts what this node knows to be chosen. No correct cluster gets
+    /// there: a node has run on an old copy of its directory, or a disk has lost synced data.
+    pub fn conflict(&self) -> Option<Index> {
+        self.following.conflict
     }
 
     /// Chosen or cached entries from `from`, for applying; `None`: read them from the log.

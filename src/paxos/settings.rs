@@ -64,6 +64,12 @@ impl Settings {
         self.resend_us() + bytes as u64 / 32
     }
 
+    /// Bytes of entries in flight to a lagging follower. It exceeds the ordinary window, because that follower
+    /// must receive entries faster than the leader proposes them.
+    pub fn catch_up_window_bytes_max(&self) -> usize {
+        4 * self.window_bytes_max
+    }
+
     /// A span that has certainly passed on every other clock when it has passed on ours.
     pub fn stretched(&self, span_us: u64) -> u64 {
         span_us + span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)

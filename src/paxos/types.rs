@@ -92,6 +92,38 @@ pub struct Position {
     pub ballot: Ballot,
 }
 
+/// Orders the logs of one cluster. The log of the highest rank holds every acknowledged entry that any of the
+/// others holds; the longest one need not, since a deposed leader's log may end in entries that were never chosen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rank {
+    /// The highest ballot whose leader's adopted log this log covers.
+    pub ballot: Ballot,
+    /// The last entry.
+    pub index: Index,
+}
+
+impl Rank {
+    /// The rank of a log that ends at `last`. A log that is still catching up keeps its old `accepted` ballot,
+    /// but an entry of a later ballot shows that it covers what that ballot's leader adopted.
+    pub fn new(accepted: Ballot, last: Position) -> Rank {
+        Rank { ballot: accepted.max(last.ballot), index: last.index }
+    }
+
+    /// Reads what [`Rank::encode`] wrote.
+    pub fn decode(text: &str) -> Option<Rank> {
+        let numbers: Option<Vec<u64>> = text.split('.').map(|part| part.parse().ok()).collect();
+        let [round, node, incarnation, index] = numbers?[..] else { return None };
+        let (node, incarnation) = (NodeId(node.try_into().ok()?), Incarnation(incarnation));
+        Some(Rank { ballot: Ballot { round, node, incarnation }, index: Index(index) })
+    }
+
+    /// Round, seat, incarnation and index, separated by dots.
+    pub fn encode(&self) -> String {
+        let Ballot { round, node, incarnation } = self.ballot;
+        format!("{round}.{}.{}.{}", node.0, incarnation.0, self.index)
+    }
+}
+
 /// What is agreed on at one index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {

@@ -104,7 +104,9 @@ impl Inbound {
                 };
                 let Err(error) = result else { return };
                 match error.kind() {
-                    io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
+                    io::ErrorKind::UnexpectedEof
+                    | io::ErrorKind::ConnectionReset
+                    | io::ErrorKind::BrokenPipe => {
                         tracing::debug!("a connection of another node ended: {error}");
                     }
                     _ if inbound.log_limit.permits() => {

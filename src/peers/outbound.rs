@@ -88,8 +88,11 @@ impl Outbound {
             if log_limit.permits() {
                 let name = self.config.name(self.to);
                 match error.kind() {
-                    // What everybody sees while a node is down.
-                    io::ErrorKind::ConnectionRefused | io::ErrorKind::UnexpectedEof => {
+                    // The other node is down, has stopped, or has closed the connection to greet again.
+                    io::ErrorKind::ConnectionRefused
+                    | io::ErrorKind::UnexpectedEof
+                    | io::ErrorKind::ConnectionReset
+                    | io::ErrorKind::BrokenPipe => {
                         tracing::debug!("no connection to {name}: {error}");
                     }
                     _ => tracing::warn!("no connection to {name}: {error}"),

@@ -118,6 +118,13 @@ impl NodeBackend {
         self.trouble_of(&*self.handle.status()?)
     }
 
+    /// Whether the node has not led or followed since it started, and no other node refuses it.
+    pub fn waits_for_others(&self) -> bool {
+        let mut nodes = (0..self.config.nodes.len() as u8).map(NodeId);
+        self.handle.status().is_none_or(|status| status.followed_until_us == 0)
+            && nodes.all(|node| (self.refusals)(node).is_none())
+    }
+
     fn trouble_of(&self, status: &Status) -> Option<String> {
         let reaches = |node| node == self.seat || (self.links)(node);
         trouble(status, self.handle.boot_us(), &self.config, reaches, &self.refusals)
@@ -270,6 +277,8 @@ impl NodeBackend {
             ("log_base_index", status.base.to_string()),
             ("head_hash", status.head.map_or(String::new(), |head| head.short_hash())),
             ("head_mismatch", mismatch),
+            ("history_conflict", status.conflict.map_or(String::new(), |index| index.to_string())),
+            ("log_rank", status.rank.encode()),
             ("catch_up", catch_up),
             ("queue", status.queued.to_string()),
             ("clock_off_ms", status.clock_off_ms.to_string()),

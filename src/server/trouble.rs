@@ -37,6 +37,12 @@ pub(super) fn trouble(
         };
         return Some(refusal().unwrap_or_else(waits));
     }
+    if let Some(index) = status.conflict {
+        return Some(format!(
+            "HISTORY CONFLICT: the master's log contradicts what was committed here at entry {index}, so \
+             acknowledged writes may be lost; stop this node, keep its directory, and start it with an empty one"
+        ));
+    }
     if let Some(Refusal::NoReplicas(reason)) = &status.updates_refused {
         return Some(format!("updates cannot be acknowledged: {reason}"));
     }

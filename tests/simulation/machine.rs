@@ -126,6 +126,7 @@ pub struct PendingSave {
 pub enum ApplyWork {
     Job(ApplyJob),
     Install(HeadName),
+    Freeze(Position),
 }
 
 /// Work of the thread that writes and reads heads.

@@ -206,6 +206,11 @@ impl World {
         match work {
             ApplyWork::Job(job) => self.apply(node, job),
             ApplyWork::Install(name) => self.install(node, name),
+            ApplyWork::Freeze(position) => {
+                let frozen = process.applier.freeze(position);
+                process.heading.push_back(HeadWork::Write(Box::new(frozen)));
+                self.begin_head(node);
+            }
         }
         // What a failed store leaves unanswered, its process takes with it.
         self.ending = self.process(node).is_some_and(|process| process.failed.is_some());
@@ -308,8 +313,10 @@ impl World {
     }
 
     pub fn queue_head(&mut self, node: usize, job: HeadJob) {
-        if let HeadJob::Install(name) = job {
-            return self.queue_apply_work(node, ApplyWork::Install(name));
+        match job {
+            HeadJob::Install(name) => return self.queue_apply_work(node, ApplyWork::Install(name)),
+            HeadJob::Write(at) => return self.queue_apply_work(node, ApplyWork::Freeze(at)),
+            _ => {}
         }
         let Some(process) = self.process(node) else { return };
         process.heading.push_back(HeadWork::Job(job));
@@ -353,26 +360,32 @@ impl World {
                     self.input(node, Input::HeadWritten { name: info.name, size });
                 }
                 Err(HeadFileError::Store(StoreError::Replaced)) => {
-                    self.input(node, Input::HeadFailed(frozen.entry.index));
+                    self.input(node, Input::HeadFailed(frozen.position.index));
                 }
                 // The log stays as long as it is.
                 Err(error) if error.is_full_disk() => {
-                    self.input(node, Input::HeadFailed(frozen.entry.index));
+                    self.input(node, Input::HeadFailed(frozen.position.index));
                 }
                 Err(error) => return Err(error),
             },
             HeadWork::Job(HeadJob::Serve { to, partial, offset_bytes }) => {
-                if let Some(mut chunk) = process.heads.serve(partial, offset_bytes)? {
-                    chunk.bytes.truncate(chunk_bytes);
-                    self.send(node, usize::from(to.0), NodeMessage::HeadChunk(chunk));
+                match process.heads.serve_at_most(to, partial, offset_bytes, chunk_bytes) {
+                    Ok(Some(chunk)) => {
+                        self.send(node, usize::from(to.0), NodeMessage::HeadChunk(chunk));
+                    }
+                    Ok(None) => {}
+                    Err(damaged) => self.input(node, Input::HeadDamaged(damaged.0)),
                 }
             }
+            HeadWork::Job(HeadJob::Release(to)) => process.heads.release(to),
             HeadWork::Job(HeadJob::Keep(chunk)) => {
                 let kept_bytes = process.heads.keep(&chunk)?;
                 let (name, size_bytes) = (chunk.name, chunk.size_bytes);
                 self.input(node, Input::HeadChunkKept { name, kept_bytes, size_bytes });
             }
-            HeadWork::Job(HeadJob::Install(_)) => unreachable!("goes to the apply queue"),
+            HeadWork::Job(HeadJob::Install(_) | HeadJob::Write(_)) => {
+                unreachable!("goes to the apply queue")
+            }
         }
         Ok(())
     }

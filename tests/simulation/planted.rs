@@ -238,6 +238,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ScriptOrderOfNode
         | Bug::ScriptSeedOfNode
         | Bug::ScriptRoundingOfNode => plan,
+        Bug::RecoveredNodeJoinsOldCluster
+        | Bug::RecoveryPrefersLongestLog
+        | Bug::RecoveryDropsTail => plan,
         // `tests/protocol` searches for these: they need more lives than a simulator of whole nodes has.
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk

@@ -527,9 +527,13 @@ impl World {
             self.perform(node, effect);
         }
         let chunk_bytes = self.plan.chunk_bytes.max(self.entry_bytes_max);
-        let limit_bytes = self.plan.window_bytes + chunk_bytes;
+        // A lagging follower may have four windows in flight.
+        let limit_bytes = 4 * self.plan.window_bytes + chunk_bytes;
         if let Some(over) = status.followers.iter().find(|it| it.in_flight_bytes > limit_bytes) {
             self.violate("bounded window", format!("{over:?}, limit {limit_bytes}"));
+        }
+        if let Some(index) = status.conflict {
+            self.violate("one history", format!("n{} reports a conflict at {index}", node + 1));
         }
         if let Some((index, other)) = status.head_mismatch {
             self.violate("head hashes", format!("n{} differs from {other} at {index}", node + 1));

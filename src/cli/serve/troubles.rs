@@ -10,6 +10,8 @@ use crate::server::node::NodeBackend;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// What is over sooner is not worth a line.
 const FIRST_AFTER: Duration = Duration::from_secs(3);
+/// Nodes are started one after the other, so waiting for the others is no warning at first.
+const START_TAKES: Duration = Duration::from_secs(60);
 const REST_MAX: Duration = Duration::from_secs(600);
 
 /// Runs until the node ends.
@@ -29,7 +31,10 @@ pub async fn tell(backend: Arc<NodeBackend>) {
         let began = *since.get_or_insert_with(Instant::now);
         let is_new = told.as_ref().is_some_and(|told| *told != trouble);
         if began.elapsed() >= next_after || is_new {
-            tracing::warn!("{trouble}");
+            match began.elapsed() < START_TAKES && backend.waits_for_others() {
+                true => tracing::info!("{trouble}"),
+                false => tracing::warn!("{trouble}"),
+            }
             next_after = began.elapsed() + began.elapsed().clamp(FIRST_AFTER, REST_MAX);
             told = Some(trouble);
         }

@@ -60,6 +60,7 @@ impl Driver {
         self.dispatched = last.index;
         let bytes = job.iter().map(|(entry, _)| entry.value.size_bytes()).sum();
         self.heads.logged(bytes as u64);
+        self.head_requests.logged(bytes as u64);
         self.dispatched_bytes.push_back((last.index, bytes));
         environment.apply(ApplyJob { entries: job });
     }

@@ -8,7 +8,7 @@ use super::super::refusal::Refusal;
 use super::super::stamp::OFF_REPORTED_MS;
 use super::super::status::{Role, Status};
 use super::Driver;
-use crate::paxos::{Index, NodeId};
+use crate::paxos::{Index, NodeId, Rank};
 use crate::planted::{Bug, plants};
 
 impl Driver {
@@ -151,6 +151,7 @@ impl Driver {
             handover: self.hand_over_state(),
             ballot: self.replica.state().promised,
             incarnation: self.settings.incarnation,
+            rank: Rank::new(self.replica.state().accepted, self.replica.last()),
             last: self.replica.last().index,
             durable: self.replica.durable(),
             chosen: self.replica.chosen(),
@@ -161,6 +162,7 @@ impl Driver {
             queued: self.proposals.queued() + self.proposals.in_flight(),
             head: self.heads.newest(),
             head_mismatch: self.heads.mismatch(),
+            conflict: self.replica.conflict(),
             catch_up: self.catch_up.progress(),
             cluster: self.applied.cluster,
             founding_lacks: self.replica.founding_lacks(),

@@ -1,0 +1,263 @@
+//! The leader's record of one follower, and the flow control of the entries sent to it.
+
+use std::collections::VecDeque;
+
+use super::settings::Settings;
+use super::types::{Incarnation, Index, NodeId};
+use crate::planted::{Bug, plants};
+
+/// A lagging follower may be sent this many bytes for each byte that the leader appends.
+const CATCH_UP_FACTOR: u64 = 2;
+/// Each timeout halves the assumed speed of the link, at most this often: from 32 MB/s to 32 KB/s.
+const SLOWDOWNS_MAX: u32 = 10;
+/// Longer round trips count as this long.
+const ROUND_TRIP_US_MAX: u64 = 2_000_000;
+
+/// How entries go to one follower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Flow {
+    /// Where its log parts from ours is not known: one message at a time, the next one when it is
+    /// answered, or again after a while.
+    Probe { waiting_until_us: u64 },
+    /// As fast as the window allows.
+    Stream,
+    /// The transaction log is being read for it; `streams` if the flow was [`Flow::Stream`] before.
+    Reading { streams: bool },
+}
+
+/// An Accept on its way.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct InFlight {
+    pub first: Index,
+    pub end: Index,
+    pub bytes: usize,
+    /// The bytes that the leader had proposed when it sent this.
+    pub proposed_bytes: u64,
+}
+
+/// What the leader knows of one follower.
+#[derive(Clone, Debug)]
+pub(super) struct Progress {
+    pub node: NodeId,
+    /// The life that answers.
+    pub incarnation: Incarnation,
+    /// Its log agrees with ours up to here, durably.
+    pub matched: Index,
+    /// Its answers are votes.
+    pub votes: bool,
+    /// The next entry to send.
+    pub next: Index,
+    pub flow: Flow,
+    /// Messages sent and not answered, oldest first.
+    pub in_flight: VecDeque<InFlight>,
+    pub in_flight_bytes: usize,
+    /// When it last answered anything.
+    pub heard_at_us: u64,
+    /// When the window last moved.
+    pub moved_at_us: u64,
+    /// The newest question of ours that it granted: our own clock then.
+    pub granted_us: Option<u64>,
+    /// It was told to take a head.
+    pub behind: bool,
+    /// It said so with its last heartbeat.
+    pub disk_is_well: bool,
+    /// Its last Gap came to this place: what was sent there did not help.
+    pub gap_at: Option<Index>,
+    /// The round trip of the last heartbeat.
+    round_trip_us: u64,
+    /// How often the assumed speed of the link is halved.
+    slowdowns: u32,
+}
+
+impl Progress {
+    /// A follower that is probed from `next`.
+    pub fn new(node: NodeId, incarnation: Incarnation, next: Index, now_us: u64) -> Progress {
+        Progress {
+            node,
+            incarnation,
+            matched: Index(0),
+            votes: false,
+            next,
+            flow: Flow::Probe { waiting_until_us: 0 },
+            in_flight: VecDeque::new(),
+            in_flight_bytes: 0,
+            heard_at_us: now_us,
+            moved_at_us: now_us,
+            granted_us: None,
+            behind: false,
+            disk_is_well: false,
+            gap_at: None,
+            round_trip_us: 0,
+            slowdowns: 0,
+        }
+    }
+
+    /// Starts over from `next`, carefully.
+    pub fn restart(&mut self, now_us: u64) {
+        self.in_flight.clear();
+        self.in_flight_bytes = 0;
+        self.moved_at_us = now_us;
+        self.flow = Flow::Probe { waiting_until_us: 0 };
+    }
+
+    /// Records how long a heartbeat and its reply took.
+    pub fn note_round_trip(&mut self, us: u64) {
+        self.round_trip_us = us.min(ROUND_TRIP_US_MAX);
+    }
+
+    /// How long `bytes` of entries may stay unanswered. The timeout adapts to the link: entries that are resent
+    /// too early queue up behind the first copy, and a slow link would carry little else.
+    pub fn timeout_us(&self, bytes: usize, settings: &Settings) -> u64 {
+        settings.resend_entries_us(bytes.saturating_mul(1 << self.slowdowns)) + self.round_trip_us
+    }
+
+    /// The entries from `next` to `end` have left in one message of `bytes`.
+    pub fn sent(
+        &mut self,
+        end: Index,
+        bytes: usize,
+        proposed_bytes: u64,
+        now_us: u64,
+        settings: &Settings,
+    ) {
+        if self.in_flight.is_empty() {
+            self.moved_at_us = now_us;
+        }
+        self.in_flight.push_back(InFlight { first: self.next, end, bytes, proposed_bytes });
+        self.in_flight_bytes += bytes;
+        self.next = end.next();
+        if let Flow::Probe { .. } = self.flow {
+            self.flow = Flow::Probe { waiting_until_us: now_us + self.timeout_us(bytes, settings) };
+        }
+    }
+
+    /// The oldest message in flight timed out: sending starts over from it.
+    pub fn time_out(&mut self, oldest: InFlight, now_us: u64) {
+        self.slowdowns = SLOWDOWNS_MAX.min(self.slowdowns + 1);
+        self.next = oldest.first.max(self.matched.next());
+        self.restart(now_us);
+    }
+
+    /// Whether another message may leave. `proposed_bytes` counts all that the leader has proposed.
+    pub fn may_send(
+        &self,
+        now_us: u64,
+        chosen: Index,
+        proposed_bytes: u64,
+        settings: &Settings,
+    ) -> bool {
+        match self.flow {
+            Flow::Reading { .. } => false,
+            Flow::Probe { waiting_until_us } => {
+                self.in_flight.is_empty() && now_us >= waiting_until_us
+            }
+            Flow::Stream => {
+                let window_bytes = match self.next <= chosen {
+                    true => self.catch_up_window_bytes(proposed_bytes, settings),
+                    false => settings.window_bytes_max,
+                };
+                let fits = self.in_flight_bytes < window_bytes
+                    && self.in_flight.len() < settings.window_messages_max;
+                self.in_flight.is_empty() || fits || plants(Bug::WindowIgnored)
+            }
+        }
+    }
+
+    /// No client waits for a lagging follower, and it may share disk and network with the nodes that clients do
+    /// wait for. So it gets one chunk per round trip (chunks are at least half full), plus twice what the leader
+    /// proposed during that round trip: it gains on the leader at any distance.
+    fn catch_up_window_bytes(&self, proposed_bytes: u64, settings: &Settings) -> usize {
+        let since_bytes = self.in_flight.front().map_or(0, |it| proposed_bytes - it.proposed_bytes);
+        let chunk_bytes = settings.window_bytes_max.min(settings.chunk_bytes_max / 2);
+        let bytes = chunk_bytes as u64 + CATCH_UP_FACTOR * since_bytes;
+        bytes.min(settings.catch_up_window_bytes_max() as u64) as usize
+    }
+
+    /// Its log agrees with ours up to `index`.
+    pub fn acknowledge(&mut self, index: Index, now_us: u64, settings: &Settings) {
+        let waited_us = now_us - self.moved_at_us;
+        if index > self.matched {
+            self.gap_at = None;
+            self.matched = index;
+            self.moved_at_us = now_us;
+        }
+        let mut answered_bytes = 0;
+        while let Some(answered) = self.in_flight.pop_front_if(|sent| sent.end <= index) {
+            answered_bytes += answered.bytes;
+            self.moved_at_us = now_us;
+        }
+        self.in_flight_bytes -= answered_bytes;
+        // The reply to a probe may belong to an earlier copy of it, and says nothing about the link.
+        let probes = matches!(self.flow, Flow::Probe { .. });
+        if !probes
+            && answered_bytes > 0
+            && 2 * waited_us < self.timeout_us(answered_bytes / 2, settings)
+        {
+            self.slowdowns = self.slowdowns.saturating_sub(1);
+        }
+        if self.next <= self.matched {
+            self.next = self.matched.next();
+        }
+        if probes && self.in_flight.is_empty() {
+            self.flow = Flow::Stream;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ENTRY_BYTES: u64 = 100_000;
+
+    /// Streams to a follower that lacks 1,000 entries while the leader proposes `load` bytes per second. Returns
+    /// the seconds until the follower lacks only what is on its way, if that takes less than ten minutes.
+    fn catch_up(load: u64, round_trip_us: u64, link: u64) -> Option<u64> {
+        let settings = Settings::new(NodeId(0), Incarnation(1), 3, 500_000);
+        let mut progress = Progress::new(NodeId(1), Incarnation(1), Index(1), 0);
+        progress.note_round_trip(round_trip_us);
+        let (mut replies, mut free_at_us) = (VecDeque::new(), 0);
+        for now_us in (0..600_000_000).step_by(1_000) {
+            let last = Index(1_000 + now_us * load / 1_000_000 / ENTRY_BYTES);
+            let proposed_bytes = last.0 * ENTRY_BYTES;
+            while let Some((_, end)) = replies.pop_front_if(|(at_us, _)| *at_us <= now_us) {
+                progress.acknowledge(end, now_us, &settings);
+            }
+            let timeout_us = progress.timeout_us(progress.in_flight_bytes, &settings);
+            if let Some(oldest) = progress.in_flight.front().copied()
+                && now_us >= progress.moved_at_us + timeout_us
+            {
+                progress.time_out(oldest, now_us);
+            }
+            while progress.next <= last
+                && progress.may_send(now_us, last, proposed_bytes, &settings)
+            {
+                let (first, end) = (progress.next, last.min(Index(progress.next.0 + 9)));
+                let bytes = (end.0 - first.0 + 1) * ENTRY_BYTES;
+                progress.sent(end, bytes as usize, proposed_bytes, now_us, &settings);
+                free_at_us = now_us.max(free_at_us) + bytes * 1_000_000 / link;
+                replies.push_back((free_at_us + round_trip_us, end));
+            }
+            if last.0 - progress.matched.0 <= 10 + load * round_trip_us / 1_000_000 / ENTRY_BYTES {
+                return Some(now_us / 1_000_000);
+            }
+        }
+        None
+    }
+
+    #[test]
+    fn a_lagging_follower_catches_up_under_any_load_that_its_link_carries() {
+        for (load, round_trip_us, link, seconds_max) in [
+            (8_000_000, 200_000, 100_000_000, 20),
+            (40_000_000, 300_000, 100_000_000, 20),
+            (1_000_000, 20_000, 2_000_000, 130),
+            (0, 1_000, 500_000, 230),
+        ] {
+            let seconds = catch_up(load, round_trip_us, link);
+            assert!(
+                seconds.is_some_and(|it| it <= seconds_max),
+                "{load} over {link}: {seconds:?} s"
+            );
+        }
+    }
+}
