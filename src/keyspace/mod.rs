@@ -79,7 +79,8 @@ pub use removing::Removed;
 pub use script_limits::ScriptLimits;
 pub use scripts::script_count;
 pub use streams::{
-    Consumer, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId, StreamState,
+    COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
+    StreamState,
 };
 pub use verify::verify;
 pub use view::View;

@@ -18,7 +18,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::DecodeError::Format;
+use super::DecodeError::{Format, Invalid};
 use super::strings::{Reader, put_length, put_string};
 use super::{DecodeError, Field, listpack};
 
@@ -57,7 +57,11 @@ pub(super) fn with_deadlines(rest: &mut Reader) -> Fields {
 }
 
 fn possible(deadline_ms: u64) -> Result<u64, DecodeError> {
-    if deadline_ms <= DEADLINE_MS_MAX { Ok(deadline_ms) } else { Err(Format) }
+    if deadline_ms <= DEADLINE_MS_MAX {
+        Ok(deadline_ms)
+    } else {
+        Err(Invalid("a field's deadline is out of range"))
+    }
 }
 
 pub(super) fn of_valkey(rest: &mut Reader) -> Fields {
@@ -85,7 +89,7 @@ pub(super) fn of_pairs(elements: Vec<Bytes>) -> Fields {
 }
 
 pub(super) fn packed_with_deadlines(rest: &mut Reader) -> Fields {
-    let mut elements = listpack::elements(rest.packed()?)?.into_iter();
+    let mut elements = rest.unpacked(listpack::unpack)?.into_iter();
     let mut fields = Vec::new();
     while let Some(name) = elements.next() {
         let value = elements.next().ok_or(Format)?;
@@ -106,7 +110,7 @@ pub(super) fn packed_behind_least(rest: &mut Reader) -> Fields {
 pub(super) fn packed_behind_names(rest: &mut Reader) -> Fields {
     let names = names(rest)?;
     // The first is the names' number in the server that wrote this.
-    let mut values = listpack::elements(rest.packed()?)?.into_iter().skip(1);
+    let mut values = rest.unpacked(listpack::unpack)?.into_iter().skip(1);
     if values.len() != names.len() {
         return Err(Format);
     }
@@ -122,7 +126,7 @@ pub(super) fn behind_names(rest: &mut Reader) -> Fields {
 
 fn names(rest: &mut Reader) -> Result<Vec<Bytes>, DecodeError> {
     match rest.length()? {
-        NAMES_PACKED => listpack::elements(rest.packed()?),
+        NAMES_PACKED => rest.unpacked(listpack::unpack),
         NAMES_PLAIN => rest.repeated(Reader::string),
         _ => Err(Format),
     }

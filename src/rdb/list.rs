@@ -13,22 +13,20 @@ use bytes::Bytes;
 
 use super::DecodeError;
 use super::DecodeError::Format;
-use super::strings::Reader;
+use super::strings::{Packed, Reader};
 use super::{listpack, ziplist};
 
 const NODE_PLAIN: u64 = 1;
 const NODE_PACKED: u64 = 2;
 
 pub(super) fn of_ziplists(rest: &mut Reader) -> Result<Vec<Bytes>, DecodeError> {
-    let nodes = rest.repeated(|rest| ziplist::elements(rest.packed()?))?;
-    Ok(nodes.into_iter().flatten().collect())
+    Packed::elements(&rest.repeated(|rest| rest.packed(ziplist::unpack))?)
 }
 
 pub(super) fn quicklist(rest: &mut Reader) -> Result<Vec<Bytes>, DecodeError> {
-    let nodes = rest.repeated(|rest| match rest.length()? {
-        NODE_PLAIN => Ok(vec![rest.string()?]),
-        NODE_PACKED => listpack::elements(rest.packed()?),
+    Packed::elements(&rest.repeated(|rest| match rest.length()? {
+        NODE_PLAIN => Ok(Packed::single(rest.string()?)),
+        NODE_PACKED => rest.packed(listpack::unpack),
         _ => Err(Format),
-    })?;
-    Ok(nodes.into_iter().flatten().collect())
+    })?)
 }

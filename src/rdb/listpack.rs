@@ -17,31 +17,32 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use super::DecodeError;
 use super::DecodeError::Format;
-use super::strings::{Reader, decimal, number};
+use super::strings::{Reader, Visit, decimal, number};
 
 const END: u8 = 0xff;
 const COUNT_UNKNOWN: u16 = 0xffff;
 const HEAD_BYTES: usize = 4 + 2;
 
-pub(super) fn elements(mut listpack: Reader) -> Result<Vec<Bytes>, DecodeError> {
+pub(super) fn unpack(mut listpack: Reader, visit: &mut Visit) -> Result<(), DecodeError> {
     let bytes = listpack.len();
     if u32::from_le_bytes(listpack.array()?) as usize != bytes {
         return Err(Format);
     }
     let count = u16::from_le_bytes(listpack.array()?);
-    let mut elements = Vec::new();
+    let mut elements = 0;
     loop {
         let before = listpack.len();
         let first = listpack.u8()?;
         if first == END {
             break;
         }
-        elements.push(element(first, &mut listpack)?);
+        visit(element(first, &mut listpack)?)?;
+        elements += 1;
         let element_bytes = before - listpack.len();
         skip_length(&mut listpack, element_bytes)?;
     }
-    let counted = count == COUNT_UNKNOWN || usize::from(count) == elements.len();
-    if !counted || !listpack.is_empty() { Err(Format) } else { Ok(elements) }
+    let counted = count == COUNT_UNKNOWN || usize::from(count) == elements;
+    if !counted || !listpack.is_empty() { Err(Format) } else { Ok(()) }
 }
 
 fn element(first: u8, rest: &mut Reader) -> Result<Bytes, DecodeError> {

@@ -4,9 +4,8 @@
 //! dump:  u8 type, value, u16 version, CRC-64 of all before (Jones' polynomial); little-endian
 //! ```
 //!
-//! Read are the strings, lists, sets, hashes, sorted sets and streams of Redis 2.6 to 8 and Valkey 7 to 9;
-//! not the streams of Redis 8.6, which have a type of their own. What follows the value is not looked at,
-//! as in Redis.
+//! Read are the strings, lists, sets, hashes, sorted sets and streams of Redis 2.6 to 8 and Valkey 7 to 9.
+//! What follows the value is not looked at, as in Redis.
 //!
 //! Each type is written in one plain form, with the oldest version that has it, so that the oldest
 //! servers read it too:
@@ -21,7 +20,8 @@
 //! | stream | 19 | 10 | Redis 7.0, the first that counts entries |
 //! | stream with a consumer that got nothing when it was last seen | 21 | 11 | Redis 7.2 |
 //!
-//! Reading never panics, and reserves memory only for what is there. The parts of a value share the
+//! Reading never panics, and reserves memory only for what is there. Elements are counted against
+//! [`Rules::elements_max`] before they are stored. The parts of a value share the
 //! dump's memory, or that of what was compressed in it.
 
 mod functions;
@@ -90,15 +90,38 @@ pub enum DecodeError {
     /// Cut short or changed.
     #[error("DUMP payload version or checksum are wrong")]
     Checksum,
-    /// Bytes that no server writes, or of a type that is not known.
+    /// The bytes are truncated or malformed.
     #[error("Bad data format")]
     Format,
+    /// The bytes are well-formed, but no server has such a value.
+    #[error("{0}")]
+    Invalid(&'static str),
+    /// The value has more elements than this limit.
+    #[error("the payload has more than {0} elements; write the value in parts instead")]
+    TooMany(u64),
+    /// No supported server writes this type.
+    #[error("type {0} is unknown")]
+    UnknownType(u8),
     /// Compressed parts that are too long together.
     #[error("DUMP payload is too large when decompressed")]
     TooLarge,
     /// A type that is known, but not here.
     #[error("DUMP payload is of a type that is not supported: {0}")]
     Unsupported(&'static str),
+}
+
+/// What a reader accepts.
+#[derive(Clone, Copy, Debug)]
+pub struct Rules {
+    /// The most elements in a value. Each string and number in a packed form counts as one.
+    pub elements_max: u64,
+    /// Whether the stream types of Redis 8.6 and 8.8 are read.
+    pub reads_new_streams: bool,
+}
+
+impl Rules {
+    /// The rules of the newest cluster version. A decoded element takes about 40 bytes in addition to its own.
+    pub const NEWEST: Rules = Rules { elements_max: 10_000_000, reads_new_streams: true };
 }
 
 /// Whether a dump's checksum is that of its bytes.
@@ -138,15 +161,16 @@ impl Dump {
     }
 
     /// Reads the value, whatever the checksum.
-    pub fn value(&self) -> Result<Value, DecodeError> {
-        types::read(&mut Reader::new(self.body.clone()), self.version)
+    pub fn value(&self, rules: Rules) -> Result<Value, DecodeError> {
+        let mut rest = Reader::new(self.body.clone()).limited_to(rules.elements_max);
+        types::read(&mut rest, self.version, rules)
     }
 }
 
 /// Reads an undamaged dump.
 pub fn decode(dump: &Bytes) -> Result<Value, DecodeError> {
     match Dump::open(dump) {
-        Some(dump) if dump.checksum == Checksum::Right => dump.value(),
+        Some(dump) if dump.checksum == Checksum::Right => dump.value(Rules::NEWEST),
         _ => Err(DecodeError::Checksum),
     }
 }

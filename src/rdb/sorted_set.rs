@@ -10,7 +10,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::DecodeError;
-use super::DecodeError::Format;
+use super::DecodeError::{Format, Invalid};
 use super::strings::{Reader, put_length, put_string};
 
 type Members = Result<Vec<(Bytes, f64)>, DecodeError>;
@@ -47,7 +47,7 @@ fn from_text(text: &[u8]) -> Result<f64, DecodeError> {
 }
 
 fn number(score: f64) -> Result<f64, DecodeError> {
-    if score.is_nan() { Err(Format) } else { Ok(score) }
+    if score.is_nan() { Err(Invalid("a score is not a number")) } else { Ok(score) }
 }
 
 pub(super) fn put(out: &mut BytesMut, members: &[(Bytes, f64)]) {

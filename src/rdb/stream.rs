@@ -1,14 +1,18 @@
 //! Streams: entries, and groups of consumers who share them.
 //!
 //! ```text
-//! types 15, 19, 21:  length, pieces: raw id of the first entry, listpack
+//! types 15 to 27:    length, pieces: raw id of the first entry, listpack
 //!                    length, number of the entries; last id
 //!   since 19:        first id, highest id that was deleted, number of all that were ever added
 //!                    length, groups
+//!   since 26:        seconds and number of ids that are kept for idempotent XADD
+//!                    length, producers: name, length, messages: name, id
+//!                    number of messages that were added, and of duplicates
 //! group:             name, id of the last entry that was delivered
 //!   since 19:        how many entries were delivered, or -1
 //!                    length, pending: raw id, i64 time of delivery, number of deliveries
 //!                    length, consumers
+//!   since 27:        length, raw ids of what is pending for no consumer, after XNACK
 //! consumer:          name, i64 time when it was last seen
 //!   since 21:        i64 time when it last got something, or -1
 //!                    length, raw ids of what is pending for it
@@ -23,15 +27,18 @@
 //!
 //! Ids are two lengths, ms and sequence, where they are not raw; other numbers are lengths. Times are ms since the
 //! epoch, little-endian.
+//!
+//! The state for idempotent XADD is dropped. Entries that are pending for no consumer are given to a consumer with the
+//! empty name, which is the name that Redis shows for them.
 
 use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::DecodeError;
-use super::DecodeError::Format;
+use super::DecodeError::{Format, Invalid};
 use super::listpack::{self, Packer};
-use super::strings::{Reader, put_length, put_string};
+use super::strings::{Packed, Reader, put_length, put_string};
 
 /// A stream. The ids of its entries ascend, and none is above the last id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +104,10 @@ pub(super) enum Form {
     Counted,
     /// Type 21.
     Active,
+    /// Type 26, which is only read.
+    Idempotent,
+    /// Type 27, which is only read.
+    Released,
 }
 
 const DELETED: i64 = 1;
@@ -109,12 +120,17 @@ const PIECE_BYTES_MAX: usize = 4096;
 /// Stands for what is not known, and for what never was.
 const NONE: u64 = u64::MAX;
 
+const UNOWNED: DecodeError =
+    Invalid("a group's pending entries differ from those of its consumers");
+
 pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError> {
-    let mut entries = Vec::new();
-    for _ in 0..rest.length()? {
+    let pieces = rest.repeated(|rest| {
         let first = rest.string()?[..].try_into().map_err(|_| Format)?;
-        let elements = listpack::elements(rest.packed()?)?;
-        read_piece(Id::from_be_bytes(first), elements, &mut entries)?;
+        Ok((Id::from_be_bytes(first), rest.packed(listpack::unpack)?))
+    })?;
+    let mut entries = Vec::new();
+    for (first, piece) in pieces {
+        read_piece(first, Packed::elements(&[piece])?, &mut entries)?;
     }
     let count = rest.length()?;
     let last = id(rest)?;
@@ -126,12 +142,29 @@ pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError>
     let ids = || entries.iter().map(|(id, _)| *id);
     let ascend = ids().zip(ids().skip(1)).all(|(id, next)| id < next);
     let in_bounds = ids().next() != Some(0) && ids().next_back().unwrap_or(0).max(deleted) <= last;
-    if count != entries.len() as u64 || added < count || !ascend || !in_bounds {
-        return Err(Format);
+    if count != entries.len() as u64 || added < count {
+        return Err(Invalid("the stream's counters contradict its entries"));
+    }
+    if !ascend || !in_bounds {
+        return Err(Invalid("the stream's ids are out of order"));
     }
     let mut stream = Stream { entries, last, deleted, added, groups: Vec::new() };
     stream.groups = rest.repeated(|rest| group(rest, form, &stream))?;
+    if form >= Form::Idempotent {
+        skip_producers(rest)?;
+    }
     Ok(stream)
+}
+
+/// Reads past the state for idempotent XADD.
+fn skip_producers(rest: &mut Reader) -> Result<(), DecodeError> {
+    let (_seconds, _kept) = (rest.length()?, rest.length()?);
+    rest.repeated(|rest| {
+        rest.string()?;
+        rest.repeated(|rest| rest.string().and_then(|_| id(rest)).map(drop)).map(drop)
+    })?;
+    let (_added, _duplicates) = (rest.length()?, rest.length()?);
+    Ok(())
 }
 
 /// Adds the entries of a piece that are not deleted.
@@ -209,17 +242,25 @@ fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, Decode
         let id = raw_id(rest)?;
         let (delivered_ms, deliveries) = (time_ms(rest)?.ok_or(Format)?, number(rest)?);
         if pending.insert(id, Pending { id, delivered_ms, deliveries }).is_some() {
-            return Err(Format);
+            return Err(UNOWNED);
         }
     }
-    let consumers = rest.repeated(|rest| {
+    let mut owned = |rest: &mut Reader| pending.remove(&raw_id(rest)?).ok_or(UNOWNED);
+    let mut consumers = rest.repeated(|rest| {
         let (name, seen_ms) = (rest.string()?, time_ms(rest)?.ok_or(Format)?);
-        let active_ms = if form == Form::Active { time_ms(rest)? } else { Some(seen_ms) };
-        let pending = rest.repeated(|rest| pending.remove(&raw_id(rest)?).ok_or(Format))?;
+        let active_ms = if form >= Form::Active { time_ms(rest)? } else { Some(seen_ms) };
+        let pending = rest.repeated(&mut owned)?;
         Ok(Consumer { name, seen_ms, active_ms, pending })
     })?;
+    let mut released = if form >= Form::Released { rest.repeated(owned)? } else { Vec::new() };
+    if let Some(unnamed) = consumers.iter_mut().find(|consumer| consumer.name.is_empty()) {
+        unnamed.pending.append(&mut released);
+    } else if !released.is_empty() {
+        let name = Bytes::new();
+        consumers.push(Consumer { name, seen_ms: 0, active_ms: None, pending: released });
+    }
     // What is left is nobody's.
-    if pending.is_empty() { Ok(Group { name, last, read, consumers }) } else { Err(Format) }
+    if pending.is_empty() { Ok(Group { name, last, read, consumers }) } else { Err(UNOWNED) }
 }
 
 /// How many entries there are up to this id, where the stream did not count them: only what Redis concludes as well.
@@ -251,7 +292,11 @@ fn number(rest: &mut Reader) -> Result<u64, DecodeError> {
 }
 
 fn possible(number: u64) -> Result<u64, DecodeError> {
-    if i64::try_from(number).is_ok() { Ok(number) } else { Err(Format) }
+    if i64::try_from(number).is_ok() {
+        Ok(number)
+    } else {
+        Err(Invalid("a counter or time is out of range"))
+    }
 }
 
 fn time_ms(rest: &mut Reader) -> Result<Option<u64>, DecodeError> {

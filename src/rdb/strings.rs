@@ -17,7 +17,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::DecodeError;
-use super::DecodeError::{Format, TooLarge};
+use super::DecodeError::{Format, Invalid, TooLarge, TooMany};
 
 /// Longer compressed strings are refused. All nodes must have the same number.
 const TEXT_BYTES_MAX: usize = 16 << 20;
@@ -43,11 +43,55 @@ pub(super) struct Reader {
     rest: Bytes,
     /// Bytes that further compressed strings may come to.
     inflatable: usize,
+    /// The elements that were counted so far, and their limit.
+    elements: u64,
+    elements_max: u64,
+}
+
+/// Takes each element of a packed form.
+pub(super) type Visit<'f> = dyn FnMut(Bytes) -> Result<(), DecodeError> + 'f;
+/// Reads a packed form, such as a listpack.
+pub(super) type Unpack = fn(Reader, &mut Visit) -> Result<(), DecodeError>;
+
+/// A packed form whose elements are counted but not stored yet.
+pub(super) struct Packed {
+    bytes: Bytes,
+    unpack: Unpack,
+    count: usize,
+}
+
+impl Packed {
+    /// Returns a node that holds a single element.
+    pub fn single(element: Bytes) -> Packed {
+        Packed { bytes: element, unpack: |only, visit| visit(only.rest), count: 1 }
+    }
+
+    /// Returns the elements of all these nodes, in order.
+    pub fn elements(nodes: &[Packed]) -> Result<Vec<Bytes>, DecodeError> {
+        let mut all = Vec::with_capacity(nodes.iter().map(|node| node.count).sum());
+        for node in nodes {
+            (node.unpack)(Reader::new(node.bytes.clone()), &mut |element| {
+                all.push(element);
+                Ok(())
+            })?;
+        }
+        Ok(all)
+    }
 }
 
 impl Reader {
     pub fn new(bytes: Bytes) -> Reader {
-        Reader { rest: bytes, inflatable: INFLATED_BYTES_MAX }
+        Reader { rest: bytes, inflatable: INFLATED_BYTES_MAX, elements: 0, elements_max: u64::MAX }
+    }
+
+    pub fn limited_to(self, elements_max: u64) -> Reader {
+        Reader { elements_max, ..self }
+    }
+
+    /// Counts elements that are about to be stored.
+    pub fn count(&mut self, elements: u64) -> Result<(), DecodeError> {
+        self.elements = self.elements.saturating_add(elements);
+        if self.elements > self.elements_max { Err(TooMany(self.elements_max)) } else { Ok(()) }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -98,8 +142,13 @@ impl Reader {
         &mut self,
         mut item: impl FnMut(&mut Reader) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
-        let mut items = Vec::new();
-        for _ in 0..self.length()? {
+        let (mut items, length) = (Vec::new(), self.length()?);
+        // Each item takes at least a byte.
+        if length > self.rest.len() as u64 {
+            return Err(Format);
+        }
+        self.count(length)?;
+        for _ in 0..length {
             items.push(item(self)?);
         }
         Ok(items)
@@ -110,8 +159,15 @@ impl Reader {
     }
 
     /// A string that holds many elements, and so may be longer than each of them.
-    pub fn packed(&mut self) -> Result<Reader, DecodeError> {
-        self.string_up_to(usize::MAX).map(Reader::new)
+    pub fn packed(&mut self, unpack: Unpack) -> Result<Packed, DecodeError> {
+        let (bytes, before) = (self.string_up_to(usize::MAX)?, self.elements);
+        unpack(Reader::new(bytes.clone()), &mut |_| self.count(1))?;
+        Ok(Packed { bytes, unpack, count: (self.elements - before) as usize })
+    }
+
+    /// Returns the elements of such a string.
+    pub fn unpacked(&mut self, unpack: Unpack) -> Result<Vec<Bytes>, DecodeError> {
+        Packed::elements(&[self.packed(unpack)?])
     }
 
     fn string_up_to(&mut self, inflated_max: usize) -> Result<Bytes, DecodeError> {
@@ -124,8 +180,11 @@ impl Reader {
                 let length = to_usize(self.length()?)?;
                 let stored = self.take(stored)?;
                 // Memory for the whole length is reserved, so it must be one that can be right.
-                if length == 0 || length > inflated_max || length > stored.len() * LZF_FACTOR {
+                if length == 0 || length > stored.len() * LZF_FACTOR {
                     return Err(Format);
+                }
+                if length > inflated_max {
+                    return Err(Invalid("a string is longer than the limit of 16 MiB"));
                 }
                 self.inflatable = self.inflatable.checked_sub(length).ok_or(TooLarge)?;
                 let bytes = lzf::decompress(&stored, length).map_err(|_| Format)?;
@@ -148,7 +207,15 @@ fn to_usize(length: u64) -> Result<usize, DecodeError> {
 
 /// A number as text.
 pub(super) fn decimal(number: impl Into<i64>) -> Bytes {
-    Bytes::from(number.into().to_string())
+    let number: i64 = number.into();
+    let (mut text, mut rest) = ([b'-'; 20], number.unsigned_abs());
+    let mut start = text.len();
+    while rest > 0 || start == text.len() {
+        start -= 1;
+        text[start] = b'0' + (rest % 10) as u8;
+        rest /= 10;
+    }
+    Bytes::copy_from_slice(&text[start - usize::from(number < 0)..])
 }
 
 pub(super) fn put_string(out: &mut BytesMut, text: &[u8]) {

@@ -1,13 +1,12 @@
 //! The number that a dump begins with, and how what follows it is read.
 
-use std::collections::HashSet;
-
 use bytes::Bytes;
+use foldhash::{HashSet, HashSetExt};
 
-use super::DecodeError::{Format, Unsupported};
+use super::DecodeError::{Invalid, UnknownType, Unsupported};
 use super::stream::{self, Form, Stream};
 use super::strings::Reader;
-use super::{DecodeError, Value};
+use super::{DecodeError, Rules, Value};
 use super::{hash, intset, list, listpack, sorted_set, ziplist, zipmap};
 
 pub(super) const STRING: u8 = 0;
@@ -38,6 +37,7 @@ pub(super) const HASH_LIFETIMES: u8 = 24;
 const HASH_LISTPACK_LEAST: u8 = 25;
 const STREAM_4: u8 = 26;
 const STREAM_5: u8 = 27;
+const ARRAY: u8 = 28;
 const HASH_NAMES_LISTPACK: u8 = 29;
 const HASH_NAMES: u8 = 31;
 /// What a module keeps beside a value.
@@ -48,33 +48,33 @@ const VERSION_VALKEY: u16 = 80;
 const VALKEY_HASH_DEADLINES: u8 = 22;
 
 /// Reads a type and a value of it, in the format of this version.
-pub(super) fn read(rest: &mut Reader, version: u16) -> Result<Value, DecodeError> {
+pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Value, DecodeError> {
     let kind = rest.u8()?;
     let value = match kind {
         STRING => Value::String(rest.string()?),
 
         LIST => Value::List(rest.repeated(Reader::string)?),
-        LIST_ZIPLIST => Value::List(ziplist::elements(rest.packed()?)?),
+        LIST_ZIPLIST => Value::List(rest.unpacked(ziplist::unpack)?),
         LIST_OF_ZIPLISTS => Value::List(list::of_ziplists(rest)?),
         LIST_QUICKLIST => Value::List(list::quicklist(rest)?),
 
         SET => Value::Set(rest.repeated(Reader::string)?),
-        SET_INTSET => Value::Set(intset::elements(rest.packed()?)?),
-        SET_LISTPACK => Value::Set(listpack::elements(rest.packed()?)?),
+        SET_INTSET => Value::Set(rest.unpacked(intset::unpack)?),
+        SET_LISTPACK => Value::Set(rest.unpacked(listpack::unpack)?),
 
         SORTED_SET_TEXTS => Value::SortedSet(sorted_set::with_texts(rest)?),
         SORTED_SET => Value::SortedSet(sorted_set::with_doubles(rest)?),
         SORTED_SET_ZIPLIST => {
-            Value::SortedSet(sorted_set::of_pairs(ziplist::elements(rest.packed()?)?)?)
+            Value::SortedSet(sorted_set::of_pairs(rest.unpacked(ziplist::unpack)?)?)
         }
         SORTED_SET_LISTPACK => {
-            Value::SortedSet(sorted_set::of_pairs(listpack::elements(rest.packed()?)?)?)
+            Value::SortedSet(sorted_set::of_pairs(rest.unpacked(listpack::unpack)?)?)
         }
 
         HASH => Value::Hash(hash::plain(rest)?),
-        HASH_ZIPMAP => Value::Hash(hash::of_pairs(zipmap::elements(rest.packed()?)?)?),
-        HASH_ZIPLIST => Value::Hash(hash::of_pairs(ziplist::elements(rest.packed()?)?)?),
-        HASH_LISTPACK => Value::Hash(hash::of_pairs(listpack::elements(rest.packed()?)?)?),
+        HASH_ZIPMAP => Value::Hash(hash::of_pairs(rest.unpacked(zipmap::unpack)?)?),
+        HASH_ZIPLIST => Value::Hash(hash::of_pairs(rest.unpacked(ziplist::unpack)?)?),
+        HASH_LISTPACK => Value::Hash(hash::of_pairs(rest.unpacked(listpack::unpack)?)?),
 
         STREAM => Value::Stream(stream::read(rest, Form::Plain)?),
         STREAM_2 => Value::Stream(stream::read(rest, Form::Counted)?),
@@ -83,7 +83,7 @@ pub(super) fn read(rest: &mut Reader, version: u16) -> Result<Value, DecodeError
         MODULE | MODULE_BEFORE_RELEASE => return Err(Unsupported("module")),
 
         VALKEY_HASH_DEADLINES if version >= VERSION_VALKEY => Value::Hash(hash::of_valkey(rest)?),
-        _ if version >= VERSION_VALKEY => return Err(Format),
+        _ if version >= VERSION_VALKEY => return Err(UnknownType(kind)),
 
         HASH_DEADLINES => Value::Hash(hash::with_deadlines(rest)?),
         HASH_LISTPACK_DEADLINES => Value::Hash(hash::packed_with_deadlines(rest)?),
@@ -92,30 +92,38 @@ pub(super) fn read(rest: &mut Reader, version: u16) -> Result<Value, DecodeError
         HASH_NAMES_LISTPACK => Value::Hash(hash::packed_behind_names(rest)?),
         HASH_NAMES => Value::Hash(hash::behind_names(rest)?),
 
-        STREAM_4 | STREAM_5 => return Err(Unsupported("stream of Redis 8.6")),
+        STREAM_4 if rules.reads_new_streams => Value::Stream(stream::read(rest, Form::Idempotent)?),
+        STREAM_5 if rules.reads_new_streams => Value::Stream(stream::read(rest, Form::Released)?),
+
+        ARRAY => return Err(Unsupported("array")),
         MODULE_METADATA => return Err(Unsupported("module")),
-        _ => return Err(Format),
+        _ => return Err(UnknownType(kind)),
     };
-    if is_possible(&value) { Ok(value) } else { Err(Format) }
+    check(&value)?;
+    Ok(value)
 }
 
 /// Collections are not empty, but for streams, and name nothing twice.
-fn is_possible(value: &Value) -> bool {
-    match value {
-        Value::String(_) => true,
-        Value::List(elements) => !elements.is_empty(),
-        Value::Set(members) => !members.is_empty() && are_distinct(members.iter()),
-        Value::Hash(fields) => {
-            !fields.is_empty() && are_distinct(fields.iter().map(|field| &field.name))
-        }
+fn check(value: &Value) -> Result<(), DecodeError> {
+    let (is_empty, is_distinct) = match value {
+        Value::String(_) => (false, true),
+        Value::List(elements) => (elements.is_empty(), true),
+        Value::Set(members) => (members.is_empty(), are_distinct(members.iter())),
+        Value::Hash(fields) => (fields.is_empty(), are_distinct(fields.iter().map(|it| &it.name))),
         Value::SortedSet(members) => {
-            !members.is_empty() && are_distinct(members.iter().map(|(name, _)| name))
+            (members.is_empty(), are_distinct(members.iter().map(|(name, _)| name)))
         }
         Value::Stream(Stream { groups, .. }) => {
             let mut consumers = groups.iter().map(|group| &group.consumers);
-            are_distinct(groups.iter().map(|group| &group.name))
-                && consumers.all(|all| are_distinct(all.iter().map(|consumer| &consumer.name)))
+            let is_distinct = are_distinct(groups.iter().map(|group| &group.name))
+                && consumers.all(|all| are_distinct(all.iter().map(|consumer| &consumer.name)));
+            (false, is_distinct)
         }
+    };
+    match (is_empty, is_distinct) {
+        (true, _) => Err(Invalid("the collection is empty")),
+        (_, false) => Err(Invalid("a member, field, group or consumer occurs twice")),
+        _ => Ok(()),
     }
 }
 

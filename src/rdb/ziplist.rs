@@ -18,20 +18,20 @@ use bytes::Bytes;
 use super::DecodeError;
 use super::DecodeError::Format;
 use super::listpack::i24;
-use super::strings::{Reader, decimal};
+use super::strings::{Reader, Visit, decimal};
 
 const END: u8 = 0xff;
 const LONG_ENTRY: u8 = 0xfe;
 const COUNT_UNKNOWN: u16 = 0xffff;
 
-pub(super) fn elements(mut ziplist: Reader) -> Result<Vec<Bytes>, DecodeError> {
+pub(super) fn unpack(mut ziplist: Reader, visit: &mut Visit) -> Result<(), DecodeError> {
     let bytes = ziplist.len();
     if u32::from_le_bytes(ziplist.array()?) as usize != bytes {
         return Err(Format);
     }
     let last = u32::from_le_bytes(ziplist.array()?) as usize;
     let count = u16::from_le_bytes(ziplist.array()?);
-    let mut elements = Vec::new();
+    let mut elements = 0;
     let mut entry_bytes = 0;
     loop {
         let before = ziplist.len();
@@ -43,13 +43,14 @@ pub(super) fn elements(mut ziplist: Reader) -> Result<Vec<Bytes>, DecodeError> {
         if entry_bytes_before != entry_bytes {
             return Err(Format);
         }
-        elements.push(element(&mut ziplist)?);
+        visit(element(&mut ziplist)?)?;
+        elements += 1;
         entry_bytes = before - ziplist.len();
     }
-    let counted = count == COUNT_UNKNOWN || usize::from(count) == elements.len();
+    let counted = count == COUNT_UNKNOWN || usize::from(count) == elements;
     // Of an empty list the offset is that of the end.
     let found = last + entry_bytes + 1 == bytes;
-    if !counted || !found || !ziplist.is_empty() { Err(Format) } else { Ok(elements) }
+    if !counted || !found || !ziplist.is_empty() { Err(Format) } else { Ok(()) }
 }
 
 fn element(rest: &mut Reader) -> Result<Bytes, DecodeError> {

@@ -6,34 +6,33 @@
 //! length:  u8 below 0xfe, or 0xfe and u32 little-endian
 //! ```
 
-use bytes::Bytes;
-
 use super::DecodeError;
 use super::DecodeError::Format;
-use super::strings::Reader;
+use super::strings::{Reader, Visit};
 
 const END: u8 = 0xff;
 const LONG: u8 = 0xfe;
 
 /// Names and values in turn.
-pub(super) fn elements(mut zipmap: Reader) -> Result<Vec<Bytes>, DecodeError> {
+pub(super) fn unpack(mut zipmap: Reader, visit: &mut Visit) -> Result<(), DecodeError> {
     let count = zipmap.u8()?;
-    let mut elements = Vec::new();
+    let mut fields = 0;
     loop {
         let first = zipmap.u8()?;
         if first == END {
             break;
         }
         let name_bytes = length(first, &mut zipmap)?;
-        elements.push(zipmap.take(name_bytes)?);
+        visit(zipmap.take(name_bytes)?)?;
         let first = zipmap.u8()?;
         let value_bytes = length(first, &mut zipmap)?;
         let unused = zipmap.u8()?;
-        elements.push(zipmap.take(value_bytes)?);
+        visit(zipmap.take(value_bytes)?)?;
+        fields += 1;
         zipmap.take(usize::from(unused))?;
     }
-    let counted = count == LONG || usize::from(count) * 2 == elements.len();
-    if !counted || !zipmap.is_empty() { Err(Format) } else { Ok(elements) }
+    let counted = count == LONG || usize::from(count) == fields;
+    if !counted || !zipmap.is_empty() { Err(Format) } else { Ok(()) }
 }
 
 fn length(first: u8, rest: &mut Reader) -> Result<usize, DecodeError> {

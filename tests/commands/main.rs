@@ -3,6 +3,7 @@
 mod bulk_removal;
 mod compatibility;
 mod differential;
+mod dumps;
 mod events;
 mod info_fields;
 mod lua;
@@ -11,4 +12,5 @@ mod programs;
 mod read_ahead;
 mod scripts;
 mod sessions;
+mod streams;
 mod support;

@@ -5,15 +5,17 @@ use resp::Reply;
 
 use crate::command::collection::check_elements;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, check_pair, integer, integer_argument, is};
+use crate::command::parse::{
+    NOT_AN_INTEGER, PAIR_BYTES_LIMIT, SYNTAX, check_pair, integer, integer_argument, is,
+};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
     Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
 use crate::command::stream;
 use crate::keyspace::tree::Found;
-use crate::keyspace::{Keyspace, LogClock, ReadError, Stored, Type, View};
-use crate::rdb::{self, Checksum, Dump, Field, Value};
+use crate::keyspace::{HashField, Keyspace, LogClock, ReadError, Stored, Type, V1, V2, View};
+use crate::rdb::{self, Checksum, DecodeError, Dump, Field, Rules, Value};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -50,34 +52,92 @@ pub static COMMANDS: &[Spec] = &[
 /// Up to this one nodes from before an upgrade read dumps.
 const VERSION_MAX_BEFORE: u16 = 12;
 
-fn dump(view: &View, args: &[Bytes]) -> Outcome {
-    let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
-    Ok(Reply::Bulk(rdb::encode(&value_of(view, &stored)?)))
+/// The rules before cluster version 2. Those versions had no limit on elements, but a payload above this one took
+/// more than 2 GiB of memory on every node and at every restart.
+const RULES_BEFORE_V2: Rules = Rules { elements_max: 20_000_000, reads_new_streams: false };
+
+/// The longest argument that a server accepts, and so the longest payload that RESTORE can get.
+const PAYLOAD_BYTES_MAX: usize = PAIR_BYTES_LIMIT + (64 << 10);
+
+/// From cluster version 2 on, DUMP refuses a value that RESTORE would refuse. This stops it early.
+pub(in crate::command) struct Payload {
+    is_limited: bool,
+    /// A lower bound of the payload's size.
+    bytes: usize,
 }
 
-fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
+impl Payload {
+    /// Counts a string that the payload will contain.
+    pub fn add(&mut self, string: &[u8]) {
+        // A short string may be a number, which takes fewer bytes.
+        self.bytes += if string.len() > 11 { string.len() } else { 1 };
+    }
+
+    /// Whether the payload may still fit.
+    pub fn fits(&self) -> bool {
+        !self.is_limited || self.bytes <= PAYLOAD_BYTES_MAX
+    }
+
+    /// Refuses a payload that does not fit.
+    pub fn check(&self) -> Result<(), Reply> {
+        match self.fits() {
+            true => Ok(()),
+            false => Err(too_large_to_dump(&format!("{PAYLOAD_BYTES_MAX} bytes"))),
+        }
+    }
+}
+
+/// Returns DUMP's error for a value above this limit of RESTORE.
+pub(in crate::command) fn too_large_to_dump(limit: &str) -> Reply {
+    Reply::error(format!(
+        "ERR the value is too large for DUMP: RESTORE accepts at most {limit}; read the value in parts instead"
+    ))
+}
+
+fn dump(view: &View, args: &[Bytes]) -> Outcome {
+    let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
+    let mut payload = Payload { is_limited: view.is_at_least(V2), bytes: 0 };
+    let value = value_of(view, &stored, &mut payload)?;
+    payload.check()?;
+    let dump = rdb::encode(&value);
+    Payload { bytes: dump.len(), ..payload }.check()?;
+    Ok(Reply::Bulk(dump))
+}
+
+/// Returns the value of a key, or a part of it if `payload` does not fit afterwards.
+fn value_of(view: &View, stored: &Stored, payload: &mut Payload) -> Result<Value, Failure> {
     let kind = stored.header.kind;
     if kind == Type::String {
         return Ok(Value::String(stored.content()));
     }
     let elements = view.elements(stored)?;
+    // Within the limit on bytes, only a list of empty strings can have too many elements.
+    let elements_max = Rules::NEWEST.elements_max;
+    if payload.is_limited && elements.count() > elements_max {
+        return Err(too_large_to_dump(&format!("{elements_max} elements")).into());
+    }
     if kind == Type::Stream {
-        return Ok(Value::Stream(stream::dump::value_of(view, &elements)?));
+        return Ok(Value::Stream(stream::dump::value_of(view, &elements, payload)?));
     }
     if kind == Type::SortedSet {
         let mut members = Vec::new();
         elements.scan_scored(0, false, &mut |member, score| {
             view.answer(member.len())?;
+            payload.add(&member);
             members.push((member, score));
-            Ok(true)
+            Ok(payload.fits())
         })?;
         return Ok(Value::SortedSet(members));
     }
     let mut all = Vec::new();
     elements.scan(0, false, &mut |found| {
         view.answer(found.name.len() + found.value.len())?;
+        payload.add(&found.name);
+        if kind == Type::Hash {
+            payload.add(&found.value);
+        }
         all.push(found);
-        Ok(true)
+        Ok(payload.fits())
     })?;
     let all = all.into_iter();
     Ok(match kind {
@@ -97,9 +157,9 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     })
 }
 
-/// The value in a dump. Until the cluster is `upgraded`, nodes of the version before apply the same entry by its
-/// rules, and know strings only.
-fn load(dump: &Bytes, upgraded: bool) -> Result<Value, Reply> {
+/// Returns the value in a dump, by the rules of the cluster's version. Version 0 knows strings only.
+fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply> {
+    let upgraded = is_at_least(V1);
     let wrong = || Reply::error("ERR DUMP payload version or checksum are wrong");
     let dump = Dump::open(dump).ok_or_else(wrong)?;
     let taken = match upgraded {
@@ -109,11 +169,25 @@ fn load(dump: &Bytes, upgraded: bool) -> Result<Value, Reply> {
     if !taken {
         return Err(wrong());
     }
-    match dump.value() {
+    if is_at_least(V2) {
+        return dump.value(Rules::NEWEST).map_err(refusal);
+    }
+    match dump.value(RULES_BEFORE_V2) {
         Ok(value @ Value::String(_)) => Ok(value),
         Ok(value) if upgraded => Ok(value),
         _ => Err(Reply::error("ERR Bad data format")),
     }
+}
+
+/// Returns Redis' error for a payload that cannot be read, followed by the reason.
+fn refusal(error: DecodeError) -> Reply {
+    let reason = match error {
+        DecodeError::Format => "the payload is truncated or malformed".to_owned(),
+        DecodeError::TooLarge => "the payload decompresses to more than 64 MiB".to_owned(),
+        DecodeError::Unsupported(kind) => format!("values of type {kind} are not supported"),
+        other => other.to_string(),
+    };
+    Reply::error(format!("ERR Bad data format: {reason}"))
 }
 
 /// How long the string in a dump can be; 0: no longer than the dump.
@@ -184,7 +258,7 @@ fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
         return Err(Reply::error("BUSYKEY Target key name already exists.").into());
     }
     let deadline_ms = call.deadline_ms(keyspace.clock())?;
-    let value = load(call.dump, keyspace.is_at_least(crate::keyspace::V1))?;
+    let value = load(call.dump, |version| keyspace.is_at_least(version))?;
     if let Value::String(value) = &value {
         check_pair(call.key, value.len())?;
         keyspace.put_string(call.key, value, deadline_ms, old.as_ref())?;
@@ -207,37 +281,33 @@ fn put_collection(keyspace: &mut Keyspace, key: &Bytes, value: &Value) -> Result
         Value::List(elements) => {
             check_elements(elements)?;
             let mut list = keyspace.replacement(key, Type::List)?;
-            for element in elements {
-                list.insert(list.count(), element)?;
-            }
+            list.load_list(elements)?;
             list.finish()?;
         }
         Value::Set(members) => {
             check_elements(members)?;
             let mut set = keyspace.replacement(key, Type::Set)?;
-            for member in members {
-                set.set(member, &[])?;
-            }
+            set.load_set(members)?;
             set.finish()?;
         }
         Value::Hash(fields) => {
             fields.iter().try_for_each(|field| check_pair(&field.name, field.value.len()))?;
             let clock = keyspace.clock();
             let mut hash = keyspace.replacement(key, Type::Hash)?;
-            for Field { name, value, deadline_ms } in fields {
-                hash.set(name, value)?;
-                if *deadline_ms != 0 {
-                    hash.set_deadline(name, clock.at_real_ms(*deadline_ms).max(1))?;
-                }
-            }
+            hash.load_hash(fields.len(), |at| {
+                let Field { name, value, deadline_ms } = &fields[at];
+                let deadline_ms = match *deadline_ms {
+                    0 => 0,
+                    deadline_ms => clock.at_real_ms(deadline_ms).max(1),
+                };
+                HashField { name, value, deadline_ms }
+            })?;
             hash.finish()?;
         }
         Value::SortedSet(members) => {
             check_elements(members.iter().map(|(member, _)| member))?;
             let mut set = keyspace.replacement(key, Type::SortedSet)?;
-            for (member, score) in members {
-                set.set_score(member, *score)?;
-            }
+            set.load_sorted_set(members)?;
             set.finish()?;
         }
         Value::Stream(value) => stream::dump::put(keyspace, key, value)?,
@@ -258,7 +328,7 @@ mod tests {
 
     #[test]
     fn what_is_damaged_is_refused_and_any_version_is_read() {
-        let text = |dump: Bytes| match load(&dump, true) {
+        let text = |dump: Bytes| match load(&dump, |it| it <= V1) {
             Err(Reply::Error(text)) => text.into_owned(),
             other => panic!("{other:?}"),
         };
@@ -266,12 +336,12 @@ mod tests {
         // Redis 8 and Valkey 9.
         for version in [13, 14, 80] {
             let dump = sealed(b"\x00\x03abc", version);
-            assert_eq!(load(&dump, true), Ok(Value::String("abc".into())));
-            assert!(load(&dump, false).is_err(), "as nodes of the version before");
+            assert_eq!(load(&dump, |_| true), Ok(Value::String("abc".into())));
+            assert!(load(&dump, |_| false).is_err(), "as nodes of the version before");
         }
         let mut zeroed = sealed(b"\x00\x03abc", 9).to_vec();
         zeroed[7..].fill(0);
-        assert_eq!(load(&zeroed.clone().into(), false), Ok(Value::String("abc".into())));
+        assert_eq!(load(&zeroed.clone().into(), |_| false), Ok(Value::String("abc".into())));
         assert_eq!(text(zeroed.into()), wrong);
         assert_eq!(text(Bytes::from_static(b"short")), wrong);
         let mut flipped = sealed(b"\x00\x03abc", 9).to_vec();

@@ -10,9 +10,10 @@ use crate::command::apply::{HALF_DONE, NOT_COUNTED};
 use crate::command::connection::Connection;
 use crate::command::outcome::{Failure, Read, run_read};
 use crate::command::parse::{NOT_AN_INTEGER, command_bytes, integer, parse_db, shown, wrong_arity};
-use crate::command::spec::{Behaviour, Flag, Group, Kind, Spec};
+use crate::command::spec::{Behaviour, Flag, Kind, Spec};
+use crate::command::stream::reading::blocks_in_v1;
 use crate::command::table;
-use crate::keyspace::{Allowance, Keyspace, LogClock, ScriptLimits, View};
+use crate::keyspace::{Allowance, Keyspace, LogClock, ScriptLimits, V2, View};
 use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
@@ -24,7 +25,7 @@ const STEP_COST: u64 = 25;
 const DELETED_ROW_COST: u64 = 2;
 
 /// The row of a command that a script may call.
-fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
+fn find(args: &[Bytes], is_v2: bool) -> Result<&'static Spec, Reply> {
     let spec = table::find_call(args);
     let spec = spec.ok_or_else(|| Reply::error(UNKNOWN))?;
     if !spec.more.subcommands.is_empty() && args.len() > 1 {
@@ -38,7 +39,7 @@ fn find(args: &[Bytes]) -> Result<&'static Spec, Reply> {
     if spec.has(Flag::NoScript) || spec.does(Behaviour::AnswersLater) {
         return Err(Reply::error(NOT_ALLOWED));
     }
-    if spec.group == Group::Stream && spec.waits(args).is_some() {
+    if !is_v2 && blocks_in_v1(spec, args) {
         let name = shown(&args[0]);
         return Err(Reply::error(format!(
             "ERR {name} command is not allowed with BLOCK option from scripts"
@@ -212,7 +213,7 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        let spec = match find(&args) {
+        let spec = match find(&args, self.keyspace.is_at_least(V2)) {
             Ok(spec) => spec,
             Err(reply) => return Ok(reply),
         };
@@ -319,7 +320,7 @@ impl Host for OnView<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        let spec = match find(&args) {
+        let spec = match find(&args, self.view.is_at_least(V2)) {
             Ok(spec) => spec,
             Err(reply) => return Ok(reply),
         };

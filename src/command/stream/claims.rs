@@ -3,8 +3,11 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::{bytes_of, entry_reply, first_id, id_argument, id_reply, now_ms, stream_and_group};
-use crate::command::collection::{Work, check_elements};
+use super::delivery::Delivery;
+use super::{
+    bytes_of, counted_up, entry_reply, first_id, id_argument, id_reply, now_ms, stream_and_group,
+};
+use crate::command::collection::check_elements;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::CHANGE;
@@ -117,12 +120,12 @@ fn see(
 }
 
 /// An entry as the caller wants it.
-fn answer(id: StreamId, fields: Vec<Bytes>, just_id: bool, work: &mut Work) -> Outcome {
+fn answer(id: StreamId, fields: Vec<Bytes>, just_id: bool, delivery: &mut Delivery) -> Outcome {
     if just_id {
         return Ok(id_reply(id));
     }
     let entry = (id, fields);
-    work.change(bytes_of(&entry))?;
+    delivery.add(bytes_of(&entry))?;
     Ok(entry_reply(entry))
 }
 
@@ -131,6 +134,7 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
     let (key, [group_name, consumer]) = (call.key.expect("it was parsed"), call.names) else {
         unreachable!("two names were parsed")
     };
+    let mut delivery = Delivery::new(keyspace);
     let (mut stream, mut group) = stream_and_group(keyspace, key, group_name)?;
     if call.last > group.last {
         group.last = call.last;
@@ -141,9 +145,12 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
         (_, Some(time_ms)) => time_ms.min(now_ms),
         _ => now_ms,
     };
-    let (mut replies, mut work) = (Vec::new(), Work::new());
+    let mut replies = Vec::new();
     for id in call.ids {
-        work.change(consumer.len())?;
+        if delivery.is_full() && !replies.is_empty() {
+            break;
+        }
+        delivery.add(consumer.len())?;
         let before = stream.pending(group, id)?;
         let Some(fields) = stream.entry(id)? else {
             // It was deleted: nobody can acknowledge it.
@@ -158,10 +165,11 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
             continue;
         }
         let deliveries = before.as_ref().map_or(1, |before| before.deliveries);
-        let deliveries = call.deliveries.unwrap_or(deliveries + u64::from(!call.just_id));
+        let deliveries =
+            call.deliveries.unwrap_or(counted_up(&stream, deliveries, u64::from(!call.just_id)));
         let pending = Pending { id, consumer: consumer.clone(), delivered_ms, deliveries };
         stream.put_pending(group, &pending, before.as_ref())?;
-        replies.push(answer(id, fields, call.just_id, &mut work)?);
+        replies.push(answer(id, fields, call.just_id, &mut delivery)?);
     }
     see(&mut stream, group, consumer, (now_ms, !replies.is_empty()))?;
     stream.finish()?;
@@ -202,8 +210,9 @@ impl<'a> AutoClaim<'a> {
 fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
     let now_ms = now_ms(keyspace);
     let [group_name, consumer] = call.names else { unreachable!("two names were parsed") };
+    let mut delivery = Delivery::new(keyspace);
     let (mut stream, group) = stream_and_group(keyspace, call.key, group_name)?;
-    let (mut claimed, mut deleted, mut work) = (Vec::new(), Vec::new(), Work::new());
+    let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
     let (mut left, mut looks) = (call.count, call.count.saturating_mul(LOOKS_PER_ENTRY));
     let mut next = Some(call.first);
     let cursor = loop {
@@ -216,12 +225,12 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
         }
         let Some(before) = found else { break StreamId::MIN };
         let id = before.id;
-        if left == 0 || looks == 0 {
+        if left == 0 || looks == 0 || delivery.is_full() {
             break id;
         }
         looks -= 1;
         next = id.next();
-        work.change(consumer.len())?;
+        delivery.add(consumer.len())?;
         let Some(fields) = stream.entry(id)? else {
             stream.delete_pending(group, &before)?;
             deleted.push(id_reply(id));
@@ -231,11 +240,11 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
         if now_ms.saturating_sub(before.delivered_ms) < call.idle_ms_min {
             continue;
         }
-        let deliveries = before.deliveries + u64::from(!call.just_id);
+        let deliveries = counted_up(&stream, before.deliveries, u64::from(!call.just_id));
         let consumer = consumer.clone();
         let pending = Pending { id, consumer, delivered_ms: now_ms, deliveries };
         stream.put_pending(group, &pending, Some(&before))?;
-        claimed.push(answer(id, fields, call.just_id, &mut work)?);
+        claimed.push(answer(id, fields, call.just_id, &mut delivery)?);
         left -= 1;
     };
     see(&mut stream, group, consumer, (now_ms, !claimed.is_empty()))?;

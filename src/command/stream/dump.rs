@@ -1,23 +1,35 @@
 //! Streams as DUMP writes them and RESTORE takes them.
 
 use bytes::Bytes;
+use resp::Reply;
 
 use crate::command::collection::{Work, check_elements};
+use crate::command::generic::dump::{Payload, too_large_to_dump};
 use crate::command::outcome::Failure;
 use crate::keyspace::{
-    Collection, Consumer, Elements, Keyspace, Pending, ReadError, ReadStream, StreamGroup,
-    StreamId, StreamState, Type, View,
+    COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Pending, ReadError, ReadStream,
+    StreamGroup, StreamId, StreamState, Type, V2, View,
 };
 use crate::rdb;
 
+/// The most that a restored stream may take, see [`expanded_bytes`]. All nodes must have the same number.
+const EXPANDED_BYTES_MAX: usize = 128 << 20;
+const EXPANDED_LIMIT: &str = "128 MiB of stream entries, groups and pending entries";
+
 /// All that there is to know of a stream.
-pub fn value_of(view: &View, stream: &Elements) -> Result<rdb::Stream, Failure> {
+pub(in crate::command) fn value_of(
+    view: &View,
+    stream: &Elements,
+    payload: &mut Payload,
+) -> Result<rdb::Stream, Failure> {
     let (state, mut entries) = (stream.state()?, Vec::new());
     stream.range(StreamId::MIN..=StreamId::MAX, false, &mut |(id, fields)| {
         view.answer(bytes_of(&fields))?;
+        fields.iter().skip(1).step_by(2).for_each(|value| payload.add(value));
         entries.push((id.number(), fields));
-        Ok(true)
+        Ok(payload.fits())
     })?;
+    payload.check()?;
     let mut groups = Vec::new();
     for (name, group) in stream.groups()? {
         view.answer(name.len())?;
@@ -26,17 +38,36 @@ pub fn value_of(view: &View, stream: &Elements) -> Result<rdb::Stream, Failure> 
         groups.push(rdb::Group {
             name,
             last: group.last.number(),
-            read: group.read,
+            read: group.read.map(|read| counter(view, read)),
             consumers: consumers.collect::<Result<_, ReadError>>()?,
         });
     }
-    Ok(rdb::Stream {
+    let value = rdb::Stream {
         entries,
         last: state.last.number(),
         deleted: state.deleted.number(),
-        added: state.added,
+        added: counter(view, state.added),
         groups,
-    })
+    };
+    if view.is_at_least(V2) && expanded_bytes(&value) > EXPANDED_BYTES_MAX {
+        return Err(too_large_to_dump(EXPANDED_LIMIT).into());
+    }
+    Ok(value)
+}
+
+/// Returns a counter as a dump can hold it. Cluster version 1 let counters grow past that.
+fn counter(view: &View, count: u64) -> u64 {
+    if view.is_at_least(V2) { count.min(COUNTER_MAX) } else { count }
+}
+
+/// Returns the size of a stream's records, each with 64 bytes of overhead. It can be far above the dump's, which has the
+/// field names once for many entries, and a consumer's name once for all its pending entries.
+fn expanded_bytes(value: &rdb::Stream) -> usize {
+    let consumers = value.groups.iter().flat_map(|group| &group.consumers);
+    let names = consumers.flat_map(|it| std::iter::repeat_n(it.name.len(), 1 + it.pending.len()));
+    let entries = value.entries.iter().map(|(_, fields)| bytes_of(fields));
+    let groups = value.groups.iter().map(|group| group.name.len());
+    entries.chain(groups).chain(names).map(|size| size + 64).sum()
 }
 
 fn bytes_of(fields: &[Bytes]) -> usize {
@@ -54,22 +85,32 @@ fn consumer_of(
     stream.all_pending(group, Some(&name), StreamId::MIN, &mut |pending| {
         view.answer(0)?;
         let Pending { id, delivered_ms, deliveries, .. } = pending;
-        all.push(rdb::Pending { id: id.number(), delivered_ms, deliveries });
+        all.push(rdb::Pending {
+            id: id.number(),
+            delivered_ms,
+            deliveries: counter(view, deliveries),
+        });
         Ok(true)
     })?;
     Ok(rdb::Consumer { name, seen_ms, active_ms, pending: all })
 }
 
-/// Sets a key to a stream. Few bytes of a dump can stand for many here: names of fields are there once for many
-/// entries, those of consumers for all that is pending.
+/// Sets a key to a stream.
 pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
-    let mut work = Work::new();
-    let mut stream = keyspace.replacement(key, Type::Stream)?;
-    for (id, fields) in &value.entries {
-        check_elements(fields)?;
-        work.change(bytes_of(fields))?;
-        stream.append(StreamId::of_number(*id), fields)?;
+    // Cluster version 1 has a lower limit, which it checks record by record.
+    let mut work = (!keyspace.is_at_least(V2)).then(Work::new);
+    if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
+        let text =
+            format!("ERR Bad data format: the payload expands to more than {EXPANDED_LIMIT}");
+        return Err(Reply::error(text).into());
     }
+    let mut charge = |bytes| work.as_mut().map_or(Ok(()), |work| work.change(bytes));
+    let mut stream = keyspace.replacement(key, Type::Stream)?;
+    for (_, fields) in &value.entries {
+        check_elements(fields)?;
+        charge(bytes_of(fields))?;
+    }
+    stream.load_entries(&value.entries)?;
     stream.put_state(StreamState {
         last: StreamId::of_number(value.last),
         deleted: StreamId::of_number(value.deleted),
@@ -77,7 +118,7 @@ pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(
         next_group: value.groups.len() as u32,
     })?;
     for (number, group) in (0..).zip(&value.groups) {
-        put_group(&mut stream, number, group, &mut work)?;
+        put_group(&mut stream, number, group, &mut charge)?;
     }
     stream.tell_groups();
     Ok(stream.finish()?)
@@ -87,19 +128,19 @@ fn put_group(
     stream: &mut Collection,
     number: u32,
     value: &rdb::Group,
-    work: &mut Work,
+    charge: &mut impl FnMut(usize) -> Result<(), Reply>,
 ) -> Result<(), Failure> {
     let group = StreamGroup { number, last: StreamId::of_number(value.last), read: value.read };
     check_elements([&value.name])?;
-    work.change(value.name.len())?;
+    charge(value.name.len())?;
     stream.put_group(&value.name, group)?;
     for rdb::Consumer { name, seen_ms, active_ms, pending } in &value.consumers {
         check_elements([name])?;
-        work.change(name.len())?;
+        charge(name.len())?;
         let consumer = Consumer { seen_ms: *seen_ms, active_ms: *active_ms };
         stream.put_consumer(group, name, consumer)?;
         for rdb::Pending { id, delivered_ms, deliveries } in pending {
-            work.change(name.len())?;
+            charge(name.len())?;
             let pending = Pending {
                 id: StreamId::of_number(*id),
                 consumer: name.clone(),

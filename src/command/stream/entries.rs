@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::trimming::Options;
+use super::trimming::{Options, PASSED_OVER_MAX};
 use super::{
-    INVALID_ID, bytes_of, entry_reply, first_id, id_argument, id_reply, last_id, now_ms, stream,
+    INVALID_ID, bytes_of, counted_up, entry_reply, first_id, id_argument, id_reply, last_id,
+    now_ms, stream,
 };
 use crate::command::collection::{check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
@@ -159,11 +160,11 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
     let mut stream = collection(keyspace, call.key, Type::Stream)?;
     let mut state = stream.state()?;
     let id = call.id(state.last, now_ms)?;
-    state = StreamState { last: id, added: state.added + 1, ..state };
+    state = StreamState { last: id, added: counted_up(&stream, state.added, 1), ..state };
     stream.append(id, call.fields)?;
     stream.note("xadd");
     if let Some(trimming) = call.options.trimming
-        && trimming.apply(&mut stream, state.added)? > 0
+        && trimming.apply(&mut stream, state.added, PASSED_OVER_MAX)? > 0
     {
         stream.note("xtrim");
     }

@@ -13,8 +13,8 @@ use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::{CHANGE_UNSEEN, DROP, INSERT, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{
-    Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId, Type,
-    View,
+    Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
+    StreamState, Type, V2, View,
 };
 
 /// The rows of this file.
@@ -213,6 +213,11 @@ impl<'a> SetGroup<'a> {
         Ok(call)
     }
 
+    /// Returns ENTRIESREAD. From cluster version 2 on, a group cannot have read more entries than were added.
+    fn entries_read(&self, stream: &Collection, state: &StreamState) -> Option<u64> {
+        self.read.map(|read| if stream.is_at_least(V2) { read.min(state.added) } else { read })
+    }
+
     fn parse_create(args: &'a [Bytes]) -> Result<SetGroup<'a>, Reply> {
         SetGroup::parse(args, true)
     }
@@ -238,7 +243,10 @@ fn create(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     let (number, last) = (state.next_group, call.last.unwrap_or(state.last));
     state.next_group += 1;
     stream.put_state(state)?;
-    stream.put_group(call.group, StreamGroup { number, last, read: call.read })?;
+    stream.put_group(
+        call.group,
+        StreamGroup { number, last, read: call.entries_read(&stream, &state) },
+    )?;
     stream.finish_as("xgroup-create")?;
     Ok(Reply::OK)
 }
@@ -262,8 +270,9 @@ pub(super) fn no_such_group(key: &[u8], group: &[u8]) -> Reply {
 
 fn set_id(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     let (mut stream, group) = of_xgroup(keyspace, call.key, call.group)?;
-    let last = call.last.unwrap_or(stream.state()?.last);
-    stream.put_group(call.group, StreamGroup { last, read: call.read, ..group })?;
+    let state = stream.state()?;
+    let (last, read) = (call.last.unwrap_or(state.last), call.entries_read(&stream, &state));
+    stream.put_group(call.group, StreamGroup { last, read, ..group })?;
     stream.tell_groups();
     stream.finish_as("xgroup-setid")?;
     Ok(Reply::OK)
@@ -296,6 +305,21 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     if stream.consumer(group, name)?.is_none() {
         return Ok(Reply::Integer(0));
     }
+    let deleted = match stream.is_at_least(V2) {
+        true => stream.delete_all_pending(group, name)?,
+        false => delete_pending_singly(&mut stream, group, name)?,
+    };
+    stream.delete_consumer(group, name)?;
+    stream.finish_as("xgroup-delconsumer")?;
+    Ok(Reply::Integer(deleted as i64))
+}
+
+/// Deletes a consumer's pending entries by the rules of cluster version 1, and returns their number.
+fn delete_pending_singly(
+    stream: &mut Collection,
+    group: StreamGroup,
+    name: &[u8],
+) -> Result<u64, Failure> {
     let (mut all, mut work, mut refused) = (Vec::new(), Work::new(), Ok(()));
     stream.all_pending(group, Some(name), StreamId::MIN, &mut |pending| {
         refused = work.change(name.len());
@@ -306,9 +330,7 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     for pending in &all {
         stream.delete_pending(group, pending)?;
     }
-    stream.delete_consumer(group, name)?;
-    stream.finish_as("xgroup-delconsumer")?;
-    Ok(Reply::Integer(all.len() as i64))
+    Ok(all.len() as u64)
 }
 
 fn acknowledge(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {

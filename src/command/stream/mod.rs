@@ -2,6 +2,7 @@
 
 pub mod claims;
 pub mod deleting;
+mod delivery;
 pub mod dump;
 pub mod entries;
 pub mod groups;
@@ -15,7 +16,9 @@ use resp::Reply;
 
 use crate::command::collection::collection;
 use crate::command::outcome::Failure;
-use crate::keyspace::{Collection, Entry, Keyspace, ReadStream, StreamGroup, StreamId, Type, View};
+use crate::keyspace::{
+    COUNTER_MAX, Collection, Entry, Keyspace, ReadStream, StreamGroup, StreamId, Type, V2, View,
+};
 
 const INVALID_ID: Reply = Reply::Error(std::borrow::Cow::Borrowed(
     "ERR Invalid stream ID specified as stream command argument",
@@ -78,6 +81,11 @@ fn entry_reply((id, fields): Entry) -> Reply {
 /// What an entry takes in a reply.
 fn bytes_of((_, fields): &Entry) -> usize {
     fields.iter().map(|field| field.len() + 64).sum()
+}
+
+/// Adds to a count of entries or deliveries. From cluster version 2 on it stops at the highest value of a reply.
+fn counted_up(stream: &Collection, count: u64, more: u64) -> u64 {
+    if stream.is_at_least(V2) { (count + more).min(COUNTER_MAX) } else { count + more }
 }
 
 /// A stream that is there, to change it.

@@ -3,8 +3,12 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::{bytes_of, entry_reply, id_argument, id_reply, no_group, now_ms, now_ms_of};
-use crate::command::collection::{Work, collection, elements};
+use super::delivery::Delivery;
+use super::{
+    INVALID_ID, bytes_of, counted_up, entry_reply, id_argument, id_reply, no_group, now_ms,
+    now_ms_of,
+};
+use crate::command::collection::{collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::READ;
@@ -13,7 +17,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
-    StreamState, Type, View,
+    StreamState, Type, V2, View,
 };
 use crate::planted::{Bug, plants};
 
@@ -58,6 +62,9 @@ const fn keys_behind(start: usize) -> KeySpec {
 /// A poll that finds nothing is written down as a sign of its consumer's life, but not more often than this.
 const SEEN_EVERY_MS: u64 = 50;
 
+/// A consumer's history is looked up in batches of this many entries, since few of them may fit the reply.
+const HISTORY_BATCH: usize = 1024;
+
 /// Where to read on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum From {
@@ -65,8 +72,19 @@ enum From {
     Id(StreamId),
     /// `$`: behind all that is there.
     Last,
+    /// `+`: the last entry.
+    LastEntry,
     /// `>`: what no consumer has been given.
     New,
+}
+
+/// Which command's arguments are parsed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Read,
+    /// XREAD at cluster version 1, which does not know `+`.
+    ReadInV1,
+    Group,
 }
 
 struct Call<'a> {
@@ -80,14 +98,15 @@ struct Call<'a> {
 
 impl<'a> Call<'a> {
     fn parse(args: &'a [Bytes]) -> Result<Call<'a>, Reply> {
-        Call::parse_as(args, false)
+        Call::parse_as(args, Syntax::Read)
     }
 
     fn parse_for_group(args: &'a [Bytes]) -> Result<Call<'a>, Reply> {
-        Call::parse_as(args, true)
+        Call::parse_as(args, Syntax::Group)
     }
 
-    fn parse_as(args: &'a [Bytes], for_group: bool) -> Result<Call<'a>, Reply> {
+    fn parse_as(args: &'a [Bytes], syntax: Syntax) -> Result<Call<'a>, Reply> {
+        let for_group = syntax == Syntax::Group;
         let (keys, from) = (&args[..0], Vec::new());
         let mut call =
             Call { group: None, count: usize::MAX, timeout: None, no_ack: false, keys, from };
@@ -103,7 +122,7 @@ impl<'a> Call<'a> {
                 call.count = if count > 0 { count as usize } else { usize::MAX };
                 at += 2;
             } else if is(option, "STREAMS") && more > 0 {
-                return call.parse_streams(&args[at + 1..], for_group);
+                return call.parse_streams(&args[at + 1..], syntax);
             } else if is(option, "GROUP") && more > 1 {
                 only_for_groups("GROUP", for_group)?;
                 call.group = Some((&args[at + 1], &args[at + 2]));
@@ -119,7 +138,8 @@ impl<'a> Call<'a> {
         Err(SYNTAX)
     }
 
-    fn parse_streams(mut self, streams: &'a [Bytes], for_group: bool) -> Result<Self, Reply> {
+    fn parse_streams(mut self, streams: &'a [Bytes], syntax: Syntax) -> Result<Self, Reply> {
+        let for_group = syntax == Syntax::Group;
         if !streams.len().is_multiple_of(2) {
             let (name, sign) = if for_group { ("xreadgroup", '>') } else { ("xread", '$') };
             return Err(Reply::error(format!(
@@ -143,6 +163,8 @@ impl<'a> Call<'a> {
                         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
                     ));
                 }
+                b"+" if syntax != Syntax::Read => return Err(INVALID_ID),
+                b"+" => From::LastEntry,
                 b"$" => From::Last,
                 b">" => From::New,
                 id => From::Id(id_argument(id, 0)?),
@@ -170,12 +192,20 @@ fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
 /// Only for what is new.
 fn waits(args: &[Bytes]) -> Option<Waits<'_>> {
     let for_group = is(&args[0], "XREADGROUP");
-    let call = Call::parse_as(args, for_group).ok()?;
+    let call = Call::parse_as(args, if for_group { Syntax::Group } else { Syntax::Read }).ok()?;
     if for_group && call.from.iter().any(|from| *from != From::New) {
         return None;
     }
     let sharing = call.group.map_or(Sharing::Readers, |(group, _)| Sharing::Group(group.clone()));
     Some(Waits { keys: call.keys, timeout: call.timeout?, timeout_ms, sharing })
+}
+
+/// Whether cluster version 1 refuses this call in a script because it would block. Later versions run it without
+/// blocking.
+pub fn blocks_in_v1(spec: &Spec, args: &[Bytes]) -> bool {
+    spec.group == Group::Stream
+        && spec.waits(args).is_some()
+        && (spec.is_write() || Call::parse_as(args, Syntax::ReadInV1).is_ok())
 }
 
 /// XREAD's arguments with the last id instead of each `$`, so that whoever waits misses nothing.
@@ -198,17 +228,22 @@ pub fn with_last_ids(view: &View, args: &[Bytes]) -> Result<Vec<Bytes>, Failure>
 }
 
 fn read(view: &View, args: &[Bytes]) -> Outcome {
-    let call = Call::parse(args)?;
+    let syntax = if view.is_at_least(V2) { Syntax::Read } else { Syntax::ReadInV1 };
+    let call = Call::parse_as(args, syntax)?;
     let mut answers = Vec::new();
     for (key, from) in call.keys.iter().zip(&call.from) {
         let Some(stream) = elements(view, key, Type::Stream)? else { continue };
-        let From::Id(after) = from else { continue };
-        let Some(first) = after.next() else { continue };
+        let (first, last_only) = match from {
+            From::Id(after) => (after.next(), false),
+            From::LastEntry => (Some(StreamId::MIN), true),
+            From::Last | From::New => continue,
+        };
+        let Some(first) = first else { continue };
         let mut found = Vec::new();
-        stream.range(first..=StreamId::MAX, false, &mut |entry| {
+        stream.range(first..=StreamId::MAX, last_only, &mut |entry| {
             view.answer(bytes_of(&entry))?;
             found.push(entry_reply(entry));
-            Ok(found.len() < call.count)
+            Ok(found.len() < call.count && !last_only)
         })?;
         if !found.is_empty() {
             answers.push((Reply::Bulk(key.clone()), Reply::Array(found)));
@@ -260,14 +295,18 @@ fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
             return Err(no_group_to_read(key, group_name).into());
         }
     }
-    let (now_ms, mut work, mut answers) = (now_ms(keyspace), Work::new(), Vec::new());
+    let (now_ms, mut answers) = (now_ms(keyspace), Vec::new());
+    let mut delivery = Delivery::new(keyspace);
     for (key, from) in call.keys.iter().zip(&call.from) {
+        if delivery.is_exhausted() {
+            break;
+        }
         let mut stream = collection(keyspace, key, Type::Stream)?;
         let group = stream.group(group_name)?.expect("it was there just now");
         let mut reader = Reader { stream: &mut stream, group, call: &call, now_ms };
         let found = match from {
-            From::Id(after) => Some(reader.history(*after, &mut work)?),
-            _ => Some(reader.new_entries(&mut work)?).filter(|found| !found.is_empty()),
+            From::Id(after) => Some(reader.history(*after, &mut delivery)?),
+            _ => Some(reader.new_entries(&mut delivery)?).filter(|found| !found.is_empty()),
         };
         stream.finish()?;
         if let Some(found) = found {
@@ -296,46 +335,52 @@ impl Reader<'_, '_, '_, '_> {
     }
 
     /// What the consumer has not acknowledged, again.
-    fn history(&mut self, after: StreamId, work: &mut Work) -> Result<Vec<Reply>, Failure> {
+    fn history(&mut self, after: StreamId, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
         let (_, name) = self.call.group.expect("it was parsed for a group");
         self.see(false)?;
-        let (mut all, mut replies) = (Vec::new(), Vec::new());
-        let Some(first) = after.next() else { return Ok(replies) };
-        let mut refused = Ok(());
-        self.stream.all_pending(self.group, Some(name), first, &mut |pending| {
-            refused = work.change(name.len());
-            all.push(pending);
-            Ok(all.len() < self.call.count && refused.is_ok())
-        })?;
-        refused?;
-        for pending in all {
-            let id = pending.id;
-            let Some(fields) = self.stream.entry(id)? else {
-                replies.push(Reply::Array(vec![id_reply(id), Reply::NullArray]));
-                continue;
-            };
-            let entry = (id, fields);
-            work.change(bytes_of(&entry))?;
-            let again = Pending {
-                delivered_ms: self.now_ms,
-                deliveries: pending.deliveries + 1,
-                ..pending.clone()
-            };
-            self.stream.put_pending(self.group, &again, Some(&pending))?;
-            replies.push(entry_reply(entry));
+        let batch_max = if self.stream.is_at_least(V2) { HISTORY_BATCH } else { usize::MAX };
+        let (mut next, mut replies) = (after.next(), Vec::new());
+        while let Some(first) = next.filter(|_| replies.len() < self.call.count) {
+            let wanted = (self.call.count - replies.len()).min(batch_max);
+            let (mut batch, mut refused) = (Vec::new(), Ok(()));
+            self.stream.all_pending(self.group, Some(name), first, &mut |pending| {
+                refused = delivery.add(name.len());
+                batch.push(pending);
+                Ok(batch.len() < wanted && refused.is_ok() && !delivery.is_full())
+            })?;
+            refused?;
+            next = batch.get(wanted - 1).and_then(|last| last.id.next());
+            for pending in batch {
+                replies.push(self.deliver_again(&pending, delivery)?);
+                if delivery.is_full() {
+                    return Ok(replies);
+                }
+            }
         }
         Ok(replies)
     }
 
+    fn deliver_again(&mut self, pending: &Pending, delivery: &mut Delivery) -> Outcome {
+        let Some(fields) = self.stream.entry(pending.id)? else {
+            return Ok(Reply::Array(vec![id_reply(pending.id), Reply::NullArray]));
+        };
+        let entry = (pending.id, fields);
+        delivery.add(bytes_of(&entry))?;
+        let deliveries = counted_up(self.stream, pending.deliveries, 1);
+        let again = Pending { delivered_ms: self.now_ms, deliveries, ..pending.clone() };
+        self.stream.put_pending(self.group, &again, Some(pending))?;
+        Ok(entry_reply(entry))
+    }
+
     /// What nobody of the group has been given.
-    fn new_entries(&mut self, work: &mut Work) -> Result<Vec<Reply>, Failure> {
+    fn new_entries(&mut self, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
         let (group_name, consumer) = self.call.group.expect("it was parsed for a group");
         let (mut entries, mut refused) = (Vec::new(), Ok(()));
         if let Some(first) = self.group.last.next() {
             self.stream.range(first..=StreamId::MAX, false, &mut |entry| {
-                refused = work.change(bytes_of(&entry) + consumer.len());
+                refused = delivery.add(bytes_of(&entry) + consumer.len());
                 entries.push(entry);
-                Ok(entries.len() < self.call.count && refused.is_ok())
+                Ok(entries.len() < self.call.count && refused.is_ok() && !delivery.is_full())
             })?;
         }
         refused?;
@@ -344,8 +389,13 @@ impl Reader<'_, '_, '_, '_> {
             return Ok(Vec::new());
         }
         let state: StreamState = self.stream.state()?;
+        let counters =
+            self.stream.is_at_least(V2).then(|| self.stream.counters(state)).transpose()?;
         for (id, _) in &entries {
-            self.group.read = self.stream.read_with(&state, self.group, *id)?;
+            self.group.read = match &counters {
+                Some(counters) => counters.read_with(self.group, *id),
+                None => self.stream.read_with(&state, self.group, *id)?,
+            };
             self.group.last = *id;
             let is_forgotten = plants(Bug::GivenNotPending)
                 && entries.len() > 1

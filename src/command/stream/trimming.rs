@@ -9,7 +9,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::DROP;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, write_kind};
-use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId};
+use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, V2};
 use crate::store::StoreError;
 
 /// The rows of this file.
@@ -33,6 +33,10 @@ const ENTRIES_OF_PIECE: u64 = 100;
 /// So many pieces at once, unless LIMIT says otherwise.
 const PIECES_MAX: u64 = 100;
 
+/// With ACKED, XADD and approximate trimming stop after this many entries that a group still needs, so that a stuck
+/// consumer does not slow down every call.
+pub(super) const PASSED_OVER_MAX: usize = 10_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Threshold {
     Length(u64),
@@ -50,7 +54,12 @@ pub(super) struct Trimming {
 
 impl Trimming {
     /// Deletes them. How many there were.
-    pub fn apply(self, stream: &mut Collection, added: u64) -> Result<u64, StoreError> {
+    pub fn apply(
+        self,
+        stream: &mut Collection,
+        added: u64,
+        passed_over_max: usize,
+    ) -> Result<u64, StoreError> {
         let entries = stream.entries();
         let (count, before) = match self.threshold {
             Threshold::Length(length) => (entries.saturating_sub(length), StreamId::MAX),
@@ -58,17 +67,38 @@ impl Trimming {
         };
         let count = match self.approximate {
             None => count,
+            Some(limit) if stream.is_at_least(V2) => self.in_nodes(stream, count, limit, added)?,
             Some(limit) => self.in_pieces(count, limit, added, entries),
         };
         match self.references {
             References::Keep => {}
             References::Delete => stream.release_first(count)?,
-            References::Heed => return stream.trim_unneeded(before, count),
+            References::Heed => return stream.trim_unneeded(before, count, passed_over_max),
         }
         stream.trim(count)?;
         Ok(count)
     }
 
+    /// Returns how many of `count` entries Redis removes with `~`.
+    fn in_nodes(
+        self,
+        stream: &Collection,
+        count: u64,
+        limit: u64,
+        added: u64,
+    ) -> Result<u64, StoreError> {
+        if count == stream.entries() && count <= limit {
+            return Ok(count);
+        }
+        match self.references {
+            References::Keep => stream.whole_nodes(count.min(limit), added),
+            // Redis looks at each entry, so part of a node goes if the whole node is within the limit.
+            _ if limit >= stream.entries().min(count + ENTRIES_OF_PIECE) => Ok(count),
+            _ => Ok(count.min(stream.whole_nodes(limit, added)?)),
+        }
+    }
+
+    /// Does the same by the rules of cluster version 1, where the size of the entries does not count.
     fn in_pieces(self, count: u64, limit: u64, added: u64, entries: u64) -> u64 {
         if count == entries && count <= limit {
             return count;
@@ -178,7 +208,9 @@ impl<'a> Trim<'a> {
 fn trim(keyspace: &mut Keyspace, call: Trim) -> Outcome {
     let Some(mut stream) = stream(keyspace, call.key)? else { return Ok(Reply::Integer(0)) };
     let added = stream.state()?.added;
-    let trimmed = call.trimming.apply(&mut stream, added)?;
+    let is_exhaustive = stream.is_at_least(V2) && call.trimming.approximate.is_none();
+    let passed_over_max = if is_exhaustive { usize::MAX } else { PASSED_OVER_MAX };
+    let trimmed = call.trimming.apply(&mut stream, added, passed_over_max)?;
     stream.finish_as("xtrim")?;
     Ok(Reply::Integer(trimmed as i64))
 }

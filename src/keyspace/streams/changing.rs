@@ -1,14 +1,20 @@
 //! Changing a stream.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::records::{CONSUMER, GROUP, PENDING, PENDING_OF, after_all};
 use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
+use crate::keyspace::V2;
 use crate::keyspace::collection::Collection;
 use crate::keyspace::elements::ENTRIES;
-use crate::keyspace::tree::{Action, Root, Seek, put_string};
+use crate::keyspace::tree::{Action, Root, Seek, entry_bytes, put_string};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
+
+/// A pass over a group's pending entries is faster than lookups if at least one entry in this many goes.
+const PASS_RATIO: u64 = 32;
 
 impl Collection<'_, '_> {
     /// Whether it was not there.
@@ -31,9 +37,25 @@ impl Collection<'_, '_> {
         Ok(self.change(GROUPS, ENTRIES, Seek::Name(name), Action::Remove)?.is_some())
     }
 
+    fn ranks_of(&self, prefix: &[u8]) -> Result<Range<u64>, StoreError> {
+        Ok(self.rank(GROUPS, prefix)?..self.rank(GROUPS, &after_all(prefix))?)
+    }
+
     fn remove_all(&mut self, prefix: &[u8]) -> Result<(), StoreError> {
-        let places = self.rank(GROUPS, prefix)?..self.rank(GROUPS, &after_all(prefix))?;
-        self.remove_range(GROUPS, ENTRIES, places)
+        self.cut_records(self.ranks_of(prefix)?)
+    }
+
+    /// Cuts adjacent records of one kind out of the tree of groups. The first one's size is the estimate for each.
+    pub(super) fn cut_records(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        if self.is_at_least(V2) && !ranks.is_empty() {
+            let mut each = 0;
+            self.walk(GROUPS, ranks.start, false, &mut |found| {
+                each = entry_bytes(&found.name, &found.value, ENTRIES) as u64;
+                Ok(false)
+            })?;
+            self.bytes = self.bytes.saturating_sub(each.saturating_mul(ranks.end - ranks.start));
+        }
+        self.remove_range(GROUPS, ENTRIES, ranks)
     }
 
     /// From now on it remembers this. To be called for a new stream as well.
@@ -44,10 +66,21 @@ impl Collection<'_, '_> {
 
     /// Adds an entry behind all others, with fields and values in turn.
     pub fn append(&mut self, id: StreamId, fields: &[Bytes]) -> Result<(), StoreError> {
-        let mut value = Vec::with_capacity(fields.iter().map(|field| field.len() + 2).sum());
-        fields.iter().for_each(|field| put_string(&mut value, field));
         self.news = self.news.saturating_add(1);
-        self.put_element(0, &id.bytes(), &value).map(drop)
+        self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
+    }
+
+    /// Fills a stream that has no entries. Each entry is given by its [`StreamId::number`], and these must ascend.
+    pub fn load_entries(&mut self, entries: &[(u128, Vec<Bytes>)]) -> Result<(), StoreError> {
+        let mut all = entries.iter().map(|(id, fields)| (StreamId::of_number(*id), fields));
+        if !self.loads_in_bulk(entries.len()) {
+            return all.try_for_each(|(id, fields)| self.append(id, fields));
+        }
+        self.news = self.news.saturating_add(entries.len() as u64);
+        self.build(0, ENTRIES, |tree| {
+            all.for_each(|(id, fields)| tree.push(&id.bytes(), &encode_fields(fields)));
+        });
+        Ok(())
     }
 
     /// Whether there was such an entry.
@@ -97,6 +130,32 @@ impl Collection<'_, '_> {
         self.remove_element(&group.consumer_name(name)).map(drop)
     }
 
+    /// Deletes all pending entries of a consumer and returns their number.
+    pub fn delete_all_pending(
+        &mut self,
+        group: StreamGroup,
+        name: &[u8],
+    ) -> Result<u64, StoreError> {
+        let prefix = group.prefix_of(name);
+        let (own, all) = (self.count_of(&prefix)?, self.ranks_of(&group.prefix(PENDING))?);
+        if own == all.end - all.start {
+            self.cut_records(all)?;
+        } else if own * PASS_RATIO >= all.end - all.start {
+            self.retain(GROUPS, ENTRIES, all, &mut |_, value| Pending::consumer_in(value) != name)?;
+        } else {
+            let mut ids = Vec::new();
+            self.walk_from(&prefix, &prefix, &mut |id, _| {
+                ids.push(StreamId::of(id)?);
+                Ok(true)
+            })?;
+            for id in ids {
+                self.remove_element(&group.pending_name(id))?;
+            }
+        }
+        self.remove_all(&prefix)?;
+        Ok(own)
+    }
+
     /// An entry waits for an acknowledgement by this consumer; `before`: who had it.
     pub fn put_pending(
         &mut self,
@@ -122,4 +181,10 @@ impl Collection<'_, '_> {
         self.remove_element(&group.pending_of_name(&pending.consumer, pending.id))?;
         self.remove_element(&group.pending_name(pending.id)).map(drop)
     }
+}
+
+fn encode_fields(fields: &[Bytes]) -> Vec<u8> {
+    let mut value = Vec::with_capacity(fields.iter().map(|field| field.len() + 2).sum());
+    fields.iter().for_each(|field| put_string(&mut value, field));
+    value
 }

@@ -15,12 +15,15 @@
 //! consumer are counted without a look at them, and removed together.
 
 mod changing;
+mod lag;
 mod reading;
 mod records;
+mod redis_nodes;
 mod references;
 
+pub use lag::Counters;
 pub use reading::{Entry, ReadStream};
-pub use records::{Consumer, Pending, StreamGroup, StreamId, StreamState};
+pub use records::{COUNTER_MAX, Consumer, Pending, StreamGroup, StreamId, StreamState};
 pub use references::Readers;
 
 const STATE: usize = 1;

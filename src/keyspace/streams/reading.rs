@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 
 use super::records::{CONSUMER, GROUP, PENDING, after_all, damaged, strings_of};
-use super::{Consumer, GROUPS, Pending, STATE, StreamGroup, StreamId, StreamState};
+use super::{Consumer, Counters, GROUPS, Pending, STATE, StreamGroup, StreamId, StreamState};
+use crate::keyspace::V2;
 use crate::keyspace::allowance::ReadError;
 use crate::keyspace::collection::Collection;
 use crate::keyspace::elements::{ELEMENTS_OF_STEP, ENTRIES, Elements};
@@ -43,6 +44,9 @@ pub trait ReadStream {
 
     /// How many entries there are.
     fn entries(&self) -> u64;
+
+    /// Whether the rules of this cluster version or a later one apply.
+    fn follows(&self, version: u16) -> bool;
 
     /// What it remembers.
     fn state(&self) -> Result<StreamState, Self::Error> {
@@ -208,9 +212,22 @@ pub trait ReadStream {
         Ok((ends[0], ends[1]))
     }
 
+    /// Returns the facts from which the positions of groups are derived.
+    fn counters(&self, state: StreamState) -> Result<Counters, Self::Error> {
+        let mut first = None;
+        self.walk(0, 0, false, &mut |found| {
+            first = Some(StreamId::of(&found.name)?);
+            Ok(false)
+        })?;
+        Ok(Counters { state, first, entries: self.entries() })
+    }
+
     /// How many entries the group has not been given yet, if that is known: not where some of them were deleted, and
     /// it is not known how many had been read.
     fn lag(&self, state: &StreamState, group: StreamGroup) -> Result<Option<u64>, Self::Error> {
+        if self.follows(V2) {
+            return Ok(self.counters(*state)?.lag(group));
+        }
         if state.added == 0 {
             return Ok(Some(0));
         }
@@ -221,7 +238,8 @@ pub trait ReadStream {
         Ok(read.map(|read| state.added.saturating_sub(read)))
     }
 
-    /// How many entries the group will have been given with this one, the next.
+    /// How many entries the group will have been given with this one, the next. These are the rules of cluster
+    /// version 1; later versions use [`Counters::read_with`].
     fn read_with(
         &self,
         state: &StreamState,
@@ -267,6 +285,10 @@ pub trait ReadStream {
 impl ReadStream for Elements<'_, '_> {
     type Error = ReadError;
 
+    fn follows(&self, version: u16) -> bool {
+        self.view().is_at_least(version)
+    }
+
     fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         if tree >= self.trees() {
             return Ok(None);
@@ -305,6 +327,10 @@ impl ReadStream for Elements<'_, '_> {
 
 impl ReadStream for Collection<'_, '_> {
     type Error = StoreError;
+
+    fn follows(&self, version: u16) -> bool {
+        self.is_at_least(version)
+    }
 
     fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if tree >= self.trees.len() {

@@ -12,6 +12,9 @@ pub(super) const CONSUMER: u8 = b'c';
 pub(super) const PENDING: u8 = b'p';
 pub(super) const PENDING_OF: u8 = b'q';
 
+/// The highest count of entries or deliveries. Replies and dumps hold these counts as signed numbers.
+pub const COUNTER_MAX: u64 = i64::MAX as u64;
+
 /// Of an entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId {
@@ -212,6 +215,11 @@ impl Pending {
         out.put_u64(self.deliveries);
         out.put_slice(&self.consumer);
         out
+    }
+
+    /// Returns the consumer's name within an encoded record.
+    pub(super) fn consumer_in(bytes: &[u8]) -> &[u8] {
+        bytes.get(16..).unwrap_or_default()
     }
 
     pub(super) fn decode(id: StreamId, mut bytes: Bytes) -> Result<Pending, StoreError> {

@@ -5,12 +5,15 @@ use std::ops::Range;
 
 use super::records::damaged;
 use super::{GROUPS, ReadStream, StreamGroup, StreamId};
+use crate::keyspace::V2;
 use crate::keyspace::collection::Collection;
 use crate::keyspace::elements::ENTRIES;
 use crate::store::StoreError;
 
-/// Entries that trimming passes over, at most, because somebody needs them.
-const PASSED_OVER_MAX: usize = 10_000;
+/// The most pending ids of each group that trimming holds at a time.
+const BATCH_MAX: usize = 16_384;
+/// A pass over the leaves is faster than cuts between the needed entries if at least one entry in this many is needed.
+const PASS_RATIO: u64 = 256;
 /// Neighbours that are deleted one by one, at most: it is quicker than to cut the tree.
 const SINGLY_MAX: u64 = 8;
 
@@ -99,9 +102,9 @@ impl Collection<'_, '_> {
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let places = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
-                self.remove_range(GROUPS, ENTRIES, places)?;
+                self.cut_records(places)?;
             }
-            return self.remove_range(GROUPS, ENTRIES, places);
+            return self.cut_records(places);
         }
         let mut all = Vec::new();
         if count > 0 {
@@ -114,7 +117,14 @@ impl Collection<'_, '_> {
     }
 
     /// Deletes the first entries before an id that nobody needs, so many at most. How many there were.
-    pub fn trim_unneeded(&mut self, before: StreamId, most: u64) -> Result<u64, StoreError> {
+    ///
+    /// The search ends once it has passed over `passed_over_max` needed entries.
+    pub fn trim_unneeded(
+        &mut self,
+        before: StreamId,
+        most: u64,
+        passed_over_max: usize,
+    ) -> Result<u64, StoreError> {
         let readers = self.readers()?;
         let end = match readers.delivered.and_then(StreamId::next) {
             Some(undelivered) => before.min(undelivered),
@@ -123,9 +133,18 @@ impl Collection<'_, '_> {
         // Few are looked up at first: mostly the oldest entries can go.
         let (mut begin, mut batch) = (StreamId::MIN, 16);
         let (mut place, mut left, mut passed_over) = (0, most, 0);
-        while left > 0 && begin < end && passed_over < PASSED_OVER_MAX {
+        while left > 0 && begin < end && passed_over < passed_over_max {
             let (needed, known) = self.needed(&readers, begin..end, batch)?;
             passed_over += needed.len();
+            (begin, batch) = (known, (batch * 4).min(BATCH_MAX));
+            if self.is_at_least(V2) && needed.len() as u64 > SINGLY_MAX {
+                let ranks = place..self.entries_before(known)?.max(place);
+                if needed.len() as u64 * PASS_RATIO >= ranks.end - ranks.start {
+                    let removed = self.remove_all_but(ranks.clone(), &needed, left)?;
+                    (place, left) = (ranks.end - removed, left - removed);
+                    continue;
+                }
+            }
             let mut needed = needed.into_iter().peekable();
             while left > 0 {
                 self.walk(0, place, false, &mut |found| {
@@ -145,9 +164,25 @@ impl Collection<'_, '_> {
                     break;
                 }
             }
-            (begin, batch) = (known, batch * 4);
         }
         Ok(most - left)
+    }
+
+    /// Removes the first `most` entries at these ranks whose ids are not in `needed`, which is sorted.
+    fn remove_all_but(
+        &mut self,
+        ranks: Range<u64>,
+        needed: &[StreamId],
+        mut most: u64,
+    ) -> Result<u64, StoreError> {
+        let mut needed = needed.iter().copied().peekable();
+        self.retain(0, ENTRIES, ranks, &mut |name, _| {
+            let Ok(id) = StreamId::of(name) else { return true };
+            while needed.next_if(|needed| *needed < id).is_some() {}
+            let stays = most == 0 || needed.peek() == Some(&id);
+            most -= u64::from(!stays);
+            stays
+        })
     }
 
     /// What is pending among these ids, in order, and up to where that is all; so many of each group at most.

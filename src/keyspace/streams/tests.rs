@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::{Pending, ReadStream, StreamGroup, StreamId, StreamState};
 use crate::keyspace::tests::{Map, change};
-use crate::keyspace::{Collection, Keyspace, Type};
+use crate::keyspace::{Collection, Keyspace, Type, V1, V2};
 
 const KEY: &[u8] = b"stream";
 
@@ -45,8 +45,18 @@ fn name(consumer: u64) -> Bytes {
 }
 
 fn with_stream<R>(rows: &mut Map, index: u64, run: impl FnOnce(&mut Collection) -> R) -> R {
+    in_version(V2, rows, index, run)
+}
+
+fn in_version<R>(
+    version: u16,
+    rows: &mut Map,
+    index: u64,
+    run: impl FnOnce(&mut Collection) -> R,
+) -> R {
     let mut result = None;
     change(rows, index, 10, |keyspace: &mut Keyspace| {
+        keyspace.know_cluster(version);
         let stored = keyspace.find(KEY).unwrap();
         let mut stream = keyspace.collection(KEY, Type::Stream, stored.as_ref()).unwrap();
         result = Some(run(&mut stream));
@@ -120,6 +130,7 @@ proptest! {
         gap in 2..9u64,
         groups in proptest::collection::vec(reads(), 0..4),
         before in 1..2000u64,
+        version in V1..=V2,
         most in prop_oneof![0..20u64, 0..2000u64],
     ) {
         let mut rows = Map::default();
@@ -132,12 +143,30 @@ proptest! {
         };
         let gone: Vec<u64> = left.iter().copied().filter(free).take(most as usize).collect();
         gone.iter().for_each(|ms| assert!(left.remove(ms)));
-        let trimmed = with_stream(&mut rows, 2, |stream| stream.trim_unneeded(id(before), most));
+        let trimmed = in_version(version, &mut rows, 2, |stream| stream.trim_unneeded(id(before), most, usize::MAX));
         prop_assert_eq!(trimmed.unwrap(), gone.len() as u64);
         with_stream(&mut rows, 3, |stream| {
             assert_eq!(entries(stream), left);
             needed.iter().enumerate().for_each(|(at, ids)| assert_eq!(&pending(stream, at), ids));
         });
+    }
+
+    #[test]
+    fn a_consumer_loses_all_its_pending_entries_and_no_others(
+        groups in proptest::collection::vec(reads(), 1..3),
+    ) {
+        let mut rows = Map::default();
+        fill(&mut rows, 10, 2, &groups);
+        let deleted = with_stream(&mut rows, 2, |stream| {
+            stream.delete_all_pending(stream.group(&[0]).unwrap().unwrap(), &name(0)).unwrap()
+        });
+        let mut expected: Vec<BTreeSet<u64>> = groups.iter().map(Reads::pending).collect();
+        expected[0].retain(|ms| ms % groups[0].consumers != 0);
+        prop_assert_eq!(deleted as usize, groups[0].pending().len() - expected[0].len());
+        with_stream(&mut rows, 3, |stream| {
+            expected.iter().enumerate().for_each(|(at, ids)| assert_eq!(&pending(stream, at), ids));
+        });
+        crate::keyspace::verify(&rows).unwrap();
     }
 
     #[test]
