@@ -59,6 +59,12 @@ pub enum Bug {
     ServedTwice,
     /// A client whose connection has ended stays in line, and is served.
     GoneWaiterServed,
+    /// A consumer that needs the log only to be registered has an older, idle one proposed again and again.
+    IdleWaiterProposed,
+    /// A blocked client whose command has been through the log loses its timeout.
+    WaiterTimeoutLost,
+    /// A pop behind a push takes the element that a blocked client was waiting for.
+    WaiterOvertaken,
     /// Of several entries that a consumer is given, the last does not wait for it.
     GivenNotPending,
     /// An entry that another consumer takes over also stays with the one that had it.

@@ -47,6 +47,7 @@ use crate::server::loading::{Loading, LoadingHandler};
 use crate::server::node::NodeBackend;
 use crate::server::outcomes::Outcomes;
 use crate::server::registry::ClientRegistry;
+use crate::server::relay;
 use crate::server::session_handler::SessionHandler;
 use crate::server::ticker;
 use crate::store::{
@@ -184,6 +185,7 @@ async fn serve(
     let shared = Shared::new(incarnation.0 ^ clock::boot_us());
     let shared = shared.with_clocks(clock::boot_us, clock::wall_ms).with_log(logging::unwritten);
     let shared = Arc::new(shared);
+    shared.relay.start().context("cannot start the relay thread")?;
     shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);
     let surroundings = Surroundings {
         directory: node.dir.clone(),
@@ -226,7 +228,7 @@ async fn serve(
     let opened_cluster = opened.start.applied.cluster;
     // The cluster counts its seats in another order than the config, as this node has just heard.
     let other_order = Arc::new(OtherOrder::default());
-    let mut running = Node::start(opened, surroundings, threads.first())
+    let mut running = Node::start(opened, surroundings, threads.driver())
         .context("cannot start the node's threads")?;
     if !options.alone {
         let known = belonging.as_ref().map(|belonging| belonging.identity);
@@ -247,7 +249,7 @@ async fn serve(
         let (config, inbox, shared) = (config.clone(), running.inbox(), shared.clone());
         let peers =
             listen_to_peers(config, seat, incarnation, identity, inbox, shared, on_other_order);
-        let peers = threads.first().spawn(peers).await.context("cannot start peers")??;
+        let peers = threads.driver().spawn(peers).await.context("cannot start peers")??;
         outbox.set(peers);
     }
 
@@ -267,15 +269,19 @@ async fn serve(
     let backend = backend.with_heads(heads).with_links(Arc::new(move |node| links.stand(node)));
     let links = outbox.clone();
     let backend = backend.with_refusals(Arc::new(move |node| links.refusal(node)));
-    let outcomes = Arc::new(Outcomes::new(threads.all().len()));
-    for (number, thread) in threads.all().iter().enumerate() {
-        let outcomes = outcomes.clone();
-        thread.spawn(async move { outcomes.hand_out(number).await });
+    let outcomes = Arc::new(Outcomes::new(threads.clients().len()));
+    for (number, thread) in threads.clients().iter().enumerate() {
+        let (handed, submitted, handle) =
+            (outcomes.clone(), outcomes.clone(), running.handle().clone());
+        thread.spawn(async move { handed.hand_out(number).await });
+        thread.spawn(async move { submitted.wake_driver(number, || handle.wake_driver()).await });
     }
     let backend = Arc::new(backend.with_outcomes(outcomes));
     shared.blocked.propose_with({
-        let backend = backend.clone();
-        Arc::new(move |submission, respond| backend.propose(submission, respond))
+        let (backend, shared) = (backend.clone(), Arc::downgrade(&shared));
+        Arc::new(move |submission, respond| {
+            backend.propose(submission, relay::refusals(shared.clone(), respond));
+        })
     });
     master_changes.tell(backend.clone(), shared.clone());
     let listener = ClientListener::start(clients, limits, threads.clone(), {
@@ -285,7 +291,7 @@ async fn serve(
     let listener = listener.context("cannot listen for clients")?;
     shared.set_registry(listener.registry().clone());
     let crowds = shared.clone();
-    threads.first().spawn(async move { crowds.call_crowd().await });
+    threads.clients()[0].spawn(async move { crowds.call_crowd().await });
     tokio::spawn(ticker::run(shared, move || master_changes.tell_events()));
     assert!(registry.set(listener.registry().clone()).is_ok(), "the registry is set once");
     tracing::info!(address = node.client, "ready for clients");
@@ -494,7 +500,7 @@ impl MasterChanges {
         listener.last = master;
         if let Some((backend, shared)) = &listener.to {
             backend.master_changed(master);
-            shared.publish_events(&backend.events());
+            shared.publish_events(backend.events());
         }
     }
 
@@ -502,12 +508,13 @@ impl MasterChanges {
     fn tell_events(&self) {
         // Held, so that events leave in the order in which they were found.
         let listener = self.0.lock();
-        if let Some((backend, shared)) = &listener.to {
-            shared.publish_events(&backend.events());
-            if backend.follows().is_err() {
-                // No entry will come that wakes them.
-                shared.blocked.call_readers();
-            }
+        let Some((backend, shared)) = listener.to.clone() else { return };
+        shared.publish_events(backend.events());
+        // The driver takes this lock, so it is not held while another one is awaited.
+        drop(listener);
+        if backend.follows().is_err() {
+            // No entry will come that wakes them.
+            shared.blocked.call_readers();
         }
     }
 

@@ -330,7 +330,7 @@ impl Collection<'_, '_> {
         let (Place { space, id }, next_node) = (cache.place(), cache.next_node());
         cache.write(&mut keyspace.rows);
         if news > 0 {
-            keyspace.tell(key, news);
+            keyspace.tell(key, Type::Stream, news);
         }
         let is_large = trees.len() > 1 || trees[0].level > 0;
         let content =

@@ -27,6 +27,8 @@ pub(super) struct ScriptState {
     /// Which of its commands runs, from 1; 0: none.
     pub command: Cell<u64>,
     killed: RefCell<Option<Arc<AtomicBool>>>,
+    /// See [`View::note_write`].
+    met_write: Cell<bool>,
 }
 
 /// How many scripts are loaded.
@@ -52,6 +54,16 @@ impl View<'_> {
     /// Whether the command that reads is a script's.
     pub fn is_for_script(&self) -> bool {
         self.script.command.get() > 0
+    }
+
+    /// Records that a write command was tried on this view, so the result must not come from a stale state.
+    pub fn note_write(&self) {
+        self.script.met_write.set(true);
+    }
+
+    /// See [`View::note_write`].
+    pub fn met_write(&self) -> bool {
+        self.script.met_write.get()
     }
 
     /// The next script on this view ends once this is true.

@@ -81,6 +81,8 @@ pub struct Filled {
     pub db: u8,
     /// Its key.
     pub key: Bytes,
+    /// The type of the waiters that this concerns; `None`: all types.
+    pub kind: Option<Type>,
     /// How many may be taken; of a stream, how many have come.
     pub elements: u64,
 }
@@ -450,7 +452,7 @@ impl<'a> Keyspace<'a> {
         }
         if header.kind == Type::Stream {
             // Its groups may be others.
-            self.tell(key, u64::MAX);
+            self.tell(key, Type::Stream, u64::MAX);
         }
         self.put_row(key, header, content, old);
         Ok(())
@@ -503,19 +505,19 @@ impl<'a> Keyspace<'a> {
         let was_stream = old.is_some_and(|old| old.kind == Type::Stream);
         if was_stream != (header.kind == Type::Stream) {
             // Groups came or went.
-            self.tell(key, u64::MAX);
+            self.tell(key, Type::Stream, u64::MAX);
         }
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {
-            self.tell(key, header.size);
+            self.tell(key, header.kind, header.size);
         }
         let value = header.encode(content, &mut self.room);
         with_key_row(space, key, |row| self.rows.put(row, value));
     }
 
     /// Whoever waits for this key is to hear that there is something.
-    pub(super) fn tell(&mut self, key: &[u8], elements: u64) {
+    pub(super) fn tell(&mut self, key: &[u8], kind: Type, elements: u64) {
         let (db, key) = (self.database as u8, Bytes::copy_from_slice(key));
-        self.filled.push(Filled { db, key, elements });
+        self.filled.push(Filled { db, key, kind: Some(kind), elements });
     }
 
     /// Removes the row of a key that nobody sees any more.
@@ -550,7 +552,7 @@ impl<'a> Keyspace<'a> {
         self.note_changed(key);
         if header.kind == Type::Stream {
             let (db, key) = (database as u8, Bytes::copy_from_slice(key));
-            self.filled.push(Filled { db, key, elements: u64::MAX });
+            self.filled.push(Filled { db, key, kind: Some(Type::Stream), elements: u64::MAX });
         }
         self.unindex(database, header.deadline_ms, key);
         self.unindex_fields(database, header.fields.first_ms, key);

@@ -385,6 +385,7 @@ fn change_members(
 
 /// Hands each waiter its part of an entry's replies.
 fn answer(effects: Effects, waiters: Vec<Waiter>) {
+    let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
     let Effects { mut replies, counted_later, .. } = effects;
     if plants(Bug::RepliesSwapped) {
         replies.reverse();
@@ -396,7 +397,7 @@ fn answer(effects: Effects, waiters: Vec<Waiter>) {
         let count = waiter.count as usize;
         let part: Vec<Reply> = replies.by_ref().take(count).collect();
         assert_eq!(part.len(), count, "an entry with fewer replies than items");
-        let mut answers = Answers { replies: part, counted_later: Vec::new() };
+        let mut answers = Answers { replies: part, counted_later: Vec::new(), time_ms };
         while let Some(later) = counted_later.next_if(|later| later.item < first + count) {
             answers.counted_later.push(CountedLater { item: later.item - first, ..later });
         }

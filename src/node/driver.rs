@@ -130,7 +130,7 @@ impl Driver {
             serving_from: Index(0),
             refusal: Refusal::ClusterDown("no master is known"),
             updates_refused: None,
-            stamp_offset_ms: 0,
+            stamp_floor: Default::default(),
             master: None,
             leader_silent_us: 0,
             handover: HandOverState::None,
@@ -211,6 +211,12 @@ impl Driver {
             self.replica.distrust_lease(self.now_us);
         }
         self.replica.tick(self.now_us);
+        let waits_for_store = self.dispatched < self.replica.chosen()
+            || to_apply >= UNAPPLIED_ENTRIES_MAX
+            || !environment.admits_updates();
+        if waits_for_store && environment.store_advances() {
+            self.proposals.wait_for_store(self.now_us, self.replica.chosen());
+        }
         self.proposals.expire(self.now_us);
         self.note_contact();
         self.install_head_in_log();

@@ -26,6 +26,8 @@ pub struct Answers {
     pub replies: Vec<Reply>,
     /// What some of them lack yet, by the place in the submission.
     pub counted_later: Vec<CountedLater>,
+    /// The time of day at which the entry ran, in ms since the epoch.
+    pub time_ms: u64,
 }
 
 /// What became of a submission: its answers, or why there are none.
@@ -280,6 +282,10 @@ pub trait Environment {
     /// Whether another entry may be proposed; not while memory is full, and while the engine is behind
     /// only some time after the last one. Must not wait for the store.
     fn admits_updates(&self) -> bool;
+    /// Whether the store is known to be working off its backlog, so that updates which wait for it should wait on.
+    fn store_advances(&mut self) -> bool {
+        false
+    }
     /// An entry with updates was proposed.
     fn updates_proposed(&self);
     /// The least that any other node understands of the log, see `keyspace::CLUSTER_VERSION`; 0

@@ -10,6 +10,7 @@ use super::environment::{Input, Submission};
 use super::handover::HandOverOrder;
 use super::inbox::Inbox;
 use super::refusal::Refusal;
+use super::stamp::StampFloor;
 use super::status::Status;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
@@ -21,7 +22,7 @@ pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 struct Published {
     serving_until_us: AtomicU64,
     serving_from: AtomicU64,
-    stamp_offset_ms: AtomicI64,
+    stamp_floor: AtomicI64,
     /// When the driver last published; 0: never.
     stepped_us: AtomicU64,
     status: RwLock<Option<Arc<Status>>>,
@@ -32,7 +33,7 @@ impl Published {
         Published {
             serving_until_us: AtomicU64::new(0),
             serving_from: AtomicU64::new(0),
-            stamp_offset_ms: AtomicI64::new(0),
+            stamp_floor: AtomicI64::new(0),
             stepped_us: AtomicU64::new(0),
             status: RwLock::new(None),
         }
@@ -44,7 +45,7 @@ impl Published {
         // It never goes back, so that the end of a mastership cannot let an older view pass.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
-        self.stamp_offset_ms.store(status.stamp_offset_ms, Ordering::SeqCst);
+        self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
         *self.status.write() = Some(status.clone());
     }
 }
@@ -129,9 +130,9 @@ impl Handle {
 
     /// The log's clock, as the master estimates it, in milliseconds since the epoch.
     pub fn stamp_ms(&self) -> u64 {
-        let boot_ms = (self.boot_us() / 1000) as i64;
-        let offset_ms = self.published.stamp_offset_ms.load(Ordering::SeqCst);
-        boot_ms.saturating_add(offset_ms).max(0) as u64
+        // The floor is read first, so it is never applied to a time before its step.
+        let floor = StampFloor(self.published.stamp_floor.load(Ordering::SeqCst));
+        floor.stamp_ms(self.boot_us())
     }
 
     /// Where the node stands; `None` before its first step.
@@ -142,6 +143,16 @@ impl Handle {
     /// Hands an update to the log.
     pub fn submit(&self, submission: Submission) {
         self.inbox.push(Input::Submission(submission));
+    }
+
+    /// The same without waking the driver, which finds it at its next step or after [`Handle::wake_driver`].
+    pub fn submit_quietly(&self, submission: Submission) {
+        self.inbox.push_quietly(Input::Submission(submission));
+    }
+
+    /// Wakes the driver if its inbox holds anything.
+    pub fn wake_driver(&self) {
+        self.inbox.wake();
     }
 
     /// Asks for a head, if this node is the master and has not asked for one that is to come.

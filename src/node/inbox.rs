@@ -44,6 +44,15 @@ impl Inbox {
         }
     }
 
+    /// Wakes the driver for what was pushed quietly, unless it has taken that already.
+    pub fn wake(&self) {
+        let mut letters = self.letters.lock();
+        if !letters.queue.is_empty() && !std::mem::replace(&mut letters.is_told, true) {
+            drop(letters);
+            self.arrived.notify_one();
+        }
+    }
+
     /// Waits until something was pushed since the last [`Inbox::take`]. Cancel safe.
     pub async fn wait(&self) {
         while !self.letters.lock().is_told {

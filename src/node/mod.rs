@@ -50,5 +50,5 @@ pub use peer_outbox::PeerOutbox;
 pub use proposals::answer_within_us;
 pub use refusal::Refusal;
 pub use runtime::{Ended, Node, Outbox, Surroundings};
-pub use stamp::StampClock;
+pub use stamp::{StampClock, StampFloor};
 pub use status::{CatchUp, Role, Status};

@@ -1,7 +1,9 @@
 //! Submissions on their way through the log: queued, proposed, handed to the applier.
 //!
 //! Each is answered exactly once, and within its deadline unless its entry is chosen by then: not
-//! proposed means "not applied", proposed and not known to be chosen means UNCERTAIN.
+//! proposed means "not applied", proposed and not known to be chosen means UNCERTAIN. The deadline
+//! counts from the last progress of the queue, so under overload submissions wait and do not fail.
+//! The queue has no limit of its own: a connection has one submission out at a time.
 
 use std::collections::VecDeque;
 
@@ -11,11 +13,12 @@ use super::environment::{Submission, Waiter};
 use super::refusal::Refusal;
 use crate::command::batch;
 use crate::command::charge::ENTRY_CHARGE_MAX;
-use crate::paxos::Position;
+use crate::paxos::{Index, Position};
 use crate::planted::{Bug, plants};
 
-/// Bytes of submissions that may wait; past it they are refused.
-const QUEUE_BYTES_MAX: usize = 64 << 20;
+/// No further entry is proposed while so many bytes are proposed and not handed to the applier. More could not be
+/// chosen within their deadline.
+const PROPOSED_BYTES_MAX: usize = 16 << 20;
 /// So many bytes of submissions make a batch that is large enough, whatever else is on its way.
 pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
 /// Bytes in one entry, unless a single submission is larger.
@@ -27,6 +30,7 @@ struct Proposed {
     waiters: Vec<Waiter>,
     /// The earliest of its waiters.
     deadline_us: u64,
+    bytes: usize,
 }
 
 /// All submissions that have no outcome yet.
@@ -35,6 +39,12 @@ pub(super) struct Proposals {
     queue_bytes: usize,
     proposed: VecDeque<Proposed>,
     answer_within_us: u64,
+    /// The time of the driver's step.
+    now_us: u64,
+    /// When the queue last advanced, or the store that it waits for did.
+    progress_us: u64,
+    /// The size of the batch that was sealed last.
+    sealed_bytes: usize,
 }
 
 /// How long an answer may take: two leases, but 1 to 5 seconds.
@@ -50,6 +60,9 @@ impl Proposals {
             queue_bytes: 0,
             proposed: VecDeque::new(),
             answer_within_us: answer_within_us(lease_us),
+            now_us: 0,
+            progress_us: 0,
+            sealed_bytes: 0,
         }
     }
 
@@ -70,16 +83,15 @@ impl Proposals {
     }
 
     pub fn enqueue(&mut self, submission: Submission) {
-        if self.queue_bytes + submission.items.len() > QUEUE_BYTES_MAX {
-            (submission.respond)(Err(Refusal::TryAgain("the queue of updates is full")));
-            return;
-        }
         self.queue_bytes += submission.items.len();
         self.queue.push_back(submission);
     }
 
     /// Seals the next batch; `None` when nothing waits.
     pub fn next_batch(&mut self, stamp_ms: u64, seed: u64) -> Option<(Bytes, Vec<Waiter>, u64)> {
+        if self.proposed.iter().map(|it| it.bytes).sum::<usize>() >= PROPOSED_BYTES_MAX {
+            return None;
+        }
         let (mut items, mut waiters) = (Vec::new(), Vec::new());
         let (mut bytes, mut charge, mut count, mut deadline_us) = (0, 0, 0, u64::MAX);
         while let Some(submission) = self.queue.front() {
@@ -92,18 +104,34 @@ impl Proposals {
             bytes += submission.items.len();
             charge += submission.charge;
             count += submission.count;
-            deadline_us = deadline_us.min(submission.read_at_us + self.answer_within_us);
+            deadline_us = deadline_us.min(self.deadline_us(&submission));
             let Submission { keepers, respond, .. } = submission;
             waiters.push(Waiter { count: submission.count, keepers, respond: Some(respond) });
             items.push(submission.items);
         }
         self.queue_bytes -= bytes;
+        if !items.is_empty() {
+            (self.progress_us, self.sealed_bytes) = (self.now_us, bytes);
+        }
         (!items.is_empty())
             .then(|| (batch::seal(stamp_ms, seed, count, &items), waiters, deadline_us))
     }
 
     pub fn proposed(&mut self, position: Position, waiters: Vec<Waiter>, deadline_us: u64) {
-        self.proposed.push_back(Proposed { position, waiters, deadline_us });
+        let bytes = self.sealed_bytes;
+        self.proposed.push_back(Proposed { position, waiters, deadline_us, bytes });
+    }
+
+    fn deadline_us(&self, submission: &Submission) -> u64 {
+        submission.read_at_us.max(self.progress_us) + self.answer_within_us
+    }
+
+    /// The store is behind but working. Restarts the deadlines of the queue and of the entries up to `chosen`.
+    pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
+        self.progress_us = now_us;
+        for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
+            proposed.deadline_us = proposed.deadline_us.max(now_us + self.answer_within_us);
+        }
     }
 
     /// The entry at `position` is chosen: who waits for it?
@@ -120,8 +148,9 @@ impl Proposals {
 
     /// Answers what is overdue.
     pub fn expire(&mut self, now_us: u64) {
+        self.now_us = now_us;
         while let Some(submission) = self.queue.front() {
-            if now_us < submission.read_at_us + self.answer_within_us {
+            if now_us < self.deadline_us(submission) {
                 break;
             }
             let submission = self.queue.pop_front().expect("front was there");
@@ -175,6 +204,35 @@ impl Proposals {
 mod tests {
     use super::*;
     use crate::node::Keepers;
+
+    #[test]
+    fn submissions_wait_while_there_is_progress_and_fail_when_it_ends() {
+        let mut proposals = Proposals::new(500_000);
+        let refused = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
+        let items = Bytes::from(vec![0; PROPOSED_BYTES_MAX]);
+        for _ in 0..6 {
+            let (items, keepers, refused) = (items.clone(), Keepers::default(), refused.clone());
+            let respond = Box::new(move |outcome: Result<_, _>| refused.lock().push(outcome.err()));
+            let (count, charge, read_at_us) = (1, 0, 0);
+            proposals.enqueue(Submission { items, count, charge, read_at_us, keepers, respond });
+        }
+        let position = |index| Position { index: Index(index), ..Position::default() };
+        for index in 1..=5 {
+            proposals.expire(index * 400_000);
+            proposals.take(position(index - 1));
+            let (_, waiters, deadline_us) = proposals.next_batch(0, 0).expect("there is room");
+            proposals.proposed(position(index), waiters, deadline_us);
+            assert!(proposals.next_batch(0, 0).is_none(), "too many bytes are in flight");
+        }
+        proposals.wait_for_store(9_000_000, Index(5));
+        proposals.expire(9_999_999);
+        assert_eq!(*refused.lock(), []);
+        proposals.expire(10_000_000);
+        assert!(matches!(
+            refused.lock()[..],
+            [Some(Refusal::TryAgain(_)), Some(Refusal::Uncertain)]
+        ));
+    }
 
     #[test]
     fn an_entry_is_closed_when_its_results_could_be_large() {

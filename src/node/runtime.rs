@@ -1,10 +1,9 @@
-//! A real node: the driver as a task of the first I/O thread, and a thread for each kind of work that may
+//! A real node: a thread for the driver, and one for each kind of work that may
 //! block.
 //!
 //! | thread | does | is told by | tells the driver |
 //! |---|---|---|---|
-//! | first I/O thread | [`Driver::step`], what the other nodes send and get; on small machines clients
-//!   (`server/io_threads.rs`) | its inbox | |
+//! | driver | [`Driver::step`] and the connections to the other nodes; never work for clients (`server/io_threads.rs`) | its inbox | |
 //! | log | appends, syncs, drops (`node/saving.rs`) | its jobs | `Saved`, `Collapsed` |
 //! | apply | writes to the store, answers clients (`node/applying.rs`) | `StoreJob` | `Applied`, `HeadInstalled` |
 //! | read | reads the log for catch-up, serves and keeps parts of heads | `ReadJob` | `Read`, `HeadChunkKept` |
@@ -235,6 +234,7 @@ impl Node {
             disruptions: DisruptionMarker::of_machine(),
             looks_again_at_us: 0,
             proposed_at_us: Cell::default(),
+            backlog: Default::default(),
             master_changed: surroundings.master_changed,
         };
         let driver = runtime.spawn(async move { run_driver(Driver::new(start), &mut world).await });
@@ -311,7 +311,7 @@ async fn drive(mut driver: Driver, inputs: &mut Vec<Input>, world: &mut World) -
         if driver.stopped() {
             return Ended::Stopped;
         }
-        // What the others of this thread have for the driver comes first: all of it makes one entry.
+        // The connections to the other nodes share this thread.
         tokio::task::yield_now().await;
         tokio::select! {
             biased;

@@ -11,6 +11,25 @@ use crate::planted::{Bug, plants};
 /// A node this far from the log's clock reports it.
 pub const OFF_REPORTED_MS: u64 = 1000;
 
+/// The log's clock as clients see it between two steps of the driver.
+///
+/// It advances at the slowest rate that slewing allows. So on a master it never goes back when the driver publishes a
+/// new one, is never behind an entry that was applied, and is never ahead of an entry that is proposed later.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StampFloor(pub(super) i64);
+
+impl StampFloor {
+    /// Returns the stamp at this time of the boot clock.
+    pub fn stamp_ms(self, now_us: u64) -> u64 {
+        self.0.saturating_add(slowest_us(now_us)).max(0) as u64 / 1000
+    }
+}
+
+/// The boot clock, slowed down as much as [`StampClock::slew`] can.
+fn slowest_us(now_us: u64) -> i64 {
+    (now_us - now_us / 10) as i64
+}
+
 /// One node's estimate of the log's clock.
 #[derive(Clone, Copy, Debug)]
 pub struct StampClock {
@@ -31,9 +50,9 @@ impl StampClock {
         self.exact_us(now_us) / 1000
     }
 
-    /// Milliseconds to add to the boot clock's to get the stamp's.
-    pub fn offset_ms(&self) -> i64 {
-        (self.stamp_us / 1000) as i64 - (self.at_us / 1000) as i64
+    /// Returns the lower bound of this clock from `now_us` on.
+    pub fn floor(&self, now_us: u64) -> StampFloor {
+        StampFloor(self.exact_us(now_us) as i64 - slowest_us(now_us))
     }
 
     fn exact_us(&self, now_us: u64) -> u64 {
@@ -106,6 +125,25 @@ mod tests {
         assert_eq!(clock.stamp_ms(2_000_000), 7_100, "a tenth faster");
         clock.slew(0, 3_000_000);
         assert_eq!(clock.stamp_ms(3_000_000), 8_000, "a tenth slower, never back");
+    }
+
+    #[test]
+    fn clients_and_entries_see_one_clock_that_never_goes_back() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let (mut clock, mut now_us, mut latest_ms) = (StampClock::new(5_000, 0), 0, 0);
+        let mut floor = clock.floor(now_us);
+        for _ in 0..100_000 {
+            now_us += random.u64(..3_000);
+            let stamp_ms = if random.bool() {
+                clock.slew(if random.bool() { 0 } else { 1 << 40 }, now_us);
+                floor = clock.floor(now_us);
+                clock.stamp_ms(now_us)
+            } else {
+                floor.stamp_ms(now_us)
+            };
+            assert!(stamp_ms >= latest_ms, "{stamp_ms} after {latest_ms}");
+            latest_ms = stamp_ms;
+        }
     }
 
     /// The simulator found it: a node that had just started was elected, and its wrong wall clock

@@ -3,6 +3,7 @@
 use super::handover::HandOverState;
 use super::message::HeadName;
 use super::refusal::Refusal;
+use super::stamp::StampFloor;
 use crate::keyspace::Identity;
 use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 
@@ -57,8 +58,8 @@ pub struct Status {
     pub refusal: Refusal,
     /// Why updates are refused although reads are answered.
     pub updates_refused: Option<Refusal>,
-    /// The log's clock minus the boot clock, in milliseconds.
-    pub stamp_offset_ms: i64,
+    /// The log's clock until the next step.
+    pub stamp_floor: StampFloor,
     /// The master, if one is known: a node that says of itself that it serves, by now or within the
     /// last lease.
     pub master: Option<NodeId>,

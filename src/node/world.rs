@@ -14,9 +14,12 @@ use super::runtime::{Common, Outbox, ReadJob};
 use super::standstill::{DisruptionMarker, Standstill};
 use super::status::Status;
 use crate::paxos::{Index, NodeId, Save};
+use crate::store::Undrained;
 
 /// How often the driver looks whether the machine stood still, at most.
 const LOOK_EVERY_US: u64 = 1_000;
+/// A store whose memory is full counts as stalled when its engine has taken nothing for so long.
+const STORE_STALLED_US: u64 = 10_000_000;
 
 /// The driver's world.
 pub(super) struct World {
@@ -34,6 +37,8 @@ pub(super) struct World {
     pub(super) looks_again_at_us: u64,
     /// When an entry with updates was last proposed.
     pub(super) proposed_at_us: Cell<u64>,
+    /// The store's backlog when it was last seen to change, and when that was.
+    pub(super) backlog: (Undrained, u64),
     pub(super) master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
 }
 
@@ -103,6 +108,14 @@ impl Environment for World {
         let delay_us = update_delay(&undrained).as_micros() as u64;
         let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
         !undrained.is_full() && (delay_us == 0 || !is_early())
+    }
+
+    fn store_advances(&mut self) -> bool {
+        let (undrained, now_us) = (self.common.store.undrained(), clock::boot_us());
+        if undrained != self.backlog.0 {
+            self.backlog = (undrained, now_us);
+        }
+        !undrained.is_full() || now_us < self.backlog.1 + STORE_STALLED_US
     }
 
     fn updates_proposed(&self) {

@@ -16,8 +16,8 @@ pub trait Backend: Send + Sync {
     /// or not at all. Returns the index of the last entry in it.
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal>;
 
-    /// The same for long: the view holds nothing up while it is read. Refused when too many wait for
-    /// that already.
+    /// The same for long: the view holds nothing up while it is read. Long reads run one at a time.
+    /// [`Refusal::TryAgain`] means that `read` has not had its turn yet; the caller checks whether to wait on.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal>;
 
     /// Whether the rows are in order, or soon will be: those that [`Backend::with_rows`] has refused to

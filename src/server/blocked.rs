@@ -9,6 +9,10 @@
 //! Invariants: a waiting command is proposed at most once at a time, so it takes elements at most once. For a key that
 //! has elements, somebody's command is on its way, or nobody waits. A client whose connection has ended is in no
 //! line; if its command was on its way already, what that took is lost, as in Redis.
+//!
+//! [`phases`] keeps other writes from getting between a push and the clients that wait for it.
+
+pub mod phases;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,12 +22,13 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::Reply;
 
+use self::phases::{Access, Phases};
 use super::registry::Client;
 use super::{Refusal, Submission};
 use crate::command::parse::WRONG_TYPE;
-use crate::command::spec::Sharing;
+use crate::command::spec::{Group, Sharing, Spec};
 use crate::command::{batch, table};
-use crate::keyspace::Filled;
+use crate::keyspace::{Filled, Type};
 use crate::node::{Answers, Keeper, Keepers, Then};
 use crate::planted::{Bug, plants};
 
@@ -34,6 +39,8 @@ pub type Propose = dyn Fn(Submission, Respond) + Send + Sync;
 
 /// A key of a logical database.
 type Key = (u8, Bytes);
+/// A waiter whose command is proposed, and the key whose element is meant for it, if any.
+type Served = (u64, Option<Key>);
 
 /// What has become of a waiting command.
 #[derive(Clone, Debug, PartialEq)]
@@ -56,7 +63,13 @@ struct Waiter {
     args: Vec<Bytes>,
     keys: Vec<Bytes>,
     sharing: Sharing,
+    /// The type of key that it waits for.
+    kind: Type,
     found: Found,
+    /// Its command has been applied and found nothing.
+    found_nothing: bool,
+    /// Its timeout has passed while its command was on its way, so that command is its last.
+    is_expired: bool,
     /// One of its keys was filled while its command was on its way, possibly behind that command in the log.
     passed_over: bool,
 }
@@ -91,6 +104,8 @@ pub struct Blocked {
     count: AtomicUsize,
     lines: Mutex<Lines>,
     propose: OnceLock<Arc<Propose>>,
+    /// Orders the writes to keys that clients wait for.
+    pub phases: Arc<Phases>,
 }
 
 impl std::fmt::Debug for Blocked {
@@ -119,6 +134,18 @@ impl Blocked {
         (lines.by_key.len(), lines.by_key.values().filter(has_group).count())
     }
 
+    /// Returns what a command or transaction may do to keys that clients wait to take elements from.
+    pub(super) fn access<'a>(
+        &self,
+        calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
+    ) -> Option<Access> {
+        let lines = self.lines.lock();
+        Access::of(calls, |db, key| {
+            let of_key = lines.by_key.get(&(db, key.clone()));
+            of_key.is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
+        })
+    }
+
     /// Puts a command into the lines of its keys. It has to be looked afterwards whether there is something.
     pub(super) fn enter(
         &self,
@@ -135,8 +162,24 @@ impl Blocked {
             let lines = lines.by_key.entry((db, key.clone())).or_default();
             lines.entry(sharing.clone()).or_default().insert(number);
         }
-        let (found, passed_over) = (Found::Nothing, false);
-        let waiter = Waiter { client, keeper, db, args, keys, sharing, found, passed_over };
+        let kind = match table::find_call(&args).map(|spec| spec.group) {
+            Some(Group::SortedSet) => Type::SortedSet,
+            Some(Group::Stream) => Type::Stream,
+            _ => Type::List,
+        };
+        let waiter = Waiter {
+            client,
+            keeper,
+            db,
+            args,
+            keys,
+            sharing,
+            kind,
+            found: Found::Nothing,
+            found_nothing: false,
+            is_expired: false,
+            passed_over: false,
+        };
         lines.waiters.insert(number, waiter);
         self.count.store(lines.waiters.len(), Ordering::SeqCst);
         number
@@ -182,14 +225,40 @@ impl Blocked {
         lines.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
-    /// There is something at one of its keys, which goes to who has waited longest for that. It is called when that is
-    /// settled: if another one was served, there may be more.
-    pub(super) fn serve(self: &Arc<Self>, number: u64) {
+    /// Whether its command has been applied and found nothing. From then on every new element proposes it again.
+    pub(super) fn found_nothing(&self, number: u64) -> bool {
+        self.lines.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
+    }
+
+    /// Its timeout has passed while its command is on its way. That command is not proposed again.
+    pub(super) fn expire(&self, number: u64) {
+        if let Some(waiter) = self.lines.lock().waiters.get_mut(&number) {
+            waiter.is_expired = true;
+        }
+    }
+
+    /// A client that has just arrived needs the log, and is woken when one command for its keys has been applied.
+    /// `rounds`: how often that has happened before. `is_over`: its timeout has passed.
+    ///
+    /// For a list or sorted set there is an element, which goes to the client that has waited longest. A consumer of
+    /// a group may need the log only to be registered, which no other client's command does for it. So it lets an older
+    /// consumer go first at most once, and only while a write to an awaited key is in progress.
+    pub(super) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
+        let is_contended = rounds == 0 && self.phases.is_running();
         let lines = self.lines.lock();
         let Some(waiter) = lines.waiters.get(&number) else { return };
-        let (filled, client) = (one_each(waiter.db, &waiter.keys), waiter.client.clone());
+        let client = waiter.client.clone();
+        let oldest_first = waiter.sharing == Sharing::Queue || is_contended;
+        let (own, filled) = match (oldest_first || plants(Bug::IdleWaiterProposed)) && !is_over {
+            true => {
+                let (db, kind) = (waiter.db, Some(waiter.kind));
+                let one = |key: &Bytes| Filled { db, key: key.clone(), kind, elements: 1 };
+                (Vec::new(), waiter.keys.iter().map(one).collect())
+            }
+            false => (vec![(number, None)], Vec::new()),
+        };
         drop(lines);
-        self.filled(&filled, Box::new(move || client.iter().for_each(|client| client.call())));
+        self.propose_for(own, &filled, Box::new(move || client.iter().for_each(|it| it.call())));
     }
 
     /// Has all look again that only read.
@@ -201,7 +270,8 @@ impl Blocked {
     /// Databases have changed places, or were emptied or replaced.
     pub fn swapped(self: &Arc<Self>) {
         let lines = self.lines.lock();
-        let all = |(db, key): &Key| Filled { db: *db, key: key.clone(), elements: u64::MAX };
+        let all =
+            |(db, key): &Key| Filled { db: *db, key: key.clone(), kind: None, elements: u64::MAX };
         let filled: Vec<Filled> = lines.by_key.keys().map(all).collect();
         drop(lines);
         self.filled(&filled, Box::new(|| ()));
@@ -215,7 +285,7 @@ impl Blocked {
 
     /// Proposes the commands of `again`, and of those whom the elements are for. Only elements pass anybody over, and
     /// only who was proposed before they came: so the repetitions end.
-    fn propose_for(self: &Arc<Self>, again: Vec<(u64, Key)>, filled: &[Filled], then: Then) {
+    fn propose_for(self: &Arc<Self>, again: Vec<Served>, filled: &[Filled], then: Then) {
         if self.count() == 0 {
             return then();
         }
@@ -227,7 +297,7 @@ impl Blocked {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
             waiter.map(|waiter| waiter.found = Found::Proposed).is_some()
         });
-        for Filled { db, key, elements } in filled {
+        for Filled { db, key, kind, elements } in filled {
             let key = (*db, key.clone());
             let Some(of_key) = by_key.get(&key) else { continue };
             for (sharing, line) in of_key {
@@ -237,6 +307,9 @@ impl Blocked {
                         break;
                     }
                     let waiter = waiters.get_mut(number).expect("who is in a line waits");
+                    if waiter.is_expired || kind.is_some_and(|kind| kind != waiter.kind) {
+                        continue;
+                    }
                     if *sharing == Sharing::Readers {
                         waiter.call();
                         continue;
@@ -246,7 +319,7 @@ impl Blocked {
                         continue;
                     }
                     waiter.found = Found::Proposed;
-                    served.push((*number, key.clone()));
+                    served.push((*number, Some(key.clone())));
                     left -= 1;
                 }
             }
@@ -276,7 +349,7 @@ impl Blocked {
 
     fn complete(
         self: &Arc<Self>,
-        served: Vec<(u64, Key)>,
+        served: Vec<Served>,
         outcome: Result<Answers, Refusal>,
         then: Then,
     ) {
@@ -288,21 +361,23 @@ impl Blocked {
         let mut left: Vec<Filled> = Vec::new();
         let mut again = Vec::new();
         let mut lines = self.lines.lock();
-        for (number, (db, key)) in served {
+        for (number, meant) in served {
             let waiter = lines.waiters.get_mut(&number);
             let has_one_key = || waiter.as_ref().is_some_and(|waiter| waiter.has_one_key());
             // Where there is another type now, there is nothing.
             let reply = replies.next().filter(|reply| *reply != WRONG_TYPE || !has_one_key());
-            let leaves_element = match &reply {
-                Some(Reply::Keyed(pairs)) => {
-                    pairs.iter().all(|(name, _)| *name != Reply::Bulk(key.clone()))
+            if let Some((db, key)) = &meant {
+                let name = Reply::Bulk(key.clone());
+                let leaves_element = match &reply {
+                    Some(Reply::Keyed(pairs)) => pairs.iter().all(|(other, _)| *other != name),
+                    Some(Reply::Array(parts)) => parts.first() != Some(&name),
+                    Some(Reply::Error(_)) => true,
+                    _ => outcome.is_err(),
+                };
+                if leaves_element {
+                    let kind = waiter.as_ref().map(|waiter| waiter.kind);
+                    left.push(Filled { db: *db, key: key.clone(), kind, elements: 1 });
                 }
-                Some(Reply::Array(parts)) => parts.first() != Some(&Reply::Bulk(key.clone())),
-                Some(Reply::Error(_)) => true,
-                _ => outcome.is_err(),
-            };
-            if leaves_element {
-                left.push(Filled { db, key: key.clone(), elements: 1 });
             }
             // It may have gone meanwhile.
             let Some(waiter) = waiter else { continue };
@@ -311,8 +386,9 @@ impl Blocked {
                 (Some(reply), _) => Found::Answer(reply),
                 (None, Err(refusal)) => Found::Refused(refusal.clone()),
             };
-            if waiter.passed_over && waiter.found == Found::Nothing {
-                again.push((number, (db, key)));
+            waiter.found_nothing = waiter.found == Found::Nothing;
+            if waiter.passed_over && waiter.found_nothing && !waiter.is_expired {
+                again.push((number, meant));
             }
             // Also when there was nothing: only the session knows until when it waits.
             waiter.call();
@@ -320,10 +396,6 @@ impl Blocked {
         drop(lines);
         self.propose_for(again, &left, then);
     }
-}
-
-fn one_each(db: u8, keys: &[Bytes]) -> Vec<Filled> {
-    keys.iter().map(|key| Filled { db, key: key.clone(), elements: 1 }).collect()
 }
 
 #[cfg(test)]
@@ -348,7 +420,10 @@ mod tests {
     }
 
     fn fill(blocked: &Arc<Blocked>, key: &'static str, elements: u64) {
-        blocked.filled(&[Filled { db: 0, key: key.into(), elements }], Box::new(|| ()));
+        blocked.filled(
+            &[Filled { db: 0, key: key.into(), kind: Some(Type::List), elements }],
+            Box::new(|| ()),
+        );
     }
 
     /// Answers the oldest submission: a key for each that took an element there.
@@ -360,13 +435,13 @@ mod tests {
             None => Reply::NullArray,
         };
         let replies = taken.iter().map(reply).collect();
-        respond(Ok(Answers { replies, counted_later: Vec::new() }));
+        respond(Ok(Answers { replies, ..Answers::default() }));
     }
 
     /// Answers the oldest submission, of one command, that a key has another type.
     fn refuse(proposed: &Proposed) {
         let (_, respond) = proposed.lock().remove(0);
-        respond(Ok(Answers { replies: vec![WRONG_TYPE], counted_later: Vec::new() }));
+        respond(Ok(Answers { replies: vec![WRONG_TYPE], ..Answers::default() }));
     }
 
     #[test]
@@ -472,6 +547,18 @@ mod tests {
                 proposed.lock().clear();
             }
         });
+    }
+
+    #[test]
+    fn a_command_is_not_proposed_again_after_its_timeout() {
+        let (blocked, proposed) = blocked();
+        let one = enter(&blocked, "a");
+        fill(&blocked, "a", 1);
+        fill(&blocked, "a", 1);
+        blocked.expire(one);
+        answer(&proposed, &[None]);
+        fill(&blocked, "a", 1);
+        assert_eq!(blocked.give_up(one), Found::Nothing);
     }
 
     #[test]

@@ -36,7 +36,7 @@ impl ClientListener {
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<ClientListener> {
         let registry = Arc::new(ClientRegistry::new(limits.clients_max));
-        let runtime = threads.all()[threads.next_for_client()].clone();
+        let runtime = threads.clients()[threads.next_for_client()].clone();
         let _entered = runtime.enter();
         let listener = TcpListener::from_std(listener)?;
         let door = Door { listener, registry: registry.clone(), limits, threads, make_handler };
@@ -111,7 +111,7 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> Door<F> {
             let _ = keep_alive(&stream, silence);
         }
         let (stream, limits) = (stream.into_std()?, self.limits);
-        self.threads.all()[thread].spawn(async move {
+        self.threads.clients()[thread].spawn(async move {
             // Readiness of a socket is told to the thread that it is registered on.
             match TcpStream::from_std(stream) {
                 Ok(stream) => {

@@ -24,6 +24,7 @@ pub mod parameters;
 mod pause;
 pub mod refusal;
 pub mod registry;
+pub mod relay;
 mod scripts;
 pub mod session;
 pub mod session_handler;

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
 use super::blocked::Respond;
+use super::blocked::phases::Permit;
 use super::handover::{HandOver, HandOverRefused, Target};
 use super::long_reads::LongReads;
 use super::outcomes::Outcomes;
@@ -66,7 +67,6 @@ impl NodeBackend {
         clients_max: usize,
         fatal: node::runtime::Fatal,
     ) -> NodeBackend {
-        let answer_within_us = node::answer_within_us(config.cluster.lease.as_micros() as u64);
         let directory = &config.node(seat).dir;
         let directory = directory.canonicalize().unwrap_or_else(|_| directory.clone());
         NodeBackend {
@@ -83,7 +83,7 @@ impl NodeBackend {
             observer: Mutex::default(),
             links: Arc::new(|_| false),
             refusals: Arc::new(|_| None),
-            long_reads: LongReads::new(Duration::from_micros(answer_within_us)),
+            long_reads: LongReads::default(),
             heads: None,
             stop: Notify::new(),
             fatal,
@@ -177,20 +177,30 @@ impl NodeBackend {
         self
     }
 
-    /// Has the driver propose it, for a client on that I/O thread. Should the outcome be dropped, nobody
-    /// knows it.
+    /// Has the driver propose a submission of a client on that I/O thread. If `to` is dropped, the outcome is unknown.
+    /// The permit is dropped with the outcome.
     pub(super) fn submit(
         &self,
         submission: Submission,
         thread: usize,
-    ) -> oneshot::Receiver<node::Outcome> {
+        to: oneshot::Sender<node::Outcome>,
+        permit: Option<Permit>,
+    ) {
         let Submission { items, count, charge, keepers } = submission;
-        let (to, outcome) = oneshot::channel();
+        // A submission with a permit may come from another thread, and others wait for it.
+        let is_urgent = permit.is_some();
         let outcomes = self.outcomes.clone();
-        let respond = Box::new(move |outcome| outcomes.send(thread, to, outcome));
+        let respond = Box::new(move |outcome| {
+            outcomes.send(thread, to, outcome);
+            drop(permit);
+        });
         let read_at_us = self.handle.boot_us();
-        self.handle.submit(node::Submission { items, count, charge, read_at_us, keepers, respond });
-        outcome
+        let submission = node::Submission { items, count, charge, read_at_us, keepers, respond };
+        if is_urgent {
+            return self.handle.submit(submission);
+        }
+        self.handle.submit_quietly(submission);
+        self.outcomes.note_submitted(thread);
     }
 
     /// Has the driver propose it. Whoever has the outcome responds, the apply thread as a rule.

@@ -2,6 +2,7 @@
 //!
 //! Whoever has them, the apply thread as a rule, puts them into the queue of the client's I/O thread, where
 //! a task hands them out: to wake each connection from another thread would cost a system call for each.
+//! For the same reason the driver is woken once for all submissions of a round of connections.
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -17,6 +18,7 @@ pub struct Outcomes {
 struct Queue {
     outcomes: Mutex<Vec<(oneshot::Sender<Outcome>, Outcome)>>,
     arrived: Notify,
+    submitted: Notify,
 }
 
 impl Outcomes {
@@ -37,12 +39,27 @@ impl Outcomes {
         }
     }
 
+    /// A connection of that thread has submitted something without waking the driver.
+    pub fn note_submitted(&self, thread: usize) {
+        self.threads[thread].submitted.notify_one();
+    }
+
+    /// Calls `wake` after submissions of that thread, for ever. It must run on that thread, where it is queued
+    /// behind the connections that are ready, so their submissions share an entry.
+    pub async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
+        loop {
+            self.threads[thread].submitted.notified().await;
+            wake();
+        }
+    }
+
     /// Hands out what is sent to that thread, for ever. To be run there.
     pub async fn hand_out(&self, thread: usize) {
         let queue = &self.threads[thread];
         loop {
             queue.arrived.notified().await;
-            for (to, outcome) in std::mem::take(&mut *queue.outcomes.lock()) {
+            let outcomes = std::mem::take(&mut *queue.outcomes.lock());
+            for (to, outcome) in outcomes {
                 // The client may have gone meanwhile.
                 let _ = to.send(outcome);
             }

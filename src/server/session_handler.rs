@@ -53,7 +53,17 @@ impl SessionHandler {
             Step::Close => connection::Step::Close,
             Step::Long => connection::Step::Long,
             Step::Submit(submission) => {
-                let outcome = self.backend.submit(submission, self.thread);
+                let (to, outcome) = oneshot::channel();
+                let thread = self.thread;
+                match self.session.access() {
+                    None => self.backend.submit(submission, thread, to, None),
+                    Some(access) => {
+                        let backend = self.backend.clone();
+                        self.shared.blocked.phases.enter(access, move |permit| {
+                            backend.submit(submission, thread, to, Some(permit));
+                        });
+                    }
+                }
                 connection::Step::Wait(Ticket::Outcome(outcome))
             }
             Step::Park(longest) => {
@@ -125,7 +135,7 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn ends_when_closed(&self) -> bool {
-        self.session.is_blocked()
+        self.session.is_idle_in_line()
     }
 
     fn keepalive(&self) -> Option<Duration> {

@@ -12,6 +12,7 @@ use super::cursors::Cursors;
 use super::parameters::Parameters;
 use super::pause::Pause;
 use super::registry::{Client, ClientRegistry};
+use super::relay::Relay;
 use super::scripts::Scripts;
 use super::waiters::{Awaited, Waiters};
 use crate::command::table;
@@ -64,6 +65,8 @@ pub struct Shared {
     pub blocked: Arc<Blocked>,
     /// Messages to subscribers.
     pub publishing: Publishing,
+    /// Does the work for clients that the driver's thread must not do.
+    pub relay: Relay,
     /// CLIENT TRACKING
     pub(super) tracking: Tracking,
     clients: Mutex<BTreeMap<u64, ClientInfo>>,
@@ -150,6 +153,7 @@ impl Shared {
             scripts: Scripts::default(),
             blocked: Arc::default(),
             publishing: Publishing::new(seed),
+            relay: Relay::default(),
             tracking: Tracking::default(),
             clients: Mutex::new(BTreeMap::new()),
             clients_ever: AtomicU64::new(0),
@@ -332,10 +336,10 @@ impl Shared {
     }
 
     /// Calls the sessions that wait for this. To be told of everything that the node has to say.
-    pub fn tell(&self, news: News) {
+    pub fn tell(self: &Arc<Self>, news: News) {
         match news {
-            News::Synced => self.waiters.tell(Awaited::Synced),
-            News::HeadEnded => self.waiters.tell(Awaited::HeadEnded),
+            News::Synced => self.tell_from_driver(Awaited::Synced),
+            News::HeadEnded => self.tell_from_driver(Awaited::HeadEnded),
             News::RemovalEnded => self.waiters.tell(Awaited::RemovalEnded),
             News::Filled(filled, then) => self.blocked.filled(&filled, then),
             News::Script(call) => self.scripts.running.set_in_log(call, self.now_us()),
@@ -345,15 +349,25 @@ impl Shared {
         }
     }
 
-    /// Calls subscribers of whom there are many, for ever. To be run where the driver is.
+    fn tell_from_driver(self: &Arc<Self>, awaited: Awaited) {
+        if self.waiters.schedule(awaited) {
+            let shared = self.clone();
+            self.relay.run(move || shared.waiters.tell(awaited));
+        }
+    }
+
+    /// Calls subscribers of whom there are many, for ever. To be run on an I/O thread of clients.
     pub async fn call_crowd(&self) {
         self.publishing.subscriptions.crowd.call_all().await;
     }
 
-    /// Publishes events to the subscribers of this node, in order.
-    pub fn publish_events(&self, events: &[Event]) {
+    /// Publishes events to the subscribers of this node, in order. Never waits.
+    pub fn publish_events(self: &Arc<Self>, events: Vec<Event>) {
         for event in events {
-            self.publish_event(event.channel, &event.message);
+            let shared = self.clone();
+            self.relay.run(move || {
+                shared.publish_event(event.channel, &event.message);
+            });
         }
     }
 

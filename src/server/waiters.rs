@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -39,6 +39,8 @@ pub(super) struct Waiters {
 struct Waiting {
     /// So that news cost next to nothing while nobody waits for them.
     count: AtomicUsize,
+    /// A call of [`Waiters::tell`] is queued.
+    is_scheduled: AtomicBool,
     clients: Mutex<BTreeMap<u64, Arc<Client>>>,
 }
 
@@ -67,9 +69,17 @@ impl Waiters {
         self.awaited.iter().map(|waiting| waiting.clients.lock().len()).sum()
     }
 
+    /// Returns whether the caller has to queue a call of [`Waiters::tell`]: clients wait, and none is queued yet.
+    pub fn schedule(&self, awaited: Awaited) -> bool {
+        let waiting = &self.awaited[awaited.number()];
+        waiting.count.load(Ordering::SeqCst) > 0
+            && !waiting.is_scheduled.swap(true, Ordering::SeqCst)
+    }
+
     /// Calls all who wait for this.
     pub fn tell(&self, awaited: Awaited) {
         let waiting = &self.awaited[awaited.number()];
+        waiting.is_scheduled.store(false, Ordering::SeqCst);
         if waiting.count.load(Ordering::SeqCst) > 0 {
             waiting.clients.lock().values().for_each(|client| client.call());
         }

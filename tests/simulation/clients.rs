@@ -116,7 +116,7 @@ impl World {
     }
 
     fn open_connection(&mut self, client: usize, out: &mut BytesMut) -> usize {
-        let connection = self.connect(client, self.clients[client].node);
+        let connection = self.connect(Some(client), self.clients[client].node);
         let speaks_resp3 = self.rng.u8(..3) == 0;
         let client = &mut self.clients[client];
         client.connection = Some(connection);

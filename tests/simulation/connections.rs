@@ -12,6 +12,7 @@ use arakoon::config::Config;
 use arakoon::node::{Handle, Input, Outcome, Submission};
 use arakoon::paxos::NodeId;
 use arakoon::server::blocked::Respond;
+use arakoon::server::blocked::phases::Permit;
 use arakoon::server::node::NodeBackend;
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::{
@@ -29,7 +30,8 @@ use crate::world::{Event, World};
 
 /// One connection, as the network and the client know it.
 pub struct Connection {
-    pub client: usize,
+    /// `None`: the replies are left in `received`, see [`World::replies`].
+    pub client: Option<usize>,
     pub node: usize,
     /// The client still listens.
     pub open: bool,
@@ -59,6 +61,13 @@ pub struct ServerEnd {
     finish: bool,
 }
 
+impl ServerEnd {
+    /// Whether its client waits for elements.
+    pub fn is_blocked(&self) -> bool {
+        self.session.is_blocked()
+    }
+}
+
 /// What the sessions of one process share.
 pub struct Sessions {
     shared: Arc<Shared>,
@@ -69,6 +78,8 @@ pub struct Sessions {
     fatal: Arc<Mutex<Option<String>>>,
     /// What is to be proposed for clients that wait for elements.
     for_waiting: Arc<Mutex<Vec<(arakoon::server::Submission, Respond)>>>,
+    /// Submissions whose phase has begun, with their connections.
+    admitted: Arc<Mutex<Vec<(usize, arakoon::server::Submission, Permit)>>>,
     /// By the number of the connection.
     pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
 }
@@ -94,9 +105,9 @@ impl Sessions {
         shared.blocked.propose_with(Arc::new(move |submission, respond| {
             proposals.lock().push((submission, respond));
         }));
-        let ends = Default::default();
+        let (ends, admitted) = Default::default();
         let registry = Arc::new(ClientRegistry::new(usize::MAX));
-        Sessions { shared, backend, registry, handle, clock_us, fatal, for_waiting, ends }
+        Sessions { shared, backend, registry, handle, clock_us, fatal, for_waiting, admitted, ends }
     }
 
     /// Who is to hear of what the applier has to say.
@@ -210,7 +221,7 @@ impl Backend for Turn<'_> {
 
 impl World {
     /// A client opens a connection; what it sends follows behind.
-    pub fn connect(&mut self, client: usize, node: usize) -> usize {
+    pub fn connect(&mut self, client: Option<usize>, node: usize) -> usize {
         let connection = self.connections.len();
         self.connections.push(Connection {
             client,
@@ -333,7 +344,8 @@ impl World {
         let looks_now = self.chance(self.plan.early_views);
         // A key is noted before the view is taken in which it is read.
         let client = self.connections[connection].client;
-        let looks_now = looks_now && self.clients[client].conversation.role != Role::Keeping;
+        let looks_now = looks_now
+            && client.is_some_and(|client| self.clients[client].conversation.role != Role::Keeping);
         let machine = &mut self.machines[node];
         let clock_us = machine.clock.now_us(now_us);
         let Some(process) = &mut machine.process else { return };
@@ -378,7 +390,8 @@ impl World {
             end.requests.clear();
             step = end.session.handle(&mut end.requests, &mut out, &turn);
         }
-        let (finish, more) = (end.finish, !end.requests.is_empty());
+        let (finish, more, access) = (end.finish, !end.requests.is_empty(), end.session.access());
+        let (shared, admitted) = (sessions.shared.clone(), Arc::downgrade(&sessions.admitted));
         self.send_to_client(connection, out.freeze());
         match step {
             Step::Idle if finish => self.close_by_server(node, connection),
@@ -387,7 +400,17 @@ impl World {
             Step::Park(longest) => self.park(node, connection, longest),
             Step::Long => unreachable!("this was the long turn"),
             Step::Close => self.close_by_server(node, connection),
-            Step::Submit(submission) => self.submit(node, connection, submission, clock_us),
+            Step::Submit(submission) => match access {
+                None => self.submit(node, connection, submission, None),
+                Some(access) => {
+                    shared.blocked.phases.enter(access, move |permit| {
+                        if let Some(admitted) = admitted.upgrade() {
+                            admitted.lock().push((connection, submission, permit));
+                        }
+                    });
+                    self.submit_admitted(node);
+                }
+            },
         }
         if let Some(why) = self.process(node).and_then(|process| process.sessions.failure()) {
             self.fail(node, why);
@@ -406,11 +429,22 @@ impl World {
             let what = format!("{} are in line, {} connected", shared.blocked.count(), connected());
             return self.violate("served while connected", what);
         }
+        self.proposed_for_waiting += proposals.len();
         for (submission, respond) in proposals {
             let arakoon::server::Submission { items, count, charge, keepers } = submission;
             let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));
             let submission = Submission { items, count, charge, read_at_us, keepers, respond };
             self.input(node, Input::Submission(submission));
+        }
+        self.submit_admitted(node);
+    }
+
+    /// Submits what `server::blocked::phases` has let through.
+    fn submit_admitted(&mut self, node: usize) {
+        let Some(process) = self.process(node) else { return };
+        let admitted = std::mem::take(&mut *process.sessions.admitted.lock());
+        for (connection, submission, permit) in admitted {
+            self.submit(node, connection, submission, Some(permit));
         }
     }
 
@@ -452,10 +486,15 @@ impl World {
         node: usize,
         connection: usize,
         submission: arakoon::server::Submission,
-        read_at_us: u64,
+        permit: Option<Permit>,
     ) {
+        let read_at_us = self.machines[node].clock.now_us(self.now_us);
         let ticket = Ticket { connection, read_at_us, asked_at_us: self.now_us };
         let respond = self.answers.respond(ticket);
+        let respond = Box::new(move |outcome| {
+            respond(outcome);
+            drop(permit);
+        });
         let arakoon::server::Submission { items, count, charge, keepers } = submission;
         self.input(
             node,
@@ -520,7 +559,7 @@ impl World {
             return;
         }
         end.received.extend_from_slice(bytes);
-        let client = end.client;
+        let Some(client) = end.client else { return };
         loop {
             let end = &mut self.connections[connection];
             match end.decoder.decode(&mut end.received) {
@@ -531,10 +570,15 @@ impl World {
         }
     }
 
+    /// Returns the bytes that a connection without a client has received.
+    pub fn replies(&self, connection: usize) -> &[u8] {
+        &self.connections[connection].received
+    }
+
     pub fn closed_at_client(&mut self, connection: usize) {
         let end = &mut self.connections[connection];
         let (client, sent) = (end.client, end.accepted);
-        if std::mem::replace(&mut end.open, false) {
+        if let (true, Some(client)) = (std::mem::replace(&mut end.open, false), client) {
             self.client_disconnected(client, sent);
         }
     }

@@ -1,6 +1,7 @@
 //! Whole clusters of the real node code in one thread each, under one seed: see `docs/testing.md`.
 
 mod answers;
+mod blocked_clients;
 #[path = "../checker/mod.rs"]
 mod checker;
 mod clients;

@@ -15,7 +15,7 @@ use crate::runner::run;
 /// Seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 800;
 
-const BUGS: [Bug; 55] = [
+const BUGS: [Bug; 58] = [
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
     Bug::AnswersBeforeEstablished,
@@ -58,6 +58,9 @@ const BUGS: [Bug; 55] = [
     Bug::RemovalSkipsRows,
     Bug::ServedTwice,
     Bug::GoneWaiterServed,
+    Bug::IdleWaiterProposed,
+    Bug::WaiterTimeoutLost,
+    Bug::WaiterOvertaken,
     Bug::GivenNotPending,
     Bug::TakenOverStays,
     Bug::GroupSkipsEntries,
@@ -211,6 +214,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.clients = 7;
             plan.at_least(Fault::HandOver, 1.0)
         }
+        Bug::IdleWaiterProposed | Bug::WaiterTimeoutLost | Bug::WaiterOvertaken => plan,
         Bug::JoinedNodeLost => {
             plan.clients = 11;
             plan.think_us = 3_000;

@@ -179,6 +179,8 @@ pub struct World {
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
     pub incarnations: std::collections::BTreeSet<u64>,
     pub acknowledged_since_heal: u64,
+    /// Submissions that were made for blocked clients.
+    pub proposed_for_waiting: usize,
     /// The largest entry that any node ever logged.
     pub entry_bytes_max: usize,
     /// Of layers that were spilled; gone with this.
@@ -227,6 +229,7 @@ impl World {
             timeless: Default::default(),
             incarnations: Default::default(),
             acknowledged_since_heal: 0,
+            proposed_for_waiting: 0,
             entry_bytes_max: 0,
             _spilled: spilled,
             plan,
@@ -310,6 +313,9 @@ impl World {
         if self.violation.is_none() {
             self.check_final_state();
         }
+        if self.violation.is_none() {
+            self.check_blocked_clients();
+        }
     }
 
     fn applied_sum(&self) -> u64 {
@@ -317,7 +323,7 @@ impl World {
         processes.map(|process| process.store.applied()).sum()
     }
 
-    fn run_until(&mut self, end_us: u64) {
+    pub fn run_until(&mut self, end_us: u64) {
         while self.violation.is_none() {
             match self.queue.peek() {
                 Some(Reverse(scheduled)) if scheduled.at_us <= end_us => {}
@@ -509,7 +515,7 @@ impl World {
                 self.timeless.insert(status.ballot, false);
             }
         }
-        let stamp_ms = (clock_us / 1000) as i64 + status.stamp_offset_ms;
+        let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
         // Its first entry is applied: what it made of the clock counts, for others as well.
         if leads && keeps_time && self.timeless.contains_key(&status.ballot) {
             if self.timeless.insert(status.ballot, true) == Some(false) {

@@ -41,7 +41,11 @@ pub(super) async fn listen_to_peers(
     };
     let on_frame =
         move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
-            Some(message) if message.is_for_subscribers() => shared.publishing.hear(from, message),
+            Some(message) if message.is_for_subscribers() => {
+                let hearer = shared.clone();
+                let hear = move || hearer.publishing.hear(from, message);
+                shared.relay.run_for_message(frame.len(), hear);
+            }
             Some(message) => inbox.push(Input::Message { from, incarnation, message }),
             None => tracing::warn!(%from, bytes = frame.len(), "dropped what is no message"),
         };

@@ -331,6 +331,7 @@ impl Host for OnView<'_, '_> {
                 if let Err(reply) = check(&args) {
                     return Ok(reply);
                 }
+                self.view.note_write();
                 self.look(|view| spec.more.idle.map_or(Ok(None), |idle| idle(view, &args)))
             }
             Kind::Read(read) => {

@@ -61,6 +61,8 @@ const fn keys_behind(start: usize) -> KeySpec {
 
 /// A poll that finds nothing is written down as a sign of its consumer's life, but not more often than this.
 const SEEN_EVERY_MS: u64 = 50;
+/// The same for a call with BLOCK, which idle consumers repeat for ever.
+const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
 /// A consumer's history is looked up in batches of this many entries, since few of them may fit the reply.
 const HISTORY_BATCH: usize = 1024;
@@ -270,7 +272,8 @@ fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
         let stream = stream.ok_or_else(|| no_group_to_read(key, group_name))?;
         let group = stream.group(group_name)?.ok_or_else(|| no_group_to_read(key, group_name))?;
         let seen_ms = stream.consumer(group, consumer)?.map(|consumer| consumer.seen_ms);
-        let is_known = seen_ms.is_some_and(|at| now_ms_of(view).saturating_sub(at) < SEEN_EVERY_MS);
+        let every_ms = call.timeout.map_or(SEEN_EVERY_MS, |_| BLOCKED_SEEN_EVERY_MS);
+        let is_known = seen_ms.is_some_and(|at| now_ms_of(view).saturating_sub(at) < every_ms);
         let behind = group.last.next();
         let has_new = match behind {
             Some(behind) => stream.entries_before(behind)? < stream.entries(),

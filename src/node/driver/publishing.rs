@@ -121,7 +121,6 @@ impl Driver {
             Some(lead) if !plants(Bug::AnswersBeforeEstablished) => lead.establish,
             _ => Index(0),
         };
-        let stamp_offset_ms = self.clock.offset_ms();
         // Without a master's word since the start, the log's clock is not known here: it stands where the
         // last run left it, or at 0.
         let kept_ms = self.clock.kept_ms(self.now_us);
@@ -145,7 +144,7 @@ impl Driver {
             serving_from,
             refusal,
             updates_refused: self.updates_refused(),
-            stamp_offset_ms,
+            stamp_floor: self.clock.floor(self.now_us),
             master: self.master(),
             leader_silent_us: self.replica.leader_silent_us(),
             handover: self.hand_over_state(),

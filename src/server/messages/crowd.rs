@@ -1,5 +1,5 @@
-//! Calls many connections a few at a time. On one or two processors they share a thread with the driver, whose
-//! heartbeats must not wait behind ten thousand of them.
+//! Wakes many subscribers a few at a time, so that the other clients of their thread do not wait behind ten thousand
+//! of them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl Crowd {
         }
     }
 
-    /// Calls them, for ever. To be run where the driver is: it gets its turn in between.
+    /// Calls them, for ever. Other connections of the same thread get their turn in between.
     pub async fn call_all(&self) {
         loop {
             self.news.notified().await;

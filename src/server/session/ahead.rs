@@ -56,6 +56,11 @@ impl Ahead {
         self.at_hand.take()
     }
 
+    /// Whether no answer waits for a later request.
+    pub fn is_empty(&self) -> bool {
+        self.answers.is_empty()
+    }
+
     /// Forgets them: the next request is not the one that the first of them was read for.
     pub fn clear(&mut self) {
         self.answers.clear();

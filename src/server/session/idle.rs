@@ -14,6 +14,9 @@ use crate::store::StoreError;
 /// What an update answers on this view; `None`: it needs the log.
 pub(super) fn reply(spec: &Spec, args: &[Bytes], view: &View) -> Result<Option<Reply>, StoreError> {
     let before = view.left();
+    if !spec.runs_lua() {
+        view.note_write();
+    }
     match spec.more.idle.map_or(Ok(None), |idle| idle(view, args)) {
         Ok(reply) => reply.map(|reply| within_allowance(reply, view, before)).transpose(),
         // Where more is allowed, it is tried again; otherwise the log will tell. But a script that is too much for any
@@ -63,7 +66,7 @@ impl Session {
             let reply = reply(spec, args, &view)?;
             script_reads.iter().for_each(|reads| reads.track(&view, allowance));
             published = view.take_published();
-            Ok((reply, Met { due: view.met_due(), exceeded: view.exceeded() }))
+            Ok((reply, Met::of(&view)))
         })?;
         // Without a reply it is run again, from the log.
         if reply.is_some() && !published.is_empty() {

@@ -14,6 +14,12 @@ use crate::server::discovery::replication;
 use crate::server::statistics::report::{self, Databases};
 use crate::server::{Backend, NodeInfo, Refusal, info};
 
+/// Returns the reply of TIME for a time in ms since the epoch.
+pub(super) fn time(now_ms: u64) -> Reply {
+    let parts = [now_ms / 1000, now_ms % 1000 * 1000];
+    Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
+}
+
 impl Session {
     pub(super) fn local(
         &mut self,
@@ -104,12 +110,7 @@ impl Session {
             Connection::Info => self.info(args, backend),
             Connection::Server(command) => self.administer(command, args, backend),
             Connection::Role => replication::role(&backend.info()),
-            Connection::Time => {
-                let now_ms = backend.real_time_ms();
-                let microseconds = now_ms % 1000 * 1000;
-                let parts = [now_ms / 1000, microseconds];
-                Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
-            }
+            Connection::Time => time(backend.real_time_ms()),
             Connection::TxId => self.txid(backend),
             Connection::AtLeast => self.at_least(args, backend),
             Connection::Master => arakoon::master(&backend.info()),

@@ -50,6 +50,7 @@ use self::publishing::Published;
 use self::replies::Replies;
 use self::transaction::Transaction;
 use self::watches::Watches;
+use super::blocked::phases::Access;
 use super::limits::OUTPUT_TURN_BYTES;
 use super::registry::Client;
 use super::shared::{ClientInfo, Signals};
@@ -66,12 +67,16 @@ use crate::server::statistics::monitors::Monitor;
 const SUBMISSION_BYTES_MAX: usize = 1 << 20;
 /// Replies that wait for one submission at most.
 const GATHERED_MAX: usize = 16_384;
+/// How long a pipeline runs before the other connections of its thread get their turn.
+const TIME_SLICE_US: u64 = 2_000;
+/// While writes are gathered the slice is this long: a turn that ends early costs an entry of the log.
+const GATHERING_TIME_SLICE_US: u64 = 20_000;
 
 /// What the connection does next.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Send what was encoded and read more. Requests are left over only when the replies so far
-    /// are many bytes: handle them after those were sent.
+    /// Send what was encoded and read more. Requests are left over when the replies so far are many
+    /// bytes or the time slice has ended: handle them after other connections have had their turn.
     Idle,
     /// Propose this, then call [`Session::complete`] with the outcome, then [`Session::handle`].
     Submit(Submission),
@@ -137,6 +142,10 @@ pub struct Session {
     /// The largest of the results, and of the items.
     largest: usize,
     gathered: Vec<Gathered>,
+    /// What the items may do to keys that other clients wait for.
+    access: Option<Access>,
+    /// The time of day of the entry that applied the last submission, in ms since the epoch.
+    entry_time_ms: u64,
     /// The submission that is out.
     submitted: Option<Submission>,
     /// The request at the head of the queue met a due key and is being read again.
@@ -196,6 +205,8 @@ impl Session {
             charge: 0,
             largest: 0,
             gathered: Vec::new(),
+            access: None,
+            entry_time_ms: 0,
             submitted: None,
             retry: None,
             ahead: Ahead::default(),
@@ -289,6 +300,7 @@ impl Session {
                 return step;
             }
         }
+        let began_us = if requests.len() > 1 { self.shared.now_us() } else { u64::MAX };
         while let Some(request) = requests.front() {
             self.begin_replies();
             self.account.fate = Fate::Unknown;
@@ -339,11 +351,18 @@ impl Session {
             if large || self.gathered.len() >= GATHERED_MAX {
                 return self.submit();
             }
-            if out.len() >= OUTPUT_TURN_BYTES {
+            if out.len() >= OUTPUT_TURN_BYTES || !requests.is_empty() && self.slice_ended(began_us)
+            {
                 break;
             }
         }
         if self.count > 0 { self.submit() } else { Step::Idle }
+    }
+
+    /// Whether the turn that began at this time is over. Replies that were read ahead cost no look at the clock.
+    fn slice_ended(&self, began_us: u64) -> bool {
+        let slice_us = if self.count == 0 { TIME_SLICE_US } else { GATHERING_TIME_SLICE_US };
+        self.ahead.is_empty() && self.shared.now_us().saturating_sub(began_us) >= slice_us
     }
 
     fn submit(&mut self) -> Step {
@@ -417,6 +436,9 @@ impl Session {
         }
         if !self.takes_long && discovery::looks_at_all_keys(spec, args) {
             return Taken::Long;
+        }
+        if !self.join_phase(spec, args) {
+            return Taken::Later;
         }
         match spec.kind {
             Kind::Write { .. } | Kind::Read(_) if spec.waits(args).is_some() => {

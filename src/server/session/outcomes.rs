@@ -42,7 +42,8 @@ impl Session {
         answers: Answers,
         out: &mut BytesMut,
     ) {
-        let Answers { replies, counted_later } = answers;
+        let Answers { replies, counted_later, time_ms } = answers;
+        self.entry_time_ms = time_ms;
         let mut counted_later = counted_later.into_iter().peekable();
         let mut replies = replies.into_iter().enumerate();
         for waiting in gathered.drain(..) {

@@ -5,8 +5,9 @@
 //! connections do not need.
 //!
 //! A read that meets a key past its deadline by the present time, but not by the log's clock, has
-//! the clock advanced first and reads again. While updates are refused (a full disk) the log's clock
-//! stands still, and reads go by it: the key is still there, as for every other client.
+//! the clock advanced first and reads again. When that is not possible (READONLY, a full disk, a long
+//! script, a handover), the read goes by the log's clock: the key is still there, as for every other
+//! client.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
@@ -25,8 +26,8 @@ use crate::planted::{Bug, plants};
 use crate::server::{Backend, Refusal};
 use crate::store::{Rows, StoreError};
 
-/// How often a read has the log's clock advanced before it gives up. Once is enough unless a new
-/// master's stamps are behind the old one's.
+/// How often a read has the log's clock advanced before it goes by that clock. Once is enough
+/// unless a new master's stamps are behind the old one's.
 const ATTEMPTS_MAX: u32 = 3;
 /// Only the clock matters to a read, but DBSIZE had better not count its key any more. Many clients
 /// may read at the moment when many keys expire, and their entries are not one after the other: the
@@ -43,19 +44,22 @@ pub(super) struct Met {
     pub due: bool,
     /// The end of its allowance: the result is not to be used, unless it is an error about that.
     pub exceeded: Option<Exceeded>,
+    /// A write command was judged to change nothing. That holds only on the master's current state.
+    pub write: bool,
 }
 
 impl Met {
     /// Takes in what one read of a view met.
     pub fn take(&mut self, view: &View) {
         self.due |= view.met_due();
+        self.write |= view.met_write();
         if let Some(what) = view.take_exceeded() {
             self.exceeded = Some(what.and(self.exceeded));
         }
     }
 
-    fn of(view: &View) -> Met {
-        Met { due: view.met_due(), exceeded: view.exceeded() }
+    pub fn of(view: &View) -> Met {
+        Met { due: view.met_due(), exceeded: view.exceeded(), write: view.met_write() }
     }
 }
 
@@ -76,6 +80,14 @@ pub(super) enum NoResult {
     Failed(StoreError),
     /// CLIENT KILL ended it; nobody is to hear anything.
     Killed,
+}
+
+/// Whether a node that refuses an update for this reason may still answer reads.
+fn only_stops_updates(refusal: &Refusal) -> bool {
+    matches!(
+        refusal,
+        Refusal::Misconf(_) | Refusal::NoReplicas(_) | Refusal::TryAgain(_) | Refusal::Busy { .. }
+    )
 }
 
 impl Session {
@@ -177,13 +189,13 @@ impl Session {
         read: &mut ReadAt<T>,
     ) -> Result<T, NoResult> {
         let mut attempts = 0;
-        let mut now_ms = if self.read_only { 0 } else { backend.stamp_ms() };
+        let mut now_ms = backend.stamp_ms();
         let retry = self.retry.take();
         if let Some(retry) = &retry {
             (now_ms, attempts) = (retry.now_ms, retry.attempts);
             match &retry.refusal {
                 None => (),
-                Some(Refusal::Misconf(_) | Refusal::NoReplicas(_)) => now_ms = 0,
+                Some(refusal) if only_stops_updates(refusal) => attempts = ATTEMPTS_MAX,
                 Some(refusal) => return Err(NoResult::Refused(refusal.clone())),
             }
         }
@@ -221,10 +233,8 @@ impl Session {
                 self.retry = retry;
                 return Err(NoResult::Long);
             }
-            self.check_busy(&self.shared.scripts.running.on_view).map_err(NoResult::Refused)?;
-            let viewed =
-                backend.with_rows_for_long(&mut |rows| result = Some(read(rows, now_ms, LONG)));
-            view_index = viewed.map_err(NoResult::Refused)?;
+            view_index =
+                self.view_for_long(backend, &mut |rows| result = Some(read(rows, now_ms, LONG)))?;
         }
         if is_too_much(&result) && killed() {
             return Err(NoResult::Killed);
@@ -233,28 +243,45 @@ impl Session {
             return Err(NoResult::Refused(Refusal::Loading));
         };
         let (value, met) = result.map_err(NoResult::Failed)?;
-        match self.read_only {
+        let may_be_stale = self.read_only && !met.write;
+        match may_be_stale {
             true => backend.follows().map_err(NoResult::Refused)?,
             false => backend.lease(view_index).map_err(NoResult::Refused)?,
         }
         self.check_at_least(view_index).map_err(NoResult::Refused)?;
-        if !met.due {
+        if !met.due || may_be_stale || attempts == ATTEMPTS_MAX {
             return Ok(value);
         }
         match self.may_write(backend) {
             Ok(()) => (),
-            Err(Refusal::Misconf(_) | Refusal::NoReplicas(_)) => return Ok(value),
+            Err(refusal) if only_stops_updates(&refusal) => return Ok(value),
             Err(refusal) => return Err(NoResult::Refused(refusal)),
-        }
-        if attempts == ATTEMPTS_MAX {
-            let reason = "the log's clock does not advance".into();
-            return Err(NoResult::Refused(Refusal::TryAgain(reason)));
         }
         self.retry = Some(Retry { now_ms, attempts: attempts + 1, refusal: None });
         batch::encode_clock(&mut self.items, EXPIRED_PER_READ_MAX);
         self.count += 1;
         self.gathered.push(Gathered::Clock);
         Err(NoResult::Again)
+    }
+
+    /// Waits for the turn of a long read, however many are ahead of it, and runs it. Returns the index of its view.
+    fn view_for_long(
+        &self,
+        backend: &dyn Backend,
+        read: &mut dyn FnMut(&dyn Rows),
+    ) -> Result<u64, NoResult> {
+        loop {
+            self.check_busy(&self.shared.scripts.running.on_view).map_err(NoResult::Refused)?;
+            match backend.with_rows_for_long(read) {
+                Err(Refusal::TryAgain(_)) => (),
+                viewed => return viewed.map_err(NoResult::Refused),
+            }
+            if self.signals.killed.load(Ordering::Relaxed) {
+                return Err(NoResult::Killed);
+            }
+            let serves = if self.read_only { backend.follows() } else { backend.lease(u64::MAX) };
+            serves.map_err(NoResult::Refused)?;
+        }
     }
 
     /// Answers a read that has no result; `key`: its first.

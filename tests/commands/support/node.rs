@@ -232,6 +232,7 @@ impl OneNode {
         node.published.extend(effects.published);
         node.events = effects.events;
         node.changed.push((effects.changed, submission.keepers));
-        Ok(Answers { replies: effects.replies, counted_later: effects.counted_later })
+        let time_ms = effects.stamp_ms;
+        Ok(Answers { replies: effects.replies, counted_later: effects.counted_later, time_ms })
     }
 }

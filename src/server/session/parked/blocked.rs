@@ -11,11 +11,15 @@ use resp::Reply;
 use super::super::read::{Met, NoResult};
 use super::super::{Session, Taken, for_a_read};
 use super::Parked;
+use crate::command::connection::Connection;
 use crate::command::outcome::{Failure, Read};
+use crate::command::parse::parse_db;
 use crate::command::spec::{Kind, Spec};
 use crate::command::stream::reading::with_last_ids;
 use crate::keyspace::View;
+use crate::planted::{Bug, plants};
 use crate::server::blocked::Found;
+use crate::server::blocked::phases::Access;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
 use crate::server::{Backend, Refusal};
 use crate::store::StoreError;
@@ -29,14 +33,53 @@ pub(in super::super) struct Line {
     until_us: Option<u64>,
     /// It was looked whether there is something.
     looked: bool,
+    /// How often it has asked for the log.
+    rounds: u32,
     /// A read as it is repeated: with the ids that were the last ones when it came.
     args: Option<Arc<Vec<Bytes>>>,
 }
 
 impl Session {
-    /// Whether the client waits for elements: then it is gone once it has closed its half of the connection.
+    /// Whether the client waits for elements and none is on its way to it. Such a client is gone once it has closed
+    /// its half of the connection.
+    pub fn is_idle_in_line(&self) -> bool {
+        let is_idle = |line: &Line| self.shared.blocked.look(line.number) == Found::Nothing;
+        matches!(&self.parked, Some(Parked::Blocked(line)) if is_idle(line))
+    }
+
+    /// Whether the client waits for elements.
     pub fn is_blocked(&self) -> bool {
         matches!(self.parked, Some(Parked::Blocked(_)))
+    }
+
+    /// Returns what the submission that is out may do to keys that other clients wait for. If there is anything, the
+    /// submission must go through [`crate::server::blocked::phases`].
+    pub fn access(&self) -> Option<Access> {
+        self.access.filter(|_| !plants(Bug::WaiterOvertaken))
+    }
+
+    /// Notes the access of a request. Returns false if the writes gathered before it belong to another phase, and
+    /// must be submitted first.
+    pub(in super::super) fn join_phase(&mut self, spec: &Spec, args: &[Bytes]) -> bool {
+        if self.count == 0 {
+            self.access = None;
+        }
+        let blocked = &self.shared.blocked;
+        let access = match spec.kind {
+            _ if blocked.count() == 0 => None,
+            Kind::Write { .. } => blocked.access([(self.db, spec, args)].into_iter()),
+            Kind::Connection(Connection::Exec) => {
+                let mut db = self.db;
+                blocked.access(self.queued_calls().map(|(spec, args)| {
+                    if matches!(spec.kind, Kind::Connection(Connection::Select)) {
+                        db = parse_db(&args[1]).unwrap_or(db);
+                    }
+                    (db, spec, args)
+                }))
+            }
+            _ => None,
+        };
+        access.is_none_or(|access| *self.access.get_or_insert(access) == access)
     }
 
     /// The connection ends while its client waits. What it is to hear.
@@ -103,7 +146,7 @@ impl Session {
             args,
             (waits.keys, waits.sharing),
         );
-        let line = Line { number, until_us, looked: false, args: None };
+        let line = Line { number, until_us, looked: false, rounds: 0, args: None };
         self.parked = Some(Parked::Blocked(line));
         Ok(())
     }
@@ -115,12 +158,12 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        let Line { number, until_us, looked, .. } = self.line();
+        let Line { number, looked, rounds, .. } = self.line();
         let key = spec.keys_of(args).next().map(|key| &key[..]);
         if let Some(taken) = self.if_served(self.shared.blocked.look(number), key, out) {
             return taken;
         }
-        if !looked {
+        if !looked && !self.shared.blocked.found_nothing(number) {
             match self.idle_reply(spec, args, backend) {
                 Err(NoResult::Refused(refusal)) => {
                     return self.give_up(self.refuse(&for_a_read(refusal), key), key, out);
@@ -130,13 +173,15 @@ impl Session {
                 }
                 Err(no_result) => return self.without_result(no_result, key, out, backend),
                 Ok(None) => {
-                    // Through the line as well: others may have waited longer.
-                    self.shared.blocked.serve(number);
-                    return Taken::Park(None, None);
+                    let line = Line { rounds: rounds + 1, ..self.line() };
+                    self.parked = Some(Parked::Blocked(line));
+                    let is_over = self.time_left() == Some(Duration::ZERO);
+                    self.shared.blocked.serve(number, rounds, is_over);
+                    return Taken::Park(None, self.time_left());
                 }
                 Ok(Some(reply @ Reply::Error(_))) => return self.give_up(reply, key, out),
                 Ok(Some(_)) => {
-                    let line = Line { number, until_us, looked: true, args: None };
+                    let line = Line { looked: true, ..self.line() };
                     self.parked = Some(Parked::Blocked(line));
                 }
             }
@@ -148,7 +193,11 @@ impl Session {
     fn if_served(&mut self, found: Found, key: Option<&[u8]>, out: &mut BytesMut) -> Option<Taken> {
         match found {
             Found::Nothing => None,
-            Found::Proposed => Some(Taken::Park(None, None)),
+            Found::Proposed if self.time_left() == Some(Duration::ZERO) => {
+                self.shared.blocked.expire(self.line().number);
+                Some(Taken::Park(None, None))
+            }
+            Found::Proposed => Some(Taken::Park(None, self.time_left())),
             Found::Answer(reply) => Some(self.emit(reply, out)),
             Found::Refused(refusal) => Some(self.emit(self.refuse(&refusal, key), out)),
         }
@@ -158,6 +207,12 @@ impl Session {
     fn give_up(&mut self, reply: Reply, key: Option<&[u8]>, out: &mut BytesMut) -> Taken {
         let found = self.shared.blocked.give_up(self.line().number);
         self.if_served(found, key, out).unwrap_or_else(|| self.emit(reply, out))
+    }
+
+    /// Returns the time until its timeout; `None`: it has none.
+    fn time_left(&self) -> Option<Duration> {
+        let until_us = self.line().until_us?;
+        Some(Duration::from_micros(until_us.saturating_sub(self.shared.now_us())))
     }
 
     fn line(&self) -> Line {
@@ -175,9 +230,9 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        let until_us = self.line().until_us;
-        let now_us = self.shared.now_us();
-        let is_over = until_us.is_some_and(|until_us| until_us <= now_us);
+        let is_forgotten = self.line().rounds > 0 && plants(Bug::WaiterTimeoutLost);
+        let time_left = self.time_left().filter(|_| !is_forgotten);
+        let is_over = time_left == Some(Duration::ZERO);
         let blocked = &self.signals.blocked;
         let told = blocked.compare_exchange(0, WAITS, Ordering::SeqCst, Ordering::SeqCst);
         if is_over || matches!(told, Err(TIMED_OUT | UNBLOCKED)) {
@@ -193,7 +248,7 @@ impl Session {
             };
             return self.give_up(reply, key, out);
         }
-        Taken::Park(None, until_us.map(|until_us| Duration::from_micros(until_us - now_us)))
+        Taken::Park(None, time_left)
     }
 
     /// Reads what has come, from the ids on that were the last ones when it was asked.
@@ -219,7 +274,7 @@ impl Session {
                 Err(Failure::Refused(reply)) => (reply, Arc::default()),
                 Err(Failure::Exceeded(_)) => (Reply::NullArray, Arc::default()),
             };
-            Ok((found, Met { due: view.met_due(), exceeded: view.exceeded() }))
+            Ok((found, Met::of(&view)))
         });
         match result {
             Err(no_result) => {

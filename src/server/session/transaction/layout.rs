@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::super::own_replies::OwnReplies;
-use super::super::{Session, subscribing};
+use super::super::{Session, local, subscribing};
 use super::{Queued, Transaction};
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind};
@@ -49,6 +49,8 @@ enum Source {
         args: Vec<Bytes>,
         place: usize,
     },
+    /// TIME, which is the time of the entry so that it agrees with the stream ids and scripts around it.
+    Time,
     Known(Reply),
 }
 
@@ -76,7 +78,11 @@ impl Session {
                     None => {
                         let reply = own.bound(self.local_reply(command, &args, backend));
                         self.count_in_transaction(place, &reply);
-                        Source::Known(reply)
+                        if command == Connection::Time {
+                            Source::Time
+                        } else {
+                            Source::Known(reply)
+                        }
                     }
                 },
                 Kind::Read(_) if spec.does(Behaviour::HasCursor) => match self.with_place(&args) {
@@ -119,6 +125,7 @@ impl Session {
         let mut next = || applied.next().expect("one reply for each command of the transaction");
         let replies = layout.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
+            Source::Time => local::time(self.entry_time_ms),
             Source::Applied => next(),
             Source::AppliedScan => self.with_cursor(next()),
             Source::Received(message) => {

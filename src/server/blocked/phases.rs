@@ -1,0 +1,183 @@
+//! Keeps other writes from taking an element that a blocked client is about to get.
+//!
+//! A blocked client's command is proposed only after the push has been applied, so a pop that is proposed in between
+//! would overtake it. Writes to keys with blocked clients therefore run in phases: submissions with the same
+//! [`Access`] share a phase, and the next phase starts when all of them have their outcome. A push gets its outcome
+//! only after the blocked clients have been served.
+//!
+//! There is one sequence of phases for all keys. A phase admits every held submission of its kind, so writes are still
+//! batched and none starves. Writes to other keys never come here.
+
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::command::spec::{Behaviour, KeyFlag, Spec};
+
+/// What a write may do to keys that clients are blocked on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// It may add elements.
+    Adds,
+    /// It may remove elements.
+    Removes,
+    /// It may do both. The number is a hash of its commands or scripts: calls of one script share a phase, since a
+    /// job queue would otherwise run one script for each entry of the log.
+    Mixed(u64),
+}
+
+impl Access {
+    /// Returns the access of a command or transaction, given as calls with their databases. `None`: it touches no
+    /// key for which `is_awaited` holds.
+    pub(super) fn of<'a>(
+        calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
+        is_awaited: impl Fn(u8, &Bytes) -> bool,
+    ) -> Option<Access> {
+        use KeyFlag::{Access as Reads, Delete, Insert, Overwrite, Update};
+        let (mut adds, mut removes, mut hasher) = (false, false, DefaultHasher::new());
+        for (db, spec, args) in calls.filter(|(_, spec, _)| spec.is_write()) {
+            // FLUSHALL, SWAPDB, MOVE and scripts without KEYS reach keys that their arguments do not name.
+            let mut touches =
+                spec.keys_of(args).next().is_none() || spec.does(Behaviour::ChangesDatabase);
+            (adds, removes) = (adds || touches, removes || touches);
+            for keys in spec.keys {
+                if keys.positions(args).any(|position| is_awaited(db, &args[position])) {
+                    let has = |flags: &[KeyFlag]| flags.iter().any(|it| keys.flags.contains(it));
+                    adds |= has(&[Insert, Update]);
+                    removes |= has(&[Reads, Delete, Overwrite]);
+                    touches = true;
+                }
+            }
+            if touches {
+                (spec.name, spec.runs_lua().then(|| &args[1])).hash(&mut hasher);
+            }
+        }
+        match (adds, removes) {
+            (false, false) => None,
+            (true, false) => Some(Access::Adds),
+            (false, true) => Some(Access::Removes),
+            (true, true) => Some(Access::Mixed(hasher.finish())),
+        }
+    }
+}
+
+/// Hands a submission to the log. Must not wait.
+type Start = Box<dyn FnOnce(Permit) + Send>;
+
+/// The phases of one node.
+#[derive(Default)]
+pub struct Phases(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// The access of the running phase, or of the last one.
+    access: Option<Access>,
+    /// Permits that have not been dropped.
+    running: usize,
+    held: VecDeque<(Access, Start)>,
+    /// A thread is starting held submissions. It also starts the next phase, so that permits dropped meanwhile do not
+    /// recurse.
+    is_starting: bool,
+}
+
+/// Keeps a phase running. It is dropped when its submission has an outcome.
+pub struct Permit(Arc<Phases>);
+
+impl Phases {
+    /// Calls `start` when a phase with this access runs: at once, or on the thread that ends the phase before it.
+    pub fn enter(self: &Arc<Self>, access: Access, start: impl FnOnce(Permit) + Send + 'static) {
+        let mut state = self.0.lock();
+        if !state.held.is_empty() || state.running > 0 && state.access != Some(access) {
+            return state.held.push_back((access, Box::new(start)));
+        }
+        state.access = Some(access);
+        state.running += 1;
+        drop(state);
+        start(Permit(self.clone()));
+    }
+
+    /// Whether a write to an awaited key is on its way through the log.
+    pub(super) fn is_running(&self) -> bool {
+        self.0.lock().running > 0
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let mut state = self.0.0.lock();
+        state.running -= 1;
+        if std::mem::replace(&mut state.is_starting, true) {
+            return;
+        }
+        while let (0, Some(&(access, _))) = (state.running, state.held.front()) {
+            let held = std::mem::take(&mut state.held).into_iter();
+            let (next, later): (VecDeque<_>, _) = held.partition(|(other, _)| *other == access);
+            (state.access, state.running, state.held) = (Some(access), next.len(), later);
+            MutexGuard::unlocked(&mut state, || {
+                next.into_iter().for_each(|(_, start)| start(Permit(self.0.clone())));
+            });
+        }
+        state.is_starting = false;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::table;
+
+    fn access(lines: &[&str]) -> Option<Access> {
+        let words = |line: &&str| line.split(' ').map(|it| it.to_owned().into()).collect();
+        let calls: Vec<Vec<Bytes>> = lines.iter().map(words).collect();
+        let calls =
+            calls.iter().map(|args| (0, table::find_call(args).expect("a command"), &args[..]));
+        Access::of(calls, |_, key| key == "jobs")
+    }
+
+    #[test]
+    fn commands_are_classified_by_what_they_do_to_awaited_keys() {
+        for line in ["rpush jobs a", "zadd jobs 1 a", "xadd jobs * a b", "lmove l jobs left left"] {
+            assert_eq!(access(&[line, "lpop l"]), Some(Access::Adds), "{line}");
+        }
+        for line in
+            ["lpop jobs", "del jobs", "xreadgroup group g c streams jobs >", "rename jobs l"]
+        {
+            assert_eq!(access(&[line]), Some(Access::Removes), "{line}");
+        }
+        assert_eq!(access(&["rpush l a", "llen jobs", "eval s 1 l"]), None);
+        for lines in [&["rpush jobs a", "lpop jobs"][..], &["eval s 1 jobs"], &["flushall"]] {
+            assert!(matches!(access(lines), Some(Access::Mixed(_))), "{lines:?}");
+        }
+        assert_eq!(access(&["eval s 1 jobs a"]), access(&["eval s 1 jobs b"]));
+        assert_ne!(access(&["eval s 1 jobs"]), access(&["eval t 1 jobs"]));
+    }
+
+    #[test]
+    fn phases_alternate_and_each_admits_all_of_its_kind() {
+        let (phases, started) = (Arc::<Phases>::default(), Arc::new(Mutex::new(Vec::new())));
+        let kinds = [Access::Adds, Access::Adds, Access::Removes, Access::Adds, Access::Removes];
+        for (number, access) in kinds.into_iter().enumerate() {
+            let started = started.clone();
+            phases.enter(access, move |permit| started.lock().push((number, permit)));
+        }
+        for expected in [&[0, 1][..], &[2, 4], &[3], &[]] {
+            let phase = std::mem::take(&mut *started.lock());
+            assert_eq!(phase.iter().map(|(number, _)| *number).collect::<Vec<_>>(), expected);
+        }
+        assert!(!phases.is_running());
+    }
+
+    #[test]
+    fn many_phases_that_end_at_once_do_not_recurse() {
+        let (phases, first) = (Arc::<Phases>::default(), Arc::new(Mutex::new(None)));
+        let kept = first.clone();
+        phases.enter(Access::Adds, move |permit| *kept.lock() = Some(permit));
+        (0..5_000).for_each(|number| phases.enter(Access::Mixed(number), drop));
+        let end = std::thread::Builder::new().stack_size(128 << 10).spawn(move || drop(first));
+        end.expect("a thread starts").join().expect("its stack suffices");
+        assert!(phases.0.lock().held.is_empty());
+    }
+}

@@ -1,0 +1,74 @@
+//! Blocked clients on the healed, idle cluster: they write nothing to the log, their timeouts fire, and no pop
+//! overtakes them.
+
+use bytes::Bytes;
+
+use crate::world::World;
+
+/// The timeout of the idle clients, as their commands state it.
+const TIMEOUT_US: u64 = 400_000;
+/// Time between two looks at the replies.
+const POLL_US: u64 = 20_000;
+/// How long a reply may take on a healed cluster with the slowest disks and network.
+const PATIENCE_US: u64 = 15_000_000;
+
+impl World {
+    /// Runs the checks. They end without a verdict when a request is refused, as when the master changes.
+    pub fn check_blocked_clients(&mut self) -> Option<()> {
+        let now_us = self.now_us;
+        let master = self.machines.iter().position(|machine| {
+            let until_us = machine.process.as_ref().map_or(0, |it| it.status.serving_until_us);
+            machine.clock.now_us(now_us) < until_us
+        })?;
+        let created = self.ask(master, "XGROUP CREATE idle:stream group $ MKSTREAM");
+        self.await_reply(created, "answered in time")?;
+        let first = self.ask(master, "BLPOP idle:list 0");
+        let (before, consumers) = (self.proposed_for_waiting, self.rng.usize(2..6));
+        let mut idle = Vec::new();
+        for consumer in 0..consumers {
+            let read = format!("XREADGROUP GROUP group {consumer} BLOCK 400 STREAMS idle:stream >");
+            idle.push(self.ask(master, &read));
+            idle.push(self.ask(master, "BZPOPMIN idle:list 0.4"));
+            self.run_until(self.now_us + TIMEOUT_US / 8);
+        }
+        for connection in idle {
+            if self.await_reply(connection, "blocked clients time out")? != "*-1\r\n" {
+                self.violate("blocked clients time out", "an idle client got a result".to_owned());
+            }
+        }
+        // Each consumer is registered by one entry.
+        let proposed = self.proposed_for_waiting - before;
+        if proposed > consumers {
+            let what = format!("{proposed} proposals for {consumers} idle consumers");
+            self.violate("idle clients write nothing", what);
+        }
+        let end = self.process(master)?.sessions.ends.get(&first)?;
+        end.is_blocked().then_some(())?;
+        let pushed = self.ask(master, "RPUSH idle:list job\r\nLPOP idle:list");
+        self.await_reply(pushed, "answered in time")?;
+        self.await_reply(first, "blocked clients come first").map(drop)
+    }
+
+    /// Sends inline commands on a new connection, and returns the connection.
+    fn ask(&mut self, node: usize, commands: &str) -> usize {
+        let connection = self.connect(None, node);
+        self.send_to_server(connection, Bytes::from(format!("{commands}\r\n")));
+        connection
+    }
+
+    /// Returns what has arrived on a connection once there is anything. `None`: an error, or the connection ended.
+    fn await_reply(&mut self, connection: usize, check: &'static str) -> Option<String> {
+        let until_us = self.now_us + PATIENCE_US;
+        while self.replies(connection).is_empty() {
+            if self.now_us >= until_us {
+                self.violate(check, format!("connection {connection} got no reply"));
+            }
+            if self.violation.is_some() || !self.connections[connection].open {
+                return None;
+            }
+            self.run_until(self.now_us + POLL_US);
+        }
+        let text = String::from_utf8_lossy(self.replies(connection)).into_owned();
+        Some(text).filter(|text| !text.starts_with('-'))
+    }
+}
