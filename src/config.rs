@@ -14,11 +14,13 @@ use std::time::Duration;
 use crate::keyspace::EventClasses;
 use crate::paxos::NodeId;
 
+mod output_limits;
 mod reader;
 #[cfg(test)]
 mod tests;
 mod text;
 
+pub use output_limits::{OutputLimit, OutputLimits};
 pub use text::path_without_shell;
 
 /// The lease when the file does not say.
@@ -71,6 +73,8 @@ pub struct ClusterConfig {
     pub redis_cluster: bool,
     /// Which events of keys subscribers are told of, until a client changes that.
     pub events: EventClasses,
+    /// How much output may wait for a client, until CONFIG SET changes that on a node.
+    pub output_limits: OutputLimits,
 }
 
 /// One `[[node]]` table.
@@ -190,6 +194,7 @@ impl Config {
                 debug_command: Allowed::No,
                 redis_cluster: true,
                 events: EventClasses::NONE,
+                output_limits: OutputLimits::default(),
             },
             nodes: vec![NodeConfig {
                 name: "n1".to_string(),

@@ -187,6 +187,7 @@ async fn serve(
     let shared = Arc::new(shared);
     shared.relay.start().context("cannot start the relay thread")?;
     shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);
+    shared.parameters.output_limits.set(config.cluster.output_limits);
     let surroundings = Surroundings {
         directory: node.dir.clone(),
         disk: Arc::new(RealDisk),

@@ -10,6 +10,7 @@ use std::time::Duration;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::OutputLimits;
 use super::text::{Lookalike, path_without_shell};
 use super::{
     Allowed, ClusterConfig, Config, ConfigError, DISK_RESERVE_BYTES_DEFAULT, EngineKind,
@@ -29,6 +30,7 @@ const CLUSTER_KEYS: &[&str] = &[
     "enable_debug_command",
     "redis_cluster",
     "notify_keyspace_events",
+    "client_output_buffer_limit",
 ];
 const NODE_KEYS: &[&str] = &[
     "name",
@@ -144,6 +146,7 @@ impl<'a> Reader<'a> {
             debug_command: self.debug_command(table)?,
             redis_cluster: self.flag(table, "redis_cluster", true)?,
             events: self.events(table)?,
+            output_limits: self.output_limits(table)?,
         })
     }
 
@@ -299,6 +302,18 @@ impl<'a> Reader<'a> {
         let found = all.into_iter().find(|allowed| allowed.name() == word);
         found.ok_or_else(|| {
             self.error(span, format!("{KEY} \"{word}\"; write \"no\", \"yes\" or \"local\""))
+        })
+    }
+
+    fn output_limits(&self, table: &Table<'a>) -> Checked<OutputLimits> {
+        const KEY: &str = "client_output_buffer_limit";
+        const EXAMPLE: &str = "pubsub 32mb 8mb 60";
+        if table.get(KEY).is_none() {
+            return Ok(OutputLimits::default());
+        }
+        let (text, span) = self.required(table, KEY, EXAMPLE)?;
+        OutputLimits::default().with(&text).map_err(|reason| {
+            self.error(span, format!("{KEY} \"{text}\": {reason} Write it like \"{EXAMPLE}\""))
         })
     }
 

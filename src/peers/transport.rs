@@ -103,15 +103,15 @@ impl Peers {
         Peers { config, inbound, acquaintance, queues, incarnation, stopping, tasks }
     }
 
-    /// Queues a frame of 1 byte to [`FRAME_BYTES_MAX`]. False: it was dropped, for lack of a
-    /// connection or of room. Never waits; may be called from any thread.
+    /// Queues a frame. False: it was dropped, for lack of a connection or of room, or because it is empty or longer
+    /// than [`FRAME_BYTES_MAX`]. Never waits; may be called from any thread.
     pub fn send(&self, to: NodeId, channel: Channel, frame: Bytes) -> bool {
         assert!(to != self.config.node, "a frame from {to} to itself");
-        assert!(
-            (1..=FRAME_BYTES_MAX).contains(&frame.len()),
-            "a frame of {} bytes, 1 to {FRAME_BYTES_MAX} are allowed",
-            frame.len()
-        );
+        if !(1..=FRAME_BYTES_MAX).contains(&frame.len()) {
+            let bytes = frame.len();
+            tracing::warn!(%to, bytes, "dropped a message: the limit is {FRAME_BYTES_MAX} bytes");
+            return false;
+        }
         self.queues
             .get(usize::from(to.0))
             .is_some_and(|queues| queues[channel.position()].push(frame))

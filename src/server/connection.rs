@@ -2,11 +2,14 @@
 //!
 //! A task that stays on the I/O thread it was given to. It works in turns: decode what has arrived, let the
 //! handler answer, write all its replies at once, read again. Invariants: replies leave in the order of the
-//! requests; while replies cannot be written nothing more is handled, so a client that does not read costs
-//! one turn's output; an idle connection keeps no buffer, or soon none; a request is dropped only with the
-//! whole connection.
+//! requests; an idle connection keeps no buffer, or soon none; a request is dropped only with the whole connection.
+//!
+//! A client may write a whole pipeline before it reads. So the connection goes on reading while replies wait, and
+//! handles requests as long as the waiting replies are smaller than the waiting requests. Unless an output limit
+//! allows more, a client that does not read therefore costs one turn's output and twice what it has sent.
 
 pub mod announced;
+mod backlog;
 mod handler;
 mod intake;
 mod room;
@@ -14,24 +17,23 @@ mod stream;
 
 use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
-use std::task::Poll;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use resp::Protocol;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::task::{consume_budget, spawn_blocking};
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::task::{consume_budget, spawn_blocking, yield_now};
+use tokio::time::{Instant, sleep_until, timeout};
 
+use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
-use self::intake::{Intake, Undecodable};
+use self::intake::{Intake, READ_AHEAD_BYTES, Undecodable};
 pub use self::stream::Stream;
-use super::limits::ConnectionLimits;
+use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
 
-/// While the handler waits, this much is read ahead; it is how a lost client is noticed.
-const READ_AHEAD_BYTES: usize = 64 * 1024;
 /// How long what a client still sends is read and dropped before closing. Closing with unread bytes
 /// would reset the connection, and with it replies that the client has not read yet.
 const LINGER: Duration = Duration::from_secs(1);
@@ -77,8 +79,13 @@ struct State<H: ConnectionHandler> {
     registration: Registration,
     limits: ConnectionLimits,
     intake: Intake,
-    /// Replies, not written.
+    /// The replies of this turn.
     out: BytesMut,
+    /// Earlier replies that the socket has not taken.
+    backlog: Backlog,
+    /// When bytes were last read or written while there was a backlog.
+    progress_at: Option<Instant>,
+    watch: OutputWatch,
     sending: Sending,
 }
 
@@ -90,9 +97,17 @@ impl<H: ConnectionHandler> Connection<H> {
         registration: Registration,
         limits: ConnectionLimits,
     ) -> Connection<H> {
-        let (intake, out) = (Intake::new(limits.requests), BytesMut::new());
-        let sending = Sending::Open;
-        let state = State { handler, registration, limits, intake, out, sending };
+        let state = State {
+            handler,
+            registration,
+            limits,
+            intake: Intake::new(limits.requests),
+            out: BytesMut::new(),
+            backlog: Backlog::default(),
+            progress_at: None,
+            watch: OutputWatch::default(),
+            sending: Sending::Open,
+        };
         Connection { stream, state: Box::new(state) }
     }
 
@@ -117,6 +132,8 @@ impl<H: ConnectionHandler> Connection<H> {
                     // It is not run any more when the node stops.
                     let Ok((state, step)) = handled.await else { return };
                     self = Connection { stream, state };
+                    // Nothing was written meanwhile, which is not the client's fault.
+                    self.state.progress_at = None;
                     begun = Some(step);
                 }
                 Err(End::Orderly) => return self.linger().await,
@@ -163,6 +180,15 @@ impl<H: ConnectionHandler> Connection<H> {
                 self.write().await?;
                 Err(End::Orderly)
             }
+            (None, _) if state.backlog.bytes() > 0 => {
+                let client = state.registration.client().clone();
+                tokio::select! {
+                    biased;
+                    () = client.told() => {}
+                    transferred = self.transfer(usize::MAX) => transferred?,
+                }
+                Ok(Next::Turn)
+            }
             (None, Sending::Closed(_)) => Err(End::AtOnce),
             (None, Sending::Open) => {
                 state.intake.make_room(state.registration.announced_bytes());
@@ -184,8 +210,13 @@ impl<H: ConnectionHandler> Connection<H> {
             self.write().await?;
             match step {
                 Step::Idle => {
-                    if self.state.intake.requests.is_empty() {
-                        self.state.intake.end_turn();
+                    let intake = &mut self.state.intake;
+                    if intake.requests.is_empty() {
+                        intake.end_turn();
+                    }
+                    if !intake.requests.is_empty() || intake.undecoded_bytes() > 0 {
+                        // A pipeline lets the other connections of its thread go first.
+                        yield_now().await;
                     }
                     return Ok(Next::Turn);
                 }
@@ -211,72 +242,95 @@ impl<H: ConnectionHandler> Connection<H> {
 
     async fn wait_for<T>(&mut self, mut ticket: impl Future<Output = T> + Unpin) -> Result<T, End> {
         loop {
-            let state = &mut *self.state;
+            let state = &*self.state;
+            // The end of the input can only be seen behind all that was sent before it.
+            let watches_end = state.handler.ends_when_closed();
+            let is_full = state.intake.undecoded_bytes() >= state.limits.input_bytes_max;
             let half_closed_end = match state.sending {
+                Sending::Open if watches_end && is_full => {
+                    return Err(state.close("it has sent too much behind a blocking command"));
+                }
                 Sending::Open => None,
+                Sending::Closed(_) if watches_end => return Err(End::AtOnce),
+                Sending::Closed(_) if state.backlog.bytes() > 0 => None,
                 Sending::Closed(since) => Some(since + state.limits.half_closed_timeout),
             };
-            let reads_ahead =
-                half_closed_end.is_none() && state.intake.buffer.len() < READ_AHEAD_BYTES;
+            let read_bytes = if watches_end { usize::MAX } else { READ_AHEAD_BYTES };
             tokio::select! {
                 biased;
                 outcome = &mut ticket => return Ok(outcome),
-                () = state.registration.client().killed() => return Err(End::AtOnce),
-                count = state.intake.read(&mut self.stream), if reads_ahead => {
-                    state.took(count?);
-                    if state.sending != Sending::Open && state.handler.ends_when_closed() {
-                        return Err(End::AtOnce);
-                    }
-                }
-                () = sleep_until(half_closed_end.unwrap_or_else(Instant::now)),
-                    if half_closed_end.is_some() => return Err(End::AtOnce),
+                transferred = self.transfer(read_bytes) => transferred?,
+                () = until(half_closed_end) => return Err(End::AtOnce),
             }
         }
     }
 
-    /// Writes all replies, as fast as the client takes them.
+    /// Writes the replies of a turn. Returns when the backlog is small enough for the next turn.
     async fn write(&mut self) -> Result<(), End> {
-        // Set once the client has not taken everything at once.
-        let mut started = None;
         let state = &mut *self.state;
-        while !state.out.is_empty() {
+        state.check_output()?;
+        while state.backlog.bytes() == 0 && !state.out.is_empty() {
             let written = poll_fn(|context| {
                 Poll::Ready(Pin::new(&mut self.stream).poll_write(context, &state.out))
             });
-            let written = match written.await {
-                Poll::Ready(written) => written?,
-                Poll::Pending => {
-                    let now = Instant::now();
-                    let started = *started.get_or_insert(now);
-                    if state.out.len() > state.limits.output_bytes_max
-                        && now - started > state.limits.drain_timeout
-                    {
-                        return Err(state.too_slow());
-                    }
-                    let deadline = now + state.limits.drain_timeout;
-                    let written = tokio::select! {
-                        biased;
-                        written = timeout_at(deadline, self.stream.write(&state.out)) => written,
-                        () = state.registration.client().killed() => return Err(End::AtOnce),
-                    };
-                    match written {
-                        Ok(written) => written?,
-                        Err(_) => return Err(state.too_slow()),
-                    }
-                }
-            };
-            if written == 0 {
-                return Err(End::AtOnce);
-            }
-            state.handler.on_written(written);
-            state.out.advance(written);
+            let Poll::Ready(written) = written.await else { break };
+            let count = state.wrote(written)?;
+            state.out.advance(count);
         }
+        state.backlog.push(&mut state.out);
         room::give_back(&mut state.out);
+        if state.backlog.bytes() > 0 {
+            // Without a wait: replies leave while further requests are handled.
+            let written =
+                poll_fn(|context| Poll::Ready(state.poll_write(&mut self.stream, context)));
+            if let Poll::Ready(written) = written.await {
+                written?;
+            }
+        }
+        while self.state.backlog.bytes() > self.state.backlog_bytes_max() {
+            self.transfer(usize::MAX).await?;
+        }
         Ok(())
     }
 
+    /// Waits until some of the backlog is written or some input is read. Reads only while less than `read_bytes`
+    /// is buffered. Cancel safe.
+    async fn transfer(&mut self, read_bytes: usize) -> Result<(), End> {
+        let Connection { stream, state } = self;
+        state.check_output()?;
+        let deadline = state.output_deadline();
+        let reads = state.sending == Sending::Open
+            && state.intake.undecoded_bytes() < read_bytes.min(state.limits.input_bytes_max);
+        let client = state.registration.client().clone();
+        let transferred = poll_fn(|context| {
+            if let Poll::Ready(written) = state.poll_write(stream, context) {
+                return Poll::Ready(written);
+            }
+            if !reads {
+                return Poll::Pending;
+            }
+            let read = pin!(state.intake.read_ahead(stream)).poll(context);
+            read.map(|count| {
+                state.took(count?);
+                state.tell_input();
+                Ok(())
+            })
+        });
+        tokio::select! {
+            biased;
+            () = client.killed() => Err(End::AtOnce),
+            transferred = transferred => transferred,
+            () = until(deadline) => Err(state.close("it does not take its replies")),
+        }
+    }
+
     /// Tells the client that there is no more, and gives it a little time to read what there is.
-    async fn linger(self) {
+    async fn linger(mut self) {
+        while self.state.backlog.bytes() > 0 {
+            if self.transfer(usize::MAX).await.is_err() {
+                return;
+            }
+        }
         let Connection { mut stream, state } = self;
         let State { handler, registration, .. } = *state;
         // For all others the client is gone.
@@ -302,12 +356,14 @@ impl<H: ConnectionHandler> State<H> {
     /// For CLIENT LIST.
     fn tell_input(&self) {
         let Intake { buffer, decoded_bytes, .. } = &self.intake;
+        let received = decoded_bytes + self.intake.undecoded_bytes();
         let room = buffer.capacity() - buffer.len();
-        self.registration.client().set_input_bytes(decoded_bytes + buffer.len(), room);
+        self.registration.client().set_input_bytes(received, room);
     }
 
     fn took(&mut self, count: usize) {
         self.handler.on_read(count);
+        self.progress_at = None;
         if self.intake.buffer.len() > count {
             // A request that comes in pieces: the client is busy saying it.
             self.registration.client().touch();
@@ -318,13 +374,75 @@ impl<H: ConnectionHandler> State<H> {
         self.intake.took(count);
     }
 
-    fn too_slow(&self) -> End {
+    /// Writes some of the backlog. Pending also when there is none.
+    fn poll_write(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
+        let Some(bytes) = self.backlog.front() else { return Poll::Pending };
+        Pin::new(stream).poll_write(context, bytes).map(|written| {
+            let count = self.wrote(written)?;
+            self.backlog.advance(count);
+            if let Sending::Closed(since) = &mut self.sending {
+                *since = Instant::now();
+            }
+            self.check_output()
+        })
+    }
+
+    /// Returns how many bytes a write has taken.
+    fn wrote(&mut self, written: io::Result<usize>) -> Result<usize, End> {
+        let count @ 1.. = written? else { return Err(End::AtOnce) };
+        self.handler.on_written(count);
+        self.progress_at = None;
+        Ok(count)
+    }
+
+    /// Returns the backlog up to which further requests are handled. With an output limit the backlog grows until
+    /// that limit closes the connection, as in Redis.
+    fn backlog_bytes_max(&self) -> usize {
+        let limit = self.handler.output_limit();
+        match limit.hard_bytes.max(limit.soft_bytes) {
+            0 => self.intake.undecoded_bytes(),
+            bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
+        }
+    }
+
+    /// Ends the connection if its output exceeds `client-output-buffer-limit`.
+    fn check_output(&mut self) -> Result<(), End> {
+        self.registration.client().set_output_bytes(self.backlog.bytes());
+        let bytes = self.backlog.bytes() + self.out.len();
+        match self.watch.is_exceeded(self.handler.output_limit(), bytes) {
+            true => Err(self.close("its replies exceed client-output-buffer-limit")),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns when the connection ends if the client neither reads nor sends.
+    fn output_deadline(&mut self) -> Option<Instant> {
+        if self.backlog.bytes() == 0 {
+            return None;
+        }
+        let stalled =
+            *self.progress_at.get_or_insert_with(Instant::now) + self.limits.drain_timeout;
+        let soft = self.watch.deadline(self.handler.output_limit()).map(Instant::from_std);
+        Some(soft.map_or(stalled, |soft| soft.min(stalled)))
+    }
+
+    fn close(&self, reason: &str) -> End {
         tracing::warn!(
-            "closed the connection of client {} from {}: it does not take its replies, {} bytes wait",
+            "closed the connection of client {} from {}: {reason}; {} bytes of replies and {} of \
+             requests wait",
             self.registration.client().id(),
             self.registration.client().address(),
-            self.out.len()
+            self.backlog.bytes() + self.out.len(),
+            self.intake.undecoded_bytes(),
         );
         End::AtOnce
+    }
+}
+
+/// Waits until the deadline, or for ever without one.
+async fn until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => sleep_until(deadline).await,
+        None => std::future::pending().await,
     }
 }

@@ -185,6 +185,28 @@ async fn a_deep_pipeline_is_answered_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pipeline_may_be_written_whole_before_any_reply_is_read() {
+    let server = start(ConnectionLimits::default()).await;
+    let mut client = TestClient::connect(&server).await;
+    let value = |number: usize| Bytes::from(number.to_string().repeat(2000));
+    let written = async {
+        for number in 0..5000 {
+            client.send(&[b"ECHO", &value(number)]).await;
+            client.send(&[b"REPEAT", b"20000"]).await;
+        }
+    };
+    timeout(PATIENCE, written).await.expect("the server reads on");
+    client.stream.shutdown().await.expect("open");
+    let known = server.listener.registry().list().remove(0);
+    assert!(known.output_bytes() < 60 << 20, "{} bytes of replies are held", known.output_bytes());
+    for number in 0..5000 {
+        assert_eq!(client.next().await, Some(Reply::Bulk(value(number))));
+        assert_eq!(client.next().await, Some(Reply::bulk(vec![b'r'; 20_000])));
+    }
+    assert_eq!(client.next().await, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_value_arrives_in_small_pieces() {
     let server = start(ConnectionLimits::default()).await;
     let mut client = TestClient::connect(&server).await;

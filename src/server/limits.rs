@@ -1,8 +1,12 @@
 //! How much one client, and all of them, may take.
 
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
+use parking_lot::RwLock;
 use resp::RequestLimits;
+
+use crate::config::{OutputLimit, OutputLimits};
 
 /// Once this many bytes of replies have gathered, a handler lets them be written before it handles
 /// more.
@@ -15,9 +19,9 @@ pub struct ConnectionLimits {
     pub clients_max: usize,
     /// What a single request may hold.
     pub requests: RequestLimits,
-    /// Replies above this many bytes must be below it after [`ConnectionLimits::drain_timeout`].
-    pub output_bytes_max: usize,
-    /// How long a client may take nothing of the replies that wait for it.
+    /// Bytes of requests that are buffered while earlier ones wait or their replies are not read.
+    pub input_bytes_max: usize,
+    /// How long a client for which replies wait may neither read nor send anything.
     pub drain_timeout: Duration,
     /// How long a client that will send no more is still waited for with a pending reply. It may
     /// have closed only its sending half.
@@ -29,9 +33,57 @@ impl Default for ConnectionLimits {
         ConnectionLimits {
             clients_max: 16_000,
             requests: RequestLimits::default(),
-            output_bytes_max: 64 * 1024 * 1024,
+            input_bytes_max: 1 << 30,
             drain_timeout: Duration::from_secs(60),
             half_closed_timeout: Duration::from_secs(6),
         }
+    }
+}
+
+/// The current `client-output-buffer-limit` of a node.
+#[derive(Debug, Default)]
+pub struct SharedOutputLimits {
+    /// Whether `limits` differs from the default. It spares connections and publishers the lock.
+    is_changed: AtomicBool,
+    limits: RwLock<OutputLimits>,
+}
+
+impl SharedOutputLimits {
+    /// Returns the limits.
+    pub fn get(&self) -> OutputLimits {
+        match self.is_changed.load(Ordering::Acquire) {
+            true => *self.limits.read(),
+            false => OutputLimits::default(),
+        }
+    }
+
+    /// Replaces the limits, also for clients that are connected.
+    pub fn set(&self, limits: OutputLimits) {
+        let mut current = self.limits.write();
+        *current = limits;
+        self.is_changed.store(limits != OutputLimits::default(), Ordering::Release);
+    }
+}
+
+/// Judges one client's waiting output by an [`OutputLimit`].
+#[derive(Debug, Default)]
+pub(super) struct OutputWatch {
+    over_soft_since: Option<Instant>,
+}
+
+impl OutputWatch {
+    /// Whether the client must be disconnected, now that so many bytes wait.
+    pub fn is_exceeded(&mut self, limit: OutputLimit, bytes: usize) -> bool {
+        let is_over = |limit_bytes: u64| limit_bytes > 0 && bytes as u64 > limit_bytes;
+        self.over_soft_since =
+            is_over(limit.soft_bytes).then(|| self.over_soft_since.unwrap_or_else(Instant::now));
+        is_over(limit.hard_bytes) || self.deadline(limit).is_some_and(|at| at <= Instant::now())
+    }
+
+    /// Returns when the soft limit is exceeded unless the output shrinks. As in Redis, that takes more than the
+    /// whole seconds of the limit.
+    pub fn deadline(&self, limit: OutputLimit) -> Option<Instant> {
+        let seconds = limit.soft_seconds.saturating_add(1);
+        self.over_soft_since?.checked_add(Duration::from_secs(seconds))
     }
 }

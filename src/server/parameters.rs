@@ -2,6 +2,7 @@
 //! here. Those in [`Parameters`] can be changed while the node runs and are back at their defaults
 //! when it starts anew; all others come from the config file or are what the program does.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -9,11 +10,12 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use super::limits::SharedOutputLimits;
 use super::registry::ClientRegistry;
 use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
+use crate::config::OutputLimits;
 use crate::keyspace::DATABASES;
-use crate::server::messages::mailbox::WAITING_BYTES_MAX;
 use crate::server::messages::tracking;
 use crate::server::{NodeInfo, info};
 
@@ -33,6 +35,8 @@ pub struct Parameters {
     acl_log_entries_max: AtomicI64,
     hz: AtomicI64,
     busy_threshold_ms: AtomicI64,
+    /// `client-output-buffer-limit`
+    pub output_limits: Arc<SharedOutputLimits>,
     /// See [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
     /// Nodes answer as those of a Redis cluster. From the config file, said once.
@@ -54,6 +58,7 @@ impl Default for Parameters {
             acl_log_entries_max: AtomicI64::new(128),
             hz: AtomicI64::new(10),
             busy_threshold_ms: AtomicI64::new(5000),
+            output_limits: Arc::default(),
             encodings: ENCODINGS.map(AtomicI64::new),
             cluster_enabled: AtomicBool::new(true),
             clients_allowed: AtomicU64::new(0),
@@ -142,6 +147,7 @@ enum Change {
     Switch(fn(&Parameters) -> &AtomicBool),
     Percentiles,
     Clients,
+    OutputLimits,
 }
 
 struct Setting {
@@ -231,12 +237,11 @@ static SETTINGS: &[Setting] = &[
     fixed("appendonly", yes),
     fixed("bind", |facts| info::host_and_port(&facts.node.address).0.to_owned()),
     busy_threshold("busy-reply-threshold"),
-    // As a soft limit it is what connections do: so much may wait for so many seconds. Messages have a hard one.
-    fixed("client-output-buffer-limit", |_| {
-        let limits = super::limits::ConnectionLimits::default();
-        let (bytes, seconds) = (limits.output_bytes_max, limits.drain_timeout.as_secs());
-        format!("normal 0 {bytes} {seconds} slave 0 0 0 pubsub {WAITING_BYTES_MAX} 0 0")
-    }),
+    Setting {
+        name: "client-output-buffer-limit",
+        value: |facts| facts.parameters.output_limits.get().to_string(),
+        change: Change::OutputLimits,
+    },
     immutable("cluster-enabled", |facts| {
         if facts.parameters.cluster_enabled() { "yes" } else { "no" }.to_owned()
     }),
@@ -375,6 +380,7 @@ enum New {
     Switch(&'static Setting, bool),
     Percentiles(Vec<f64>),
     Clients(usize),
+    OutputLimits(OutputLimits),
 }
 
 impl Parameters {
@@ -453,6 +459,10 @@ impl Parameters {
                 _ => Err("argument must be 'yes' or 'no'".to_owned()),
             },
             Change::Percentiles => percentiles(value).map(New::Percentiles),
+            Change::OutputLimits => {
+                let limits = self.output_limits.get().with(&String::from_utf8_lossy(value))?;
+                Ok(New::OutputLimits(limits))
+            }
             Change::Clients => {
                 let clients = number_between(value, 1, i64::from(u32::MAX))? as u64;
                 let allowed = match self.clients_allowed.load(Ordering::Relaxed) {
@@ -484,6 +494,7 @@ impl Parameters {
                 }
             }
             New::Percentiles(percentiles) => *self.percentiles.lock() = percentiles,
+            New::OutputLimits(limits) => self.output_limits.set(limits),
             New::Clients(clients) => {
                 if let Some(registry) = registry {
                     registry.set_clients_max(clients);

@@ -39,6 +39,8 @@ pub struct Client {
     received_bytes: AtomicUsize,
     /// Room for more that is kept.
     room_bytes: AtomicUsize,
+    /// Bytes of replies that the socket has not taken.
+    output_bytes: AtomicUsize,
     /// Its connection shall keep no more room than it needs, until it says something.
     told_to_rest: AtomicBool,
     /// Of the connection's task, while it waits.
@@ -137,6 +139,16 @@ impl Client {
     pub(super) fn set_input_bytes(&self, received: usize, room: usize) {
         self.received_bytes.store(received, Ordering::Relaxed);
         self.room_bytes.store(room, Ordering::Relaxed);
+    }
+
+    /// Returns the bytes of replies that the socket has not taken.
+    pub fn output_bytes(&self) -> usize {
+        self.output_bytes.load(Ordering::Relaxed)
+    }
+
+    /// See [`Client::output_bytes`]. Only the connection itself calls it.
+    pub(super) fn set_output_bytes(&self, bytes: usize) {
+        self.output_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Has its connection give back the room that it keeps for more bytes.
@@ -247,6 +259,7 @@ impl ClientRegistry {
             called: AtomicBool::new(false),
             received_bytes: AtomicUsize::new(0),
             room_bytes: AtomicUsize::new(0),
+            output_bytes: AtomicUsize::new(0),
             told_to_rest: AtomicBool::new(false),
             waiting: AtomicWaker::new(),
         });

@@ -17,6 +17,7 @@ use super::refusal::Refusal;
 use super::registry::Client;
 use super::session::{Session, Step};
 use super::shared::Shared;
+use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
 
 /// A session and its connection.
@@ -140,6 +141,14 @@ impl ConnectionHandler for SessionHandler {
 
     fn keepalive(&self) -> Option<Duration> {
         self.shared.parameters.keepalive()
+    }
+
+    fn output_limit(&self) -> OutputLimit {
+        match self.client.listens() {
+            // Their messages are limited before they reach the connection.
+            true => OutputLimit::default(),
+            false => self.shared.parameters.output_limits.get().normal,
+        }
     }
 
     fn on_read(&self, bytes: usize) {

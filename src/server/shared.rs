@@ -15,6 +15,7 @@ use super::registry::{Client, ClientRegistry};
 use super::relay::Relay;
 use super::scripts::Scripts;
 use super::waiters::{Awaited, Waiters};
+use crate::command::scripting::trace;
 use crate::command::table;
 use crate::keyspace::{ChannelMessage, ClusterRecord};
 use crate::node::News;
@@ -25,7 +26,7 @@ use crate::server::messages::tracking::Tracking;
 use crate::server::statistics::acl_log::{AclLog, Denied};
 use crate::server::statistics::counters::Counters;
 use crate::server::statistics::latency::LatencyMonitor;
-use crate::server::statistics::monitors::Monitors;
+use crate::server::statistics::monitors::{self, Monitors};
 use crate::server::statistics::rates::{Rates, Totals};
 use crate::server::statistics::slowlog::Slowlog;
 
@@ -342,10 +343,24 @@ impl Shared {
             News::HeadEnded => self.tell_from_driver(Awaited::HeadEnded),
             News::RemovalEnded => self.waiters.tell(Awaited::RemovalEnded),
             News::Filled(filled, then) => self.blocked.filled(&filled, then),
-            News::Script(call) => self.scripts.running.set_in_log(call, self.now_us()),
+            News::Script(call) => {
+                // This runs on the thread that applies the script.
+                match call.is_some() && self.monitors.any() {
+                    true => trace::begin(),
+                    false => self.show_script_calls(trace::end()),
+                }
+                self.scripts.running.set_in_log(call, self.now_us());
+            }
             News::Swapped => self.blocked.swapped(),
             News::Published(published) => self.publishing.tell(&published),
             News::Changed(changed, keepers) => self.tracking.changed(&changed, &keepers),
+        }
+    }
+
+    /// Shows monitors what a script has called.
+    pub(super) fn show_script_calls(&self, calls: trace::Calls) {
+        for (db, args) in calls {
+            self.monitors.tell(monitors::line(self.wall_us(), db, "lua", &args, |_| false));
         }
     }
 
@@ -424,7 +439,7 @@ impl ClientInfo {
     }
 
     /// With Redis' fields in Redis' order. The file descriptor and the sizes of other buffers than
-    /// the one that is read into are 0: nobody counts them.
+    /// those of input and output are 0: nobody counts them.
     fn line(&self, id: u64, command: Option<&str>) -> String {
         let ClientInfo { address, local_address, name, library_name, library_version, .. } = self;
         let ClientInfo { db, protocol, .. } = self;
@@ -437,11 +452,13 @@ impl ClientInfo {
         let last = self.signals.last.load(Ordering::Relaxed);
         let last = last.checked_sub(1).and_then(table::at).map_or("NULL", |spec| spec.name);
         let command = command.unwrap_or(last);
-        let total = received + room;
+        let replies = self.connection.as_ref().map_or(0, |connection| connection.output_bytes());
+        let output = replies + self.signals.mailbox.bytes();
+        let total = received + room + output;
         format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
              flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} multi={multi} qbuf={received} qbuf-free={room} \
-             argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem={total} events=r \
+             argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem={output} tot-mem={total} events=r \
              cmd={command} user=default redir=-1 resp={protocol} lib-name={library_name} \
              lib-ver={library_version}\n"
         )

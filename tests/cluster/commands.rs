@@ -9,6 +9,7 @@ use arakoon::cli::client::Client;
 use resp::Reply;
 
 use crate::harness::{Cluster, eventually};
+use crate::wire::Wire;
 
 /// A field of INFO.
 fn field(cluster: &Cluster, seat: usize, name: &str) -> String {
@@ -182,4 +183,26 @@ fn client_kill_ends_a_read_that_takes_long() {
     let mut reply = [0; 4];
     next.read_exact(&mut reply).expect("an answer");
     assert_eq!(&reply, b"*0\r\n");
+}
+
+#[test]
+fn a_monitor_sees_each_call_of_a_script_once() {
+    let cluster = Cluster::alone();
+    let mut wire = Wire::to_master(&cluster);
+    let mut monitor = wire.another(&cluster);
+    monitor.ask("MONITOR");
+    wire.ask("SELECT 2; EVAL \"redis.call('get', 'a')\" 0");
+    wire.ask("EVAL \"redis.call('get', 'b') redis.call('set', 'b', 1)\" 0");
+    let expected = [
+        r#""SELECT" "2""#,
+        r#"('get', 'a')" "0""#,
+        r#"[2 lua] "get" "a""#,
+        r#"('set', 'b', 1)" "0""#,
+        r#"[2 lua] "get" "b""#,
+        r#"[2 lua] "set" "b" "1""#,
+    ];
+    for end in expected {
+        let line = monitor.reply();
+        assert!(matches!(&line, Reply::Simple(text) if text.ends_with(end)), "{line:?}: {end}");
+    }
 }

@@ -12,6 +12,11 @@ const POLL_US: u64 = 20_000;
 /// How long a reply may take on a healed cluster with the slowest disks and network.
 const PATIENCE_US: u64 = 15_000_000;
 
+/// Whether these items are for the clients of this check, whose keys no other client uses.
+pub fn is_for_idle_client(items: &[u8]) -> bool {
+    items.windows(5).any(|bytes| bytes == b"idle:")
+}
+
 impl World {
     /// Runs the checks. They end without a verdict when a request is refused, as when the master changes.
     pub fn check_blocked_clients(&mut self) -> Option<()> {
@@ -23,7 +28,7 @@ impl World {
         let created = self.ask(master, "XGROUP CREATE idle:stream group $ MKSTREAM");
         self.await_reply(created, "answered in time")?;
         let first = self.ask(master, "BLPOP idle:list 0");
-        let (before, consumers) = (self.proposed_for_waiting, self.rng.usize(2..6));
+        let (before, consumers) = (self.proposed_for_idle, self.rng.usize(2..6));
         let mut idle = Vec::new();
         for consumer in 0..consumers {
             let read = format!("XREADGROUP GROUP group {consumer} BLOCK 400 STREAMS idle:stream >");
@@ -37,7 +42,7 @@ impl World {
             }
         }
         // Each consumer is registered by one entry.
-        let proposed = self.proposed_for_waiting - before;
+        let proposed = self.proposed_for_idle - before;
         if proposed > consumers {
             let what = format!("{proposed} proposals for {consumers} idle consumers");
             self.violate("idle clients write nothing", what);
@@ -45,6 +50,7 @@ impl World {
         let end = self.process(master)?.sessions.ends.get(&first)?;
         end.is_blocked().then_some(())?;
         let pushed = self.ask(master, "RPUSH idle:list job\r\nLPOP idle:list");
+        self.ask(master, "MULTI\r\nLPOP idle:list\r\nEXEC");
         self.await_reply(pushed, "answered in time")?;
         self.await_reply(first, "blocked clients come first").map(drop)
     }

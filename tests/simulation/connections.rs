@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
 
 use crate::answers::Ticket;
+use crate::blocked_clients::is_for_idle_client;
 use crate::checker::Role;
 use crate::machine::client_address;
 use crate::world::{Event, World};
@@ -429,8 +430,8 @@ impl World {
             let what = format!("{} are in line, {} connected", shared.blocked.count(), connected());
             return self.violate("served while connected", what);
         }
-        self.proposed_for_waiting += proposals.len();
         for (submission, respond) in proposals {
+            self.proposed_for_idle += usize::from(is_for_idle_client(&submission.items));
             let arakoon::server::Submission { items, count, charge, keepers } = submission;
             let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));
             let submission = Submission { items, count, charge, read_at_us, keepers, respond };

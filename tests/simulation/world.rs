@@ -179,8 +179,8 @@ pub struct World {
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
     pub incarnations: std::collections::BTreeSet<u64>,
     pub acknowledged_since_heal: u64,
-    /// Submissions that were made for blocked clients.
-    pub proposed_for_waiting: usize,
+    /// Submissions that were made for the clients of `blocked_clients.rs`.
+    pub proposed_for_idle: usize,
     /// The largest entry that any node ever logged.
     pub entry_bytes_max: usize,
     /// Of layers that were spilled; gone with this.
@@ -229,7 +229,7 @@ impl World {
             timeless: Default::default(),
             incarnations: Default::default(),
             acknowledged_since_heal: 0,
-            proposed_for_waiting: 0,
+            proposed_for_idle: 0,
             entry_bytes_max: 0,
             _spilled: spilled,
             plan,

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use resp::Reply;
 
+use super::trace;
 use crate::command::apply::{HALF_DONE, NOT_COUNTED};
 use crate::command::connection::Connection;
 use crate::command::outcome::{Failure, Read, run_read};
@@ -142,6 +143,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
         limits: ScriptLimits,
         seed: u64,
     ) -> FromLog<'k, 'a> {
+        trace::restart();
         FromLog {
             limits,
             unpaid: 0,
@@ -218,6 +220,7 @@ impl Host for FromLog<'_, '_> {
             Err(reply) => return Ok(reply),
         };
         self.commands += 1;
+        trace::record(Some(self.keyspace.selected()), &args);
         let (changes, steps) = (self.keyspace.changes(), self.keyspace.steps());
         let reply = self.run(spec, &args).map_err(|error| {
             self.failure = Some(error);
@@ -325,6 +328,7 @@ impl Host for OnView<'_, '_> {
             Err(reply) => return Ok(reply),
         };
         self.commands += 1;
+        trace::record(self.database, &args);
         match spec.kind {
             Kind::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Kind::Write { check, .. } => {

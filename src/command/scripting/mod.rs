@@ -8,6 +8,7 @@ mod eval;
 pub mod functions;
 mod host;
 mod run;
+pub mod trace;
 
 use bytes::Bytes;
 use resp::Reply;

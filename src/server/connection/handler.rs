@@ -7,13 +7,14 @@ use bytes::BytesMut;
 use resp::{DecodeError, Protocol, Request};
 
 use super::super::parameters::Parameters;
+use crate::config::OutputLimit;
 
 /// What a handler wants next.
 #[derive(Debug)]
 pub enum Step<Ticket> {
     /// Nothing to wait for. Requests left in the queue are handled after the replies so far are
     /// written; a handler leaves them there when `out` has passed
-    /// [`crate::server::limits::OUTPUT_TURN_BYTES`].
+    /// [`crate::server::limits::OUTPUT_TURN_BYTES`] or its time slice has ended.
     Idle,
     /// Wait for this, call [`ConnectionHandler::resume`], then `handle` again.
     Wait(Ticket),
@@ -60,6 +61,11 @@ pub trait ConnectionHandler: Send + 'static {
     /// Asked once, at the start.
     fn keepalive(&self) -> Option<Duration> {
         Parameters::default().keepalive()
+    }
+
+    /// Returns how many bytes of replies may wait for the client.
+    fn output_limit(&self) -> OutputLimit {
+        OutputLimit::default()
     }
 
     /// Bytes were read from the client.

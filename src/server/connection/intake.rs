@@ -22,6 +22,9 @@ const ANNOUNCED_BYTES_MAX: usize = 2 * 1024 * 1024;
 const ANNOUNCED_BYTES_MIN: usize = 64 * 1024;
 /// The most room for reading, unless it is known how much comes.
 const READ_BYTES_MAX: usize = 256 * 1024;
+/// While requests wait, the buffer takes this much more. The rest is queued in chunks, since a buffer that
+/// requests point into is copied whenever it grows.
+pub(super) const READ_AHEAD_BYTES: usize = 64 * 1024;
 /// The most requests of one turn.
 const TURN_REQUESTS: usize = 1024;
 /// The bytes of arguments after which a turn takes no further request.
@@ -39,6 +42,9 @@ pub(super) struct Intake {
     decoder: RequestDecoder,
     /// Received, not decoded.
     pub buffer: BytesMut,
+    /// Received after what is in `buffer`, oldest first.
+    queued: VecDeque<BytesMut>,
+    queued_bytes: usize,
     /// Decoded, not handled.
     pub requests: VecDeque<Request>,
     /// How much to ask for in the next read.
@@ -62,6 +68,8 @@ impl Intake {
         Intake {
             decoder: RequestDecoder::new(limits),
             buffer: BytesMut::new(),
+            queued: VecDeque::new(),
+            queued_bytes: 0,
             requests: VecDeque::new(),
             read_bytes: READ_BYTES_MIN,
             has_announced: false,
@@ -83,7 +91,7 @@ impl Intake {
             return;
         }
         let mut bytes = 0;
-        let before = self.buffer.len();
+        let before = self.undecoded_bytes();
         while self.undecodable.is_none()
             && self.requests.len() < TURN_REQUESTS
             && bytes < TURN_BYTES
@@ -96,15 +104,24 @@ impl Intake {
                         self.requests.push_back(request);
                     }
                 },
-                Ok(None) => break,
+                Ok(None) => {
+                    let Some(chunk) = self.queued.pop_front() else { break };
+                    self.queued_bytes -= chunk.len();
+                    self.buffer.extend_from_slice(&chunk);
+                }
                 Err(error) => self.undecodable = Some(Undecodable::Malformed(error)),
             }
         }
-        self.decoded_bytes += before - self.buffer.len();
+        self.decoded_bytes += before - self.undecoded_bytes();
         if self.buffer.is_empty() && !self.keeps_room() {
             // The requests have it, and it goes with them.
             self.buffer = BytesMut::new();
         }
+    }
+
+    /// Returns how many bytes were received and not decoded.
+    pub fn undecoded_bytes(&self) -> usize {
+        self.buffer.len() + self.queued_bytes
     }
 
     /// More comes at once than the shared room takes, or is announced.
@@ -149,6 +166,20 @@ impl Intake {
                 stream.read_buf(&mut self.buffer).await
             }
         }
+    }
+
+    /// The same while earlier requests wait: it may be called any number of times without decoding. Cancel safe.
+    pub async fn read_ahead(&mut self, stream: &mut Stream) -> io::Result<usize> {
+        if self.queued.is_empty() && self.buffer.len() < READ_AHEAD_BYTES {
+            return self.read(stream).await;
+        }
+        let last = self.queued.back();
+        if last.is_none_or(|chunk| chunk.capacity() - chunk.len() < READ_BYTES_MIN) {
+            self.queued.push_back(BytesMut::with_capacity(READ_BYTES_MAX));
+        }
+        let count = stream.read_buf(self.queued.back_mut().expect("there is a chunk")).await?;
+        self.queued_bytes += count;
+        Ok(count)
     }
 
     /// So much has come. Nothing: there will be no more.

@@ -10,11 +10,10 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use crate::server::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::messages::subscriptions::Kind;
 use crate::server::registry::Client;
 
-/// Bytes of messages that may wait for one client. A longer message waits alone.
-pub(in crate::server) const WAITING_BYTES_MAX: usize = 32 << 20;
 /// What a message takes beside its bytes.
 const MESSAGE_BYTES: usize = 64;
 
@@ -23,6 +22,8 @@ const MESSAGE_BYTES: usize = 64;
 pub(in crate::server) struct Mailbox {
     /// Its socket, if it has one.
     connection: OnceLock<Arc<Client>>,
+    /// How much may wait. A single message may be longer. Without a socket the default applies.
+    limits: OnceLock<Arc<SharedOutputLimits>>,
     /// By kind. Changed only under the lock of the index that has the same names.
     names: Mutex<[BTreeSet<Bytes>; Kind::COUNT]>,
     /// How many names there are, for those who ask before each command.
@@ -34,6 +35,7 @@ pub(in crate::server) struct Mailbox {
 struct Waiting {
     pushes: VecDeque<Arc<Reply>>,
     bytes: usize,
+    watch: OutputWatch,
     /// Too much waited: the client gets nothing more.
     lost: bool,
 }
@@ -50,8 +52,14 @@ pub(in crate::server) enum Posted {
 
 impl Mailbox {
     /// This socket is called when something waits. To be said once.
-    pub fn connect(&self, connection: Arc<Client>) {
-        assert!(self.connection.set(connection).is_ok(), "a client has one connection");
+    pub fn connect(&self, connection: Arc<Client>, limits: Arc<SharedOutputLimits>) {
+        let is_first = self.connection.set(connection).is_ok() && self.limits.set(limits).is_ok();
+        assert!(is_first, "a client has one connection");
+    }
+
+    /// Returns the bytes of the messages that wait.
+    pub fn bytes(&self) -> usize {
+        self.waiting.lock().bytes
     }
 
     /// Whether the client has subscribed to anything.
@@ -103,12 +111,16 @@ impl Mailbox {
             return Posted::Lost;
         }
         let all = waiting.bytes + bytes + MESSAGE_BYTES;
-        if all > WAITING_BYTES_MAX && !waiting.pushes.is_empty() {
+        let limit = self.limits.get().map(|it| it.get()).unwrap_or_default().pubsub;
+        if waiting.watch.is_exceeded(limit, all) && !waiting.pushes.is_empty() {
             *waiting = Waiting { lost: true, ..Waiting::default() };
             drop(waiting);
             if let Some(connection) = self.connection.get() {
                 let (id, address) = (connection.id(), connection.address());
-                tracing::warn!("closed the connection of subscriber {id} from {address}: too slow");
+                tracing::warn!(
+                    "closed the connection of subscriber {id} from {address}: too slow, {all} bytes wait \
+                     (client-output-buffer-limit)"
+                );
                 connection.kill();
             }
             return Posted::Lost;
@@ -124,7 +136,7 @@ impl Mailbox {
     /// What waits, oldest first.
     pub fn take(&self) -> VecDeque<Arc<Reply>> {
         let mut waiting = self.waiting.lock();
-        waiting.bytes = 0;
+        (waiting.bytes, waiting.watch) = Default::default();
         std::mem::take(&mut waiting.pushes)
     }
 }
@@ -132,6 +144,8 @@ impl Mailbox {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const WAITING_BYTES_MAX: usize = 32 << 20;
 
     #[test]
     fn who_does_not_read_gets_nothing_more() {

@@ -2,8 +2,10 @@
 //!
 //! The master delivers a message to its own clients and sends it to the other nodes, which deliver it to theirs
 //! and answer how many got it. A node that cannot be reached, or does not answer in time, counts nobody; until it
-//! answers again, only a missing majority waits for it. Without a majority nobody can tell whether this node is
-//! still the master, and the publisher is told so.
+//! answers again, only a missing majority waits for it. Without a majority and without the lease nobody can tell
+//! whether this node is still the master, and the publisher is told so.
+//!
+//! Publishers wait while a window of messages is unanswered, so that they go at the pace of the links between nodes.
 //!
 //! Events of keys are not sent between nodes: each has them from the log, and delivers them to its own clients.
 //!
@@ -11,7 +13,7 @@
 //!
 //! Messages leave under one lock, so they arrive everywhere in the order in which the master took them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -24,7 +26,12 @@ use crate::server::messages::subscriptions::Subscriptions;
 use crate::server::registry::Client;
 
 /// How long a publisher waits for the other nodes, in microseconds.
-pub(in crate::server) const ANSWER_WITHIN_US: u64 = 1_000_000;
+const ANSWER_WITHIN_US: u64 = 1_000_000;
+/// It waits one more microsecond for every so many bytes in the window: links carry at least 4 MB/s.
+const BYTES_PER_US: u64 = 4;
+/// No further message is sent while so many bytes are unanswered. With one more of the largest size they fit into
+/// the queue for a node.
+const WINDOW_BYTES: usize = 8 << 20;
 
 /// Sends a frame to another node; false: it cannot be reached. Must not wait.
 pub type SendFrame = Box<dyn Fn(NodeId, Bytes) -> bool + Send + Sync>;
@@ -50,6 +57,37 @@ struct Sent {
     receipts: BTreeMap<u64, Receipt>,
     /// Nodes that did not answer in time the last time.
     silent: BTreeSet<NodeId>,
+    /// The messages from the oldest unanswered one on, and their bytes together.
+    window: VecDeque<InFlight>,
+    window_bytes: usize,
+    /// Publishers that wait for room in the window, in the order of their arrival.
+    held: Vec<Arc<Client>>,
+}
+
+/// A message that was sent to the other nodes.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::server) struct InFlight {
+    pub number: u64,
+    /// Answers are awaited until then, by the sessions' clock.
+    pub until_us: u64,
+    bytes: usize,
+}
+
+impl Sent {
+    /// Drops the oldest messages that are answered or overdue from the window, and wakes publishers if that makes room.
+    fn advance_window(&mut self, now_us: u64) {
+        let is_awaited = |message: &InFlight| {
+            let unanswered = self.receipts.get(&message.number).map(|it| &it.unanswered[..]);
+            now_us < message.until_us
+                && unanswered.unwrap_or_default().iter().any(|node| !self.silent.contains(node))
+        };
+        while let Some(message) = self.window.pop_front_if(|message| !is_awaited(message)) {
+            self.window_bytes -= message.bytes;
+        }
+        if self.window_bytes < WINDOW_BYTES {
+            self.held.drain(..).for_each(|publisher| publisher.call());
+        }
+    }
 }
 
 struct Receipt {
@@ -74,8 +112,8 @@ pub(in crate::server) enum Received {
     By(u64),
     /// Others may still answer.
     Waits,
-    /// It has not reached a majority of the nodes in time.
-    Uncertain,
+    /// It has not reached a majority of the nodes in time. So many subscribers are known to have got it.
+    Unconfirmed(u64),
 }
 
 impl Publishing {
@@ -120,18 +158,32 @@ impl Publishing {
     }
 
     /// Publishes, and remembers who gets it until [`Publishing::forget`]. `publisher` is called when that is known.
+    ///
+    /// # Errors
+    /// The window is full and nothing was published. `publisher` is called when there is room, and is to try again
+    /// at the returned time at the latest.
     pub(in crate::server) fn publish(
         &self,
         message: &ChannelMessage,
         publisher: Option<Arc<Client>>,
-    ) -> u64 {
-        let mut sent = self.sent.lock();
-        let number = sent.next;
+        now_us: u64,
+    ) -> Result<InFlight, u64> {
+        let sent = &mut *self.sent.lock();
+        sent.advance_window(now_us);
+        if let Some(oldest) = sent.window.front().filter(|_| sent.window_bytes >= WINDOW_BYTES) {
+            sent.held.extend(publisher);
+            return Err(oldest.until_us);
+        }
+        let (number, bytes) = (sent.next, message.channel.len() + message.payload.len());
         sent.next = number.wrapping_add(1);
         let receivers = self.subscriptions.deliver(message);
         let unanswered = self.send_to_others(Some(number), message);
         sent.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
-        number
+        sent.window_bytes += bytes;
+        let until_us = now_us + ANSWER_WITHIN_US + sent.window_bytes as u64 / BYTES_PER_US;
+        let in_flight = InFlight { number, until_us, bytes };
+        sent.window.push_back(in_flight);
+        Ok(in_flight)
     }
 
     /// The nodes that can be reached.
@@ -146,13 +198,13 @@ impl Publishing {
     /// Who got a message; `is_over`: there is no more time to wait.
     pub(in crate::server) fn received(&self, number: u64, is_over: bool) -> Received {
         let sent = &mut *self.sent.lock();
-        let Some(receipt) = sent.receipts.get(&number) else { return Received::Uncertain };
+        let Some(receipt) = sent.receipts.get(&number) else { return Received::Unconfirmed(0) };
         if is_over {
             sent.silent.extend(&receipt.unanswered);
         }
         match receipt.is_complete(self.majority(), &sent.silent) {
             true => Received::By(receipt.receivers),
-            false if is_over => Received::Uncertain,
+            false if is_over => Received::Unconfirmed(receipt.receivers),
             false => Received::Waits,
         }
     }
@@ -195,6 +247,7 @@ impl Publishing {
         {
             publisher.call();
         }
+        sent.advance_window(0);
     }
 }
 
@@ -218,6 +271,23 @@ mod tests {
         ChannelMessage::new(false, b"news", b"hello")
     }
 
+    fn publish(publishing: &Publishing) -> u64 {
+        publishing.publish(&message(), None, 0).expect("there is room").number
+    }
+
+    #[test]
+    fn publishers_wait_until_the_window_is_answered_or_overdue() {
+        let (publishing, _) = publishing(&[1, 2]);
+        let large = ChannelMessage::new(false, b"news", &vec![0; WINDOW_BYTES]);
+        let first = publishing.publish(&large, None, 0).expect("there is room");
+        answer(&publishing, 1, first.number, 0);
+        assert_eq!(publishing.publish(&message(), None, 0).err(), Some(first.until_us));
+        answer(&publishing, 2, first.number, 0);
+        let second = publishing.publish(&large, None, 0).expect("the first is answered");
+        assert!(publishing.publish(&message(), None, second.until_us - 1).is_err());
+        assert!(publishing.publish(&message(), None, second.until_us).is_ok());
+    }
+
     fn answer(publishing: &Publishing, node: u8, number: u64, receivers: u64) {
         publishing.hear(NodeId(node), NodeMessage::Received { number, receivers });
     }
@@ -225,7 +295,7 @@ mod tests {
     #[test]
     fn subscribers_of_all_nodes_count_once() {
         let (publishing, _) = publishing(&[1, 2]);
-        let number = publishing.publish(&message(), None);
+        let number = publish(&publishing);
         answer(&publishing, 1, number, 3);
         answer(&publishing, 1, number, 3);
         answer(&publishing, 2, number + 1, 50);
@@ -239,17 +309,17 @@ mod tests {
     #[test]
     fn a_silent_node_is_waited_for_once() {
         let (publishing, _) = publishing(&[1, 2]);
-        let number = publishing.publish(&message(), None);
+        let number = publish(&publishing);
         answer(&publishing, 1, number, 3);
         assert_eq!(publishing.received(number, false), Received::Waits);
         assert_eq!(publishing.received(number, true), Received::By(3));
-        let next = publishing.publish(&message(), None);
+        let next = publish(&publishing);
         assert_eq!(publishing.received(next, false), Received::Waits, "for a majority");
         answer(&publishing, 1, next, 3);
         assert_eq!(publishing.received(next, false), Received::By(3));
         // It is back, however late.
         answer(&publishing, 2, number, 4);
-        let last = publishing.publish(&message(), None);
+        let last = publish(&publishing);
         answer(&publishing, 1, last, 3);
         assert_eq!(publishing.received(last, false), Received::Waits);
     }
@@ -257,9 +327,9 @@ mod tests {
     #[test]
     fn without_a_majority_nobody_knows() {
         let (publishing, _) = publishing(&[]);
-        let number = publishing.publish(&message(), None);
+        let number = publish(&publishing);
         assert_eq!(publishing.received(number, false), Received::Waits);
-        assert_eq!(publishing.received(number, true), Received::Uncertain);
+        assert_eq!(publishing.received(number, true), Received::Unconfirmed(0));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
 use crate::keyspace::{Changed, Touched};
@@ -23,6 +23,12 @@ use crate::server::shared::Signals;
 
 /// Keys that are noted. Beyond that the client of another one is told that it has changed.
 pub(in crate::server) const KEYS_MAX: usize = 1_000_000;
+/// The same for pairs of a key and a client.
+const ITEMS_MAX: usize = 5_000_000;
+/// Keys that are evicted at once. Finding the first key of the table takes a scan.
+const EVICTED_AT_ONCE: usize = 100;
+/// Keys of a client that has left which are forgotten under one hold of the lock, so that updates get in between.
+const FORGOTTEN_AT_ONCE: usize = 1000;
 /// Clients that speak RESP2 subscribe to this, on another connection.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 
@@ -40,6 +46,8 @@ struct Tracker {
 struct Table {
     by_client: BTreeMap<u64, Tracker>,
     by_key: HashMap<Bytes, BTreeSet<u64>>,
+    /// The same pairs by client. It has an entry for each client that tracks.
+    keys_of: HashMap<u64, HashSet<Bytes>>,
     /// Clients in all sets of `by_key`.
     items: usize,
 }
@@ -89,6 +97,7 @@ impl Tracking {
         let mut table = self.table.lock();
         let target = Arc::downgrade(redirect.as_ref().map_or(own, |(target, _)| target));
         let redirected = redirect.map(|(_, target)| (Arc::downgrade(own), target));
+        table.keys_of.entry(client).or_default();
         table.by_client.insert(client, Tracker { target, redirected, prefixes });
         self.clients.store(table.by_client.len(), Ordering::SeqCst);
     }
@@ -100,10 +109,17 @@ impl Tracking {
             return;
         }
         self.clients.store(table.by_client.len(), Ordering::SeqCst);
-        // Numbers of clients are never used twice: to look for this one at all keys would hold updates up.
-        let unused = table.by_client.is_empty().then(|| std::mem::take(&mut *table));
-        drop(table);
-        drop(unused);
+        if table.by_client.is_empty() {
+            let unused = std::mem::take(&mut *table);
+            drop(table);
+            return drop(unused);
+        }
+        for (count, key) in (1..).zip(table.keys_of.remove(&client).unwrap_or_default()) {
+            table.forget(client, &key);
+            if count % FORGOTTEN_AT_ONCE == 0 {
+                MutexGuard::bump(&mut table);
+            }
+        }
     }
 
     /// The client is about to read these keys.
@@ -134,6 +150,7 @@ impl Tracking {
         let mut table = self.table.lock();
         if changed.all {
             table.by_key.clear();
+            table.keys_of.values_mut().for_each(|keys| *keys = HashSet::new());
             table.items = 0;
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
@@ -170,26 +187,43 @@ impl Tracking {
 
 impl Table {
     fn note(&mut self, client: u64, key: &Bytes) {
-        if !self.by_key.contains_key(key) {
-            if self.by_key.len() >= KEYS_MAX {
-                let other = self.by_key.keys().next().cloned().expect("the table is full");
-                self.tell(&other, None);
-            }
-            // A copy, so that the request's whole buffer is not kept.
-            self.by_key.insert(Bytes::copy_from_slice(key), BTreeSet::new());
+        // The client may have left before the log read the key for it.
+        if self.keys_of.get(&client).is_none_or(|keys| keys.contains(key)) {
+            return;
         }
-        let clients = self.by_key.get_mut(key).expect("it is there now");
-        self.items += usize::from(clients.insert(client));
+        if self.items >= ITEMS_MAX
+            || self.by_key.len() >= KEYS_MAX && !self.by_key.contains_key(key)
+        {
+            let others: Vec<Bytes> = self.by_key.keys().take(EVICTED_AT_ONCE).cloned().collect();
+            others.iter().for_each(|other| self.tell(other, None));
+        }
+        // A copy, so that the request's whole buffer is not kept. Both maps share it.
+        let known = self.by_key.get_key_value(key).map(|(key, _)| key.clone());
+        let key = known.unwrap_or_else(|| Bytes::copy_from_slice(key));
+        self.keys_of.entry(client).or_default().insert(key.clone());
+        self.items += usize::from(self.by_key.entry(key).or_default().insert(client));
+    }
+
+    /// Removes a client that has left from one key.
+    fn forget(&mut self, client: u64, key: &Bytes) {
+        let Some(clients) = self.by_key.get_mut(key) else { return };
+        self.items -= usize::from(clients.remove(&client));
+        if clients.is_empty() {
+            self.by_key.remove(key);
+        }
     }
 
     /// All but the client that changed it itself. That one has to hear of the next change.
     fn tell(&mut self, key: &Bytes, by: Option<u64>) {
-        let Some(mut clients) = self.by_key.remove(key) else { return };
+        let Some((kept, mut clients)) = self.by_key.remove_entry(key) else { return };
         if let Some(by) = by.filter(|by| clients.remove(by)) {
-            self.by_key.insert(Bytes::copy_from_slice(key), BTreeSet::from([by]));
+            self.by_key.insert(kept, BTreeSet::from([by]));
         }
         self.items -= clients.len();
         for client in clients {
+            if let Some(keys) = self.keys_of.get_mut(&client) {
+                keys.remove(key);
+            }
             // One that begins to broadcast was noted before.
             let tracker = self.by_client.get(&client);
             if let Some(tracker) = tracker.filter(|tracker| tracker.prefixes.is_none()) {

@@ -58,6 +58,7 @@ use super::waiters::Awaited;
 use super::{Backend, Refusal, Shared, Submission};
 use crate::command::charge::ENTRY_CHARGE_MAX;
 use crate::command::connection::{Connection, Server};
+use crate::command::scripting::trace;
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::planted::{Bug, plants};
@@ -164,6 +165,8 @@ pub struct Session {
     account: Account,
     /// MONITOR
     monitor: Option<Monitor>,
+    /// What the scripts of the request at hand have called on a view, while there are monitors.
+    script_calls: trace::Calls,
     tracking: Option<tracking::TrackingMode>,
     /// For reads that answer something random.
     random: fastrand::Rng,
@@ -217,6 +220,7 @@ impl Session {
             published: Published::default(),
             account: Account::new(),
             monitor: None,
+            script_calls: Vec::new(),
             tracking: None,
             random,
             seed: None,
@@ -226,7 +230,9 @@ impl Session {
     /// The socket behind it, for CLIENT LIST and CLIENT KILL.
     pub fn connected(mut self, connection: Arc<Client>) -> Session {
         self.shared.update(self.id, |client| client.connection = Some(connection.clone()));
-        self.signals.mailbox.connect(connection.clone());
+        self.signals
+            .mailbox
+            .connect(connection.clone(), self.shared.parameters.output_limits.clone());
         self.connection = Some(connection);
         self
     }

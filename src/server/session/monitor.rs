@@ -3,7 +3,7 @@
 //! As in Redis a command is shown once it was run, or handed to the log; one that was refused before
 //! that is not, and administrators' commands never are. A transaction's commands are shown with its
 //! EXEC, before it. Since the outcome of an update is known later, they are shown also when the log
-//! then finds a watched key changed.
+//! then finds a watched key changed. What a script calls is shown when it has run.
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
@@ -69,17 +69,26 @@ impl Session {
     }
 
     /// A request was taken up: shows it, unless it was refused or queued.
-    pub(super) fn show(&self, shown: Vec<Shown>) {
+    pub(super) fn show(&mut self, shown: Vec<Shown>) {
+        // A script that went to the log is run again there.
+        let mut calls = std::mem::take(&mut self.script_calls);
+        calls.retain(|_| self.count == 0);
         if matches!(self.account.fate, Fate::Unknown | Fate::Rejected | Fate::Queued) {
             return;
         }
         let (address, _) = self.shared.address_and_name(self.id);
         let at_us = self.shared.wall_us();
-        for (db, args) in shown {
+        let last = shown.len();
+        for (number, (db, args)) in (1..).zip(shown) {
+            if number == last && last > 1 {
+                // Within the transaction, before its EXEC.
+                self.shared.show_script_calls(std::mem::take(&mut calls));
+            }
             let from = hidden_from(&args);
             let hidden = |place: usize| from.is_some_and(|(from, to)| (from..to).contains(&place));
             self.shared.monitors.tell(monitors::line(at_us, db, &address, &args, hidden));
         }
+        self.shared.show_script_calls(calls);
     }
 }
 

@@ -15,7 +15,7 @@ use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::keyspace::ChannelMessage;
-use crate::server::messages::publishing::{ANSWER_WITHIN_US, Received};
+use crate::server::messages::publishing::{InFlight, Received};
 use crate::server::{Backend, Refusal};
 
 /// Messages of one client that may leave together.
@@ -24,16 +24,13 @@ const RUN_MAX: usize = 1000;
 /// Messages that have left and are not answered yet: those of the first requests in the queue, in order.
 #[derive(Default)]
 pub(super) struct Published {
-    /// As `server/messages/publishing.rs` knows them.
-    numbers: VecDeque<u64>,
-    /// By the sessions' clock.
-    until_us: u64,
+    messages: VecDeque<InFlight>,
 }
 
 impl Published {
     /// Until then a client that hears its own messages is sent none: they come behind the replies, as in Redis.
     pub(super) fn is_answered(&self) -> bool {
-        self.numbers.is_empty()
+        self.messages.is_empty()
     }
 }
 
@@ -50,26 +47,34 @@ impl Session {
         if !self.gathered.is_empty() {
             return Taken::Later;
         }
+        let now_us = self.shared.now_us();
+        let left = |until_us: u64| Some(Duration::from_micros(until_us.saturating_sub(now_us)));
         if self.published.is_answered() {
             let args = &requests[0].arguments;
             if let Err(reply) = self.may_publish(spec, args, backend) {
                 return self.emit(reply, out);
             }
-            self.published.until_us = self.shared.now_us().saturating_add(ANSWER_WITHIN_US);
             for message in requests.iter().map_while(message_of).take(RUN_MAX) {
-                let number = self.shared.publishing.publish(&message, self.connection.clone());
-                self.published.numbers.push_back(number);
+                match self.shared.publishing.publish(&message, self.connection.clone(), now_us) {
+                    Ok(in_flight) => self.published.messages.push_back(in_flight),
+                    Err(at_us) if self.published.is_answered() => {
+                        return Taken::Park(None, left(at_us));
+                    }
+                    Err(_) => break,
+                }
             }
         }
-        let number = *self.published.numbers.front().expect("the first request publishes");
-        let left_us = self.published.until_us.saturating_sub(self.shared.now_us());
-        let reply = match self.shared.publishing.received(number, left_us == 0) {
-            Received::Waits => return Taken::Park(None, Some(Duration::from_micros(left_us))),
-            Received::By(count) => Reply::Integer(count as i64),
-            Received::Uncertain => Refusal::Uncertain.reply(None),
+        let first = self.published.messages.front().expect("the first request publishes");
+        let InFlight { number, until_us, .. } = *first;
+        let reply = match self.shared.publishing.received(number, until_us <= now_us) {
+            Received::Waits => return Taken::Park(None, left(until_us)),
+            Received::Unconfirmed(_) if backend.lease(u64::MAX).is_err() => {
+                Refusal::Uncertain.reply(None)
+            }
+            Received::By(count) | Received::Unconfirmed(count) => Reply::Integer(count as i64),
         };
         self.shared.publishing.forget(number);
-        self.published.numbers.pop_front();
+        self.published.messages.pop_front();
         self.emit(reply, out);
         if self.published.is_answered() && self.is_subscribed() {
             self.deliver(out);
@@ -100,8 +105,8 @@ impl Session {
 
     /// Nobody waits for answers any more.
     pub(super) fn forget_published(&mut self) {
-        for number in self.published.numbers.drain(..) {
-            self.shared.publishing.forget(number);
+        for message in self.published.messages.drain(..) {
+            self.shared.publishing.forget(message.number);
         }
     }
 }

@@ -20,6 +20,7 @@ use super::{Gathered, Retry, Session, Taken, for_a_read, scripts};
 use crate::command::batch;
 use crate::command::outcome::Read;
 use crate::command::parse::integer;
+use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Group, Spec};
 use crate::keyspace::{Allowance, Exceeded, ReadError, View};
 use crate::planted::{Bug, plants};
@@ -184,6 +185,26 @@ impl Session {
     /// Reads under one view and asks for the lease afterwards. `read` gets the rows and the time to
     /// read at, and says what it met. It is called again, and for long, if it looks at much.
     pub(super) fn view<T>(
+        &mut self,
+        backend: &dyn Backend,
+        read: &mut ReadAt<T>,
+    ) -> Result<T, NoResult> {
+        if !self.shared.monitors.any() {
+            return self.view_untraced(backend, read);
+        }
+        let (db, mut calls) = (self.db, Vec::new());
+        let result = self.view_untraced(backend, &mut |rows, now_ms, allowance| {
+            trace::begin();
+            trace::select(db);
+            let result = read(rows, now_ms, allowance);
+            calls = trace::end();
+            result
+        });
+        self.script_calls = calls;
+        result
+    }
+
+    fn view_untraced<T>(
         &mut self,
         backend: &dyn Backend,
         read: &mut ReadAt<T>,

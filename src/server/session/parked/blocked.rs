@@ -55,7 +55,7 @@ impl Session {
     /// Returns what the submission that is out may do to keys that other clients wait for. If there is anything, the
     /// submission must go through [`crate::server::blocked::phases`].
     pub fn access(&self) -> Option<Access> {
-        self.access.filter(|_| !plants(Bug::WaiterOvertaken))
+        self.access
     }
 
     /// Notes the access of a request. Returns false if the writes gathered before it belong to another phase, and
@@ -66,7 +66,7 @@ impl Session {
         }
         let blocked = &self.shared.blocked;
         let access = match spec.kind {
-            _ if blocked.count() == 0 => None,
+            _ if blocked.count() == 0 || plants(Bug::WaiterOvertaken) => None,
             Kind::Write { .. } => blocked.access([(self.db, spec, args)].into_iter()),
             Kind::Connection(Connection::Exec) => {
                 let mut db = self.db;

@@ -12,6 +12,7 @@ use super::{Queued, Transaction};
 use crate::command::connection::Connection;
 use crate::command::outcome::run_read;
 use crate::command::parse::parse_db;
+use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Kind};
 use crate::keyspace::{Allowance, ChannelMessage, Exceeded, ReadError, View};
 use crate::server::session::own_replies::OwnReplies;
@@ -181,6 +182,7 @@ impl Reader<'_> {
             let part = match (spec.kind, scan.as_ref().map_or(Ok(args), Result::as_ref)) {
                 (Kind::Connection(Connection::Select), _) => {
                     db = parse_db(&args[1]).unwrap_or(db);
+                    trace::select(db);
                     Part::default()
                 }
                 (Kind::Connection(_), _) => Part::default(),

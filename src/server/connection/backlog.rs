@@ -1,0 +1,48 @@
+//! Replies that the socket has not taken yet.
+
+use std::collections::VecDeque;
+
+use bytes::{Buf, BytesMut};
+
+/// Pieces are joined up to this size, so that many short replies do not each keep a buffer.
+const JOINED_BYTES_MAX: usize = 64 * 1024;
+
+/// A queue of bytes that never copies more than [`JOINED_BYTES_MAX`] at once.
+#[derive(Default)]
+pub(super) struct Backlog {
+    pieces: VecDeque<BytesMut>,
+    bytes: usize,
+}
+
+impl Backlog {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Moves all of `replies` to the end of the queue.
+    pub fn push(&mut self, replies: &mut BytesMut) {
+        self.bytes += replies.len();
+        match self.pieces.back_mut() {
+            _ if replies.is_empty() => {}
+            Some(last) if last.len() + replies.len() <= JOINED_BYTES_MAX => {
+                last.extend_from_slice(replies);
+                replies.clear();
+            }
+            _ => self.pieces.push_back(std::mem::take(replies)),
+        }
+    }
+
+    /// Returns the bytes to write next.
+    pub fn front(&self) -> Option<&[u8]> {
+        self.pieces.front().map(|piece| &piece[..])
+    }
+
+    /// Removes so many bytes of [`Backlog::front`].
+    pub fn advance(&mut self, count: usize) {
+        self.bytes -= count;
+        if let Some(piece) = self.pieces.front_mut() {
+            piece.advance(count);
+        }
+        self.pieces.pop_front_if(|piece| piece.is_empty());
+    }
+}

@@ -1,0 +1,139 @@
+//! Heavy clients wait for their turn. They get no errors, and they do not cost the master its lease.
+
+use std::time::Instant;
+
+use resp::Reply;
+use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+
+use crate::harness::{Cluster, eventually};
+use crate::wire::Wire;
+
+/// Starts three nodes whose threads all share one processor.
+fn on_one_processor() -> Cluster {
+    let all = sched_getaffinity(None).expect("the processors are known");
+    let mut one = CpuSet::new();
+    one.set((0..CpuSet::MAX_CPU).find(|cpu| all.is_set(*cpu)).expect("there is a processor"));
+    // Child processes inherit it from this thread.
+    sched_setaffinity(None, &one).expect("the thread is pinned");
+    let cluster = Cluster::start();
+    sched_setaffinity(None, &all).expect("the thread is released");
+    cluster
+}
+
+fn numbered(head: &[&str], numbers: std::ops::Range<usize>) -> Vec<String> {
+    head.iter().map(|word| word.to_string()).chain(numbers.map(|it| it.to_string())).collect()
+}
+
+#[test]
+fn heavy_reads_on_one_processor_leave_the_master_and_other_clients_alone() {
+    let cluster = on_one_processor();
+    let mut wire = Wire::to_master(&cluster);
+    for head in [&["RPUSH", "list"][..], &["MSET"]] {
+        wire.send_words(&numbered(head, 0..15_000));
+        assert!(!matches!(wire.reply(), Reply::Error(_)));
+    }
+    let (ballot, mut heavy) = (wire.info("ballot"), wire.another(&cluster));
+
+    let began = Instant::now();
+    heavy.send(&vec!["SORT list LIMIT 0 1"; 1000].join("; "));
+    let mut sorted = || assert_eq!(heavy.reply(), Reply::Array(vec![Reply::bulk("0")]));
+    sorted();
+    assert_eq!(wire.ask("PING"), Reply::Simple("PONG".into()));
+    let until_pong = began.elapsed();
+    (1..1000).for_each(|_| sorted());
+    assert!(until_pong < began.elapsed() / 2, "PING waited {until_pong:?} for the pipeline");
+
+    // Tracking clients, which read 900,000 different keys. Most reads miss every cache.
+    let mut crowd: Vec<Wire> = (0..50).map(|_| wire.another(&cluster)).collect();
+    for client in &mut crowd {
+        assert_eq!(client.ask("CLIENT TRACKING ON"), Reply::OK);
+    }
+    for round in 0..3 {
+        for (number, client) in (round * 50..).zip(&mut crowd) {
+            client.send_words(&numbered(&["MGET"], number * 6000..(number + 1) * 6000));
+        }
+        assert_eq!(wire.ask("SET key value"), Reply::OK);
+        crowd.iter_mut().for_each(|client| assert!(matches!(client.reply(), Reply::Array(_))));
+    }
+    assert_eq!(wire.info("tracking_total_keys"), "900000");
+
+    // The client that stays keeps its keys, and those of the others are forgotten.
+    crowd.truncate(1);
+    wire.await_info("tracking_total_items", 18_000);
+    assert_eq!(wire.info("tracking_total_keys"), "18000");
+    assert_eq!(wire.info("ballot"), ballot);
+}
+
+#[test]
+fn any_number_of_long_reads_waits_for_its_turn() {
+    let cluster = Cluster::alone();
+    let mut wire = Wire::to_master(&cluster);
+    for (key, first) in [("a", 0), ("b", 9_999)] {
+        wire.send_words(&numbered(&["SADD", key], first..first + 10_000));
+        assert_eq!(wire.reply(), Reply::Integer(10_000));
+    }
+    let mut readers: Vec<Wire> = (0..150).map(|_| wire.another(&cluster)).collect();
+    readers.iter_mut().for_each(|reader| reader.send("SINTER a b"));
+    for reader in &mut readers {
+        assert_eq!(reader.reply(), Reply::Array(vec![Reply::bulk("9999")]));
+    }
+}
+
+#[test]
+fn large_messages_and_writes_of_many_clients_wait_for_their_turn() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let mut wire = Wire::to_master(&cluster);
+    let value = vec![b'v'; 8_000_000];
+    for (command, expected) in [("PUBLISH", Reply::Integer(0)), ("SET", Reply::OK)] {
+        std::thread::scope(|scope| {
+            for _ in 0..20 {
+                let (mut client, value, expected) = (wire.another(&cluster), &value, &expected);
+                scope.spawn(move || {
+                    client.send_words(&[command.as_bytes(), b"name", value]);
+                    assert_eq!(client.reply(), *expected);
+                });
+            }
+        });
+    }
+    // It is longer than a frame between nodes. Whether it is refused or not, the master lives.
+    let script = "return redis.call('publish', 'news', string.rep(string.rep('x', 1048576), 81))";
+    wire.send_words(&["EVAL", script, "0"]);
+    wire.reply();
+    assert_eq!(wire.ask("PUBLISH news short"), Reply::Integer(0));
+}
+
+#[test]
+fn output_limits_come_from_the_file_and_from_config_set() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let cluster =
+        Cluster::start_in(directory, 1, "client_output_buffer_limit = \"pubsub 1mb 0 0\"");
+    let mut wire = Wire::to_master(&cluster);
+    let Reply::Array(pair) = wire.ask("CONFIG GET client-output-buffer-limit") else { panic!() };
+    assert_eq!(pair[1], Reply::bulk("normal 0 0 0 slave 0 0 0 pubsub 1048576 0 0"));
+
+    let value = "v".repeat(100_000);
+    let mut subscriber = wire.another(&cluster);
+    subscriber.ask("SUBSCRIBE news");
+    let dropped = (0..250).find(|_| {
+        wire.send_words(&["PUBLISH", "news", &value]);
+        wire.reply() == Reply::Integer(0)
+    });
+    assert!(dropped.is_some(), "25 MB wait for a subscriber");
+
+    wire.send_words(&["SET", "key", &value]);
+    assert_eq!(wire.reply(), Reply::OK);
+    for (limit, is_closed) in [("2mb 0 0", true), ("0 2mb 0", true), ("100mb 0 0", false)] {
+        let set = format!("CONFIG SET client-output-buffer-limit \"normal {limit}\"");
+        assert_eq!(wire.ask(&set), Reply::OK);
+        let mut slow = wire.another(&cluster);
+        slow.ask("PING");
+        slow.send(&format!("{}SET done yes", "GET key; ".repeat(400)));
+        if is_closed {
+            wire.await_info("connected_clients", 1);
+        } else {
+            eventually("all is run", || (wire.ask("GET done") != Reply::Null).then_some(()));
+        }
+        let replies = std::iter::from_fn(|| slow.try_reply()).take(401).count();
+        assert_eq!(replies < 401, is_closed, "{limit}: {replies} replies");
+    }
+}

@@ -1,0 +1,93 @@
+//! Blocked clients beside each other, beside pipelines, and when they leave.
+
+use resp::Reply;
+
+use crate::harness::Cluster;
+use crate::wire::Wire;
+
+fn popped(key: &'static str, element: &'static str) -> Reply {
+    Reply::Array(vec![Reply::bulk(key), Reply::bulk(element)])
+}
+
+/// Opens a connection that is blocked in this command, as the `number`th blocked client.
+fn block(cluster: &Cluster, wire: &mut Wire, command: &str, number: usize) -> Wire {
+    let mut waiter = wire.another(cluster);
+    waiter.send(command);
+    wire.await_info("blocked_clients", number);
+    waiter
+}
+
+#[test]
+fn idle_consumers_write_nothing_and_time_out() {
+    let cluster = Cluster::alone();
+    let mut wire = Wire::to_master(&cluster);
+    assert_eq!(wire.ask("XGROUP CREATE jobs workers $ MKSTREAM"), Reply::OK);
+    let read = |name, ms| format!("XREADGROUP GROUP workers {name} BLOCK {ms} STREAMS jobs >");
+    let _first = block(&cluster, &mut wire, &read("first", 0), 1);
+    let index = |wire: &mut Wire| wire.ask("AK.TXID");
+    assert_eq!(wire.ask(&read("second", 100)), Reply::NullArray);
+    let before = index(&mut wire);
+    for _ in 0..3 {
+        assert_eq!(wire.ask(&read("second", 100)), Reply::NullArray);
+    }
+    assert!(matches!(before, Reply::Integer(_)), "{before:?}");
+    assert_eq!(index(&mut wire), before);
+    assert_eq!(wire.ask("XGROUP CREATECONSUMER jobs workers second"), Reply::Integer(0));
+}
+
+#[test]
+fn a_waiter_is_woken_only_by_its_own_type() {
+    let cluster = Cluster::alone();
+    let mut wire = Wire::to_master(&cluster);
+    let mut scored = block(&cluster, &mut wire, "BZPOPMIN other jobs 0", 1);
+    let mut listed = block(&cluster, &mut wire, "BLPOP jobs 0", 2);
+    assert_eq!(wire.ask("RPUSH jobs job"), Reply::Integer(1));
+    assert_eq!(listed.reply(), popped("jobs", "job"));
+    assert_eq!(wire.ask("ZADD jobs 1 job"), Reply::Integer(1));
+    assert!(matches!(scored.reply(), Reply::Array(parts) if parts.len() == 3));
+}
+
+#[test]
+fn no_write_behind_a_push_overtakes_a_waiter() {
+    let cluster = Cluster::start();
+    let mut wire = Wire::to_master(&cluster);
+    let pushes = ["RPUSH jobs job", "EVAL \"redis.call('rpush', KEYS[1], 'job')\" 1 jobs"];
+    let thieves = [
+        "LPOP jobs",
+        "DEL jobs",
+        "LMOVE jobs other LEFT LEFT",
+        "MULTI; RPOP jobs; EXEC",
+        "EVAL \"return redis.call('lpop', 'jobs')\" 0",
+        "FLUSHDB",
+    ];
+    for (push, thief) in pushes.iter().flat_map(|push| thieves.map(|thief| (push, thief))) {
+        let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 5", 1);
+        wire.ask(&format!("{push}; {thief}"));
+        assert_eq!(waiter.reply(), popped("jobs", "job"), "{push}; {thief}");
+    }
+    // A transaction always goes through the log, so it often shares an entry with the push of another connection.
+    let mut other = wire.another(&cluster);
+    for _ in 0..30 {
+        let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 5", 1);
+        wire.send("RPUSH jobs job");
+        assert_eq!(other.ask("MULTI; LPOP jobs; EXEC"), Reply::Array(vec![Reply::Null]));
+        assert_eq!((wire.reply(), waiter.reply()), (Reply::Integer(1), popped("jobs", "job")));
+    }
+}
+
+#[test]
+fn a_waiter_that_leaves_behind_unread_requests_takes_nothing() {
+    let cluster = Cluster::alone();
+    let mut wire = Wire::to_master(&cluster);
+    let mut worker = block(&cluster, &mut wire, "BRPOP jobs 0", 1);
+    (0..100).for_each(|_| worker.send_words(&["SET", "state", &"s".repeat(100_000)]));
+    drop(worker);
+    wire.await_info("blocked_clients", 0);
+    assert_eq!(wire.ask("LPUSH jobs job; LLEN jobs"), Reply::Integer(1));
+
+    // An element that is there already goes to a client that has only closed its sending half.
+    let mut brief = wire.another(&cluster);
+    brief.send("BRPOP jobs 0");
+    brief.stream.shutdown(std::net::Shutdown::Write).expect("it is open");
+    assert_eq!(brief.reply(), popped("jobs", "job"));
+}
