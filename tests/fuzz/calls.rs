@@ -94,7 +94,7 @@ impl Builder<'_> {
             _ => values.pick(&TYPES),
         };
         let repeats = match () {
-            () if values.heavy(4) => values.pick(&[1000, 20_000]),
+            () if values.heavy(1) => values.pick(&[1, 2, 3, 3, 1000, 20_000]),
             () if values.extreme(100) => 130,
             () => values.pick(&[1, 1, 1, 2, 2, 3, 5]),
         };
@@ -109,7 +109,9 @@ impl Builder<'_> {
 
     fn add(&mut self, argument: &Argument) {
         let is_announced = argument.multiple && std::mem::take(&mut self.is_announced);
-        if argument.optional && !is_announced && !self.values.one_in(3) {
+        // Options often make a call fail or do nothing, which would waste a heavy one.
+        let one_in = if self.values.is_heavy { 8 } else { 3 };
+        if argument.optional && !is_announced && !self.values.one_in(one_in) {
             return;
         }
         self.call.extend(argument.token.as_ref().map(text));
@@ -146,6 +148,7 @@ impl Builder<'_> {
                 self.is_announced = true;
                 if values.extreme(40) { values.extreme_integer() } else { text(self.repeats) }
             }
+            (_, "key") if self.repeats > 100 => values.short_key(self.kind),
             (_, "key") => values.key(self.kind),
             (_, "pattern") => values.pattern(),
             ("seconds", _) => values.lifetime(0, 1000),
@@ -179,6 +182,8 @@ impl Builder<'_> {
             }
             (_, "integer") => values.integer(),
             (_, "double") => values.float(),
+            // Many arguments are short, or the call would end after a few of them.
+            _ if self.repeats > 100 => text(format!("m{}", self.call.len())),
             _ => values.element(),
         }
     }

@@ -30,7 +30,7 @@ use values::{Inputs, Values};
 const CONNECTIONS: usize = 4;
 const ROUNDS: usize = 3;
 /// How rare heavy requests are in each round: the first round sends many calls, the last one large ones.
-const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 30, 2];
+const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 10, 1];
 const ROUND: Duration = Duration::from_secs(4);
 
 #[test]

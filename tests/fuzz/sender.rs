@@ -59,7 +59,10 @@ impl Sender {
         self.send(&calls)?;
         while Instant::now() < until {
             self.values.is_heavy = self.values.extreme(heavy_one_in);
-            self.send_random()?;
+            match self.values.is_heavy {
+                true => self.send_heavy()?,
+                false => self.send_random()?,
+            }
         }
         Ok(())
     }
@@ -67,9 +70,7 @@ impl Sender {
     fn send_random(&mut self) -> Result<(), String> {
         let calls = match self.values.rng.usize(..100) {
             0..10 => calls::populate(&mut self.values),
-            10..15 => {
-                vec![[words("eval"), vec![scripts::script(&mut self.values), text(0)]].concat()]
-            }
+            10..15 => vec![self.straining_script()],
             15..35 => (0..self.pipeline_length()).map(|_| self.scripted_call()).collect(),
             35..55 => self.transaction(),
             55..60 => self.several_calls(),
@@ -79,9 +80,31 @@ impl Sender {
         self.send(&calls).map(drop)
     }
 
+    fn send_heavy(&mut self) -> Result<(), String> {
+        let calls = match self.values.rng.usize(..10) {
+            0 => calls::populate(&mut self.values),
+            1..4 => vec![self.straining_script()],
+            4 => vec![self.scripted_call()],
+            5 => self.transaction(),
+            6 => vec![self.data_call()],
+            // A command with repeated arguments can exceed a limit that each of its arguments keeps.
+            _ => {
+                let is_wanted = |spec: &&Spec| spec.is_write() && spec.syntax.contains("...");
+                let wanted: Vec<&Spec> = self.commands.iter().copied().filter(is_wanted).collect();
+                let spec = self.values.pick(&wanted);
+                vec![calls::call(&mut self.values, spec)]
+            }
+        };
+        self.send(&calls).map(drop)
+    }
+
+    fn straining_script(&mut self) -> Call {
+        vec![text("eval"), scripts::script(&mut self.values), text(0)]
+    }
+
     /// Pipelines get many more calls through a slow disk than single calls do.
     fn pipeline_length(&mut self) -> usize {
-        if self.values.is_heavy { 1 } else { self.values.pick(&[1, 10, 30]) }
+        self.values.pick(&[1, 10, 30])
     }
 
     /// Sends plain commands and counts how many succeed.

@@ -82,6 +82,10 @@ impl Values {
             return self.long_string();
         }
         let kind = if self.one_in(30) { self.pick(&TYPES) } else { kind };
+        self.short_key(kind)
+    }
+
+    pub fn short_key(&mut self, kind: &str) -> Bytes {
         text(format!("{kind}:{}", self.rng.usize(..KEYS_PER_TYPE)))
     }
 
