@@ -29,6 +29,8 @@ pub const LEASE_DEFAULT: Duration = Duration::from_millis(500);
 pub const LEASE_MIN: Duration = Duration::from_millis(100);
 /// The longest lease that the file may ask for.
 pub const LEASE_MAX: Duration = Duration::from_secs(60);
+/// [`ClusterConfig::upgrade_after`] when the file does not say.
+pub const UPGRADE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 /// The most nodes that a cluster may have.
 pub const NODES_MAX: usize = 7;
 
@@ -67,6 +69,9 @@ pub struct ClusterConfig {
     pub log_keep_bytes: u64,
     /// Bytes that must stay free on a node's disk; below it, it refuses updates as master.
     pub disk_reserve_bytes: u64,
+    /// How long all nodes must support a higher cluster version before the cluster takes it by itself. `None`: it
+    /// never does.
+    pub upgrade_after: Option<Duration>,
     /// Who may use DEBUG.
     pub debug_command: Allowed,
     /// Clients are told of a Redis cluster: those that know what it is use database 0 only.
@@ -187,6 +192,7 @@ impl Config {
             cluster: ClusterConfig {
                 id: "single".to_string(),
                 lease: LEASE_DEFAULT,
+                upgrade_after: Some(UPGRADE_AFTER_DEFAULT),
                 head_every_bytes: HEAD_EVERY_BYTES_DEFAULT,
                 log_segment_bytes: LOG_SEGMENT_BYTES_DEFAULT,
                 log_keep_bytes: LOG_KEEP_BYTES_DEFAULT,

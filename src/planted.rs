@@ -150,6 +150,14 @@ pub enum Bug {
     ScriptSeedOfNode,
     /// The last bit of a power in a script depends on the node.
     ScriptRoundingOfNode,
+    /// The cluster version is raised although a learner does not support it.
+    GateIgnoresLearner,
+    /// A node's version still counts after its connections have closed.
+    GateTrustsClosedLink,
+    /// A script can call a command that is newer than the cluster version.
+    ScriptPassesGate,
+    /// A node is admitted, and loads a snapshot, although it does not support the cluster version.
+    OldNodeTakesNewHead,
 }
 
 #[cfg(feature = "planted-bugs")]

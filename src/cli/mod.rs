@@ -26,6 +26,7 @@ mod recover;
 pub mod serve;
 pub mod status;
 mod table;
+mod versions;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -180,7 +180,10 @@ async fn serve(
         "starts"
     );
     let registry = Arc::new(OnceLock::<Arc<ClientRegistry>>::new());
-    let outbox = Arc::new(PeerOutbox::new(options.alone));
+    let outbox = Arc::new(PeerOutbox::default());
+    if let Some(record) = &opened.cluster {
+        outbox.set_cluster(record.identity, record.version);
+    }
     let master_changes = Arc::new(MasterChanges::default());
     let shared = Shared::new(incarnation.0 ^ clock::boot_us());
     let shared = shared.with_clocks(clock::boot_us, clock::wall_ms).with_log(logging::unwritten);
@@ -201,7 +204,7 @@ async fn serve(
                         dir.display()
                     ));
                 }
-                links.set_identity(record.identity);
+                links.set_cluster(record.identity, record.version);
             })
         },
         close_clients: {
@@ -427,6 +430,10 @@ fn open(
         },
         log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
         head_every_bytes: config.cluster.head_every_bytes,
+        versions: crate::node::VersionSettings {
+            highest: crate::keyspace::CLUSTER_VERSION,
+            raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),
+        },
         early_stop: early_stop.clone(),
     };
     // Unique: two lives of a node never begin in the same millisecond with the same random bits.

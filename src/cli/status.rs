@@ -155,7 +155,8 @@ impl ClusterStatus {
         if !inconsistent.is_empty() {
             text += &format!("The nodes' data differs; see the note of {inconsistent}.\n");
         }
-        text
+        let nodes = self.nodes.iter().map(|node| (node.name.as_str(), node.report.as_ref().ok()));
+        text + &super::versions::describe(&nodes.collect::<Vec<_>>())
     }
 
     fn row(&self, node: &NodeStatus) -> Vec<String> {
@@ -213,10 +214,12 @@ impl ClusterStatus {
                 }
             })
             .collect();
+        let reports = self.nodes.iter().filter_map(|node| node.report.as_ref().ok());
         json!({
             "master": self.master().map(|(node, _)| node.name.as_str()),
             "quorum": self.serves(),
             "consistent": self.inconsistent().is_empty(),
+            "cluster_version": super::versions::cluster_version(reports),
             "nodes": nodes,
         })
     }

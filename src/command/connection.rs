@@ -36,6 +36,7 @@ pub enum Connection {
     AtLeast,
     Master,
     Progress,
+    Upgrade,
     Stats,
     Server(Server),
     Cluster,

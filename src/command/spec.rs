@@ -19,6 +19,7 @@ use super::batch;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, Idle, Read};
 use super::parse;
+use crate::keyspace::V1;
 
 /// Who runs a command.
 #[derive(Clone, Copy)]
@@ -91,6 +92,9 @@ pub struct More {
     /// The level that a node must know to apply a call, see [`batch`]: above 1 where calls came to mean
     /// something else than in an earlier version.
     pub level: fn(&[Bytes]) -> u8,
+    /// The cluster version that introduced the command, or the newest option in the call. Given only the command's
+    /// name it returns the command's version. See [`Spec::min_version`].
+    pub min_version: fn(&[Bytes]) -> u16,
     /// Of an assertion: refuses one that is malformed before its transaction is run.
     pub assertion: Option<Check>,
     /// Of a write that often finds nothing to do.
@@ -134,6 +138,7 @@ impl More {
         tips: &[],
         deprecated: None,
         level: |_| 1,
+        min_version: |_| 0,
         assertion: None,
         idle: None,
         waits: None,
@@ -240,11 +245,15 @@ impl Spec {
         self.more.waits.and_then(|waits| waits(args))
     }
 
-    /// Whether nodes of the first version do not know it: it enters the log once none of them is left.
-    pub fn needs_upgrade(&self) -> bool {
+    /// The lowest cluster version at which every node knows this call. It enters the log only from that version on.
+    pub fn min_version(&self, args: &[Bytes]) -> u16 {
         use Group::{Geo, Hash, HyperLogLog, List, Scripting, Set, SortedSet, Stream};
-        matches!(self.group, Geo | Hash | HyperLogLog | List | Scripting | Set | SortedSet | Stream)
-            || self.does(Behaviour::IsNewInGroup)
+        let is_of_v1 = self.does(Behaviour::IsNewInGroup)
+            || matches!(
+                self.group,
+                Geo | Hash | HyperLogLog | List | Scripting | Set | SortedSet | Stream
+            );
+        (self.more.min_version)(args).max(if is_of_v1 { V1 } else { 0 })
     }
 
     /// Refuses an assertion that is malformed, before its transaction is run. Other commands pass.

@@ -15,7 +15,7 @@ use super::text::{Lookalike, path_without_shell};
 use super::{
     Allowed, ClusterConfig, Config, ConfigError, DISK_RESERVE_BYTES_DEFAULT, EngineKind,
     HEAD_EVERY_BYTES_DEFAULT, LEASE_DEFAULT, LEASE_MAX, LEASE_MIN, LOG_KEEP_BYTES_DEFAULT,
-    LOG_SEGMENT_BYTES_DEFAULT, NODES_MAX, NodeConfig,
+    LOG_SEGMENT_BYTES_DEFAULT, NODES_MAX, NodeConfig, UPGRADE_AFTER_DEFAULT,
 };
 use crate::keyspace::EventClasses;
 
@@ -31,6 +31,7 @@ const CLUSTER_KEYS: &[&str] = &[
     "redis_cluster",
     "notify_keyspace_events",
     "client_output_buffer_limit",
+    "upgrade_after",
 ];
 const NODE_KEYS: &[&str] = &[
     "name",
@@ -143,6 +144,7 @@ impl<'a> Reader<'a> {
                 DISK_RESERVE_BYTES_DEFAULT,
                 16 * MIB..=TIB,
             )?,
+            upgrade_after: self.upgrade_after(table)?,
             debug_command: self.debug_command(table)?,
             redis_cluster: self.flag(table, "redis_cluster", true)?,
             events: self.events(table)?,
@@ -290,6 +292,23 @@ impl<'a> Reader<'a> {
             return Err(wrong(format!("\"{text}\" is not between 100ms and 60s")));
         }
         Ok(lease)
+    }
+
+    fn upgrade_after(&self, table: &Table<'a>) -> Checked<Option<Duration>> {
+        const KEY: &str = "upgrade_after";
+        const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
+        if table.get(KEY).is_none() {
+            return Ok(Some(UPGRADE_AFTER_DEFAULT));
+        }
+        let (text, span) = self.required(table, KEY, "10m")?;
+        match humantime::parse_duration(&text) {
+            _ if text == "never" => Ok(None),
+            Ok(after) if after <= YEAR => Ok(Some(after)),
+            _ => {
+                let advice = "write a duration of at most a year, such as \"10m\", or \"never\"";
+                Err(self.error(span, format!("{KEY} \"{text}\"; {advice}")))
+            }
+        }
     }
 
     fn debug_command(&self, table: &Table<'a>) -> Checked<Allowed> {

@@ -1,7 +1,7 @@
 //! Which cluster this is: the one row that says who belongs to it and what all of its nodes understand.
 //!
 //! The row comes from an entry of the log, so all nodes have the same one, and a head carries it to
-//! those who join. Clusters of version 0.1.0 have none until all of their nodes are newer.
+//! those who join. Clusters of version 0 have none until all of their nodes are newer.
 
 use std::fmt;
 
@@ -26,6 +26,23 @@ pub const V2: u16 = 2;
 /// entry always replays as it first ran.
 pub const CLUSTER_VERSION: u16 = V2;
 
+/// Data of a cluster version that this program does not support.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the data are of cluster version {found}, but this program supports only {highest}; upgrade this node"
+)]
+pub struct NewerVersion {
+    found: u16,
+    highest: u16,
+}
+
+impl NewerVersion {
+    /// Fails if the version of the data is above the highest supported one.
+    pub fn check(found: u16, highest: u16) -> Result<(), NewerVersion> {
+        if found <= highest { Ok(()) } else { Err(NewerVersion { found, highest }) }
+    }
+}
+
 /// Made at the cluster's founding, by chance. Two clusters with the same config have two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity(pub u128);
@@ -48,6 +65,14 @@ pub struct ClusterRecord {
 }
 
 impl ClusterRecord {
+    /// The key of the record's row.
+    pub const ROW: &[u8] = &ROW;
+
+    /// Returns the version in the row's value. Every format of the row has it in the same place.
+    pub fn version_in(value: &[u8]) -> u16 {
+        value.get(1..3).map_or(0, |mut version| version.get_u16())
+    }
+
     /// The record in the rows; `None`: there was no entry that says.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<ClusterRecord>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
@@ -57,8 +82,7 @@ impl ClusterRecord {
 
     /// [`ClusterRecord::version`] alone; 0 without a record.
     pub fn read_version(rows: &(impl Rows + ?Sized)) -> Result<u16, StoreError> {
-        let row = rows.get(&ROW)?;
-        Ok(row.filter(|row| row.len() >= 3).map_or(0, |row| (&row[1..]).get_u16()))
+        Ok(rows.get(&ROW)?.map_or(0, |value| ClusterRecord::version_in(&value)))
     }
 
     /// Puts the record in the rows, whatever is there.

@@ -64,7 +64,7 @@ mod writer;
 pub use allowance::{Allowance, Exceeded, ReadError};
 pub use bulk_load::HashField;
 pub use changed::{Changed, Touched};
-pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, V1, V2};
+pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2};
 pub use collection::Collection;
 pub use elements::{Elements, score_of};
 pub use header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};

@@ -8,6 +8,7 @@
 mod dispatching;
 mod proposing;
 mod publishing;
+mod versions;
 
 use std::sync::Arc;
 
@@ -22,6 +23,7 @@ use super::proposals::Proposals;
 use super::refusal::Refusal;
 use super::stamp::StampClock;
 use super::status::{Role, Status};
+use super::version_gate::{MemberVersions, VersionGate, VersionSettings};
 use super::wall_clocks::{SLEWED_MS_MAX, WallClocks};
 use crate::paxos::{
     Ballot, Event, Incarnation, Index, Message, NodeId, Rank, Recovered, Replica, Settings,
@@ -55,6 +57,8 @@ pub struct Start {
     pub head_every_bytes: u64,
     /// Bytes in the log since the newest head.
     pub log_bytes_since_head: u64,
+    /// Which cluster version it supports, and when it raises the cluster's.
+    pub versions: VersionSettings,
     /// For all random choices.
     pub seed: u64,
     /// The boot clock.
@@ -95,6 +99,9 @@ pub struct Driver {
     clock_entries: ClockEntries,
     /// An entry that says which cluster this is is on its way until then.
     cluster_proposed_until_us: u64,
+    version_gate: VersionGate,
+    /// The cluster version that the log was last marked with.
+    log_marked: u16,
 
     pub(super) heads: HeadPlan,
     pub(super) catch_up: CatchUpState,
@@ -150,6 +157,7 @@ impl Driver {
             conflict: None,
             catch_up: None,
             cluster: applied.cluster,
+            versions: MemberVersions::default(),
             founding_lacks: Vec::new(),
             updates_lack: Vec::new(),
             followed_until_us: 0,
@@ -173,6 +181,8 @@ impl Driver {
             reading_for_apply: false,
             clock_entries: ClockEntries::default(),
             cluster_proposed_until_us: 0,
+            version_gate: VersionGate::new(start.versions),
+            log_marked: 0,
             heads: HeadPlan::new(start.heads, start.head_every_bytes, start.log_bytes_since_head),
             catch_up: CatchUpState::default(),
             head_requests: HeadRequests::default(),
@@ -223,6 +233,7 @@ impl Driver {
         self.flush(environment);
         // Before anything is stamped: after a pause the clock may have much to make up for.
         self.keep_time(environment);
+        self.track_versions(environment);
         self.propose(environment);
         self.dispatch(environment);
         self.go_on_handing_over(environment);
@@ -343,6 +354,7 @@ impl Driver {
             Input::DiskNearlyFull(full) => self.disk_nearly_full = full,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
             Input::WriteHead => self.heads.want(self.replica.is_leader()),
+            Input::RaiseVersion(version) => self.version_gate.request(version),
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),
             Input::AskForMastership { force } => self.ask_for_mastership(force, environment),

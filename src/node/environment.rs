@@ -217,6 +217,8 @@ pub enum Input {
     },
     /// Have all nodes write a head now, if this one leads and none that it asked for is to come.
     WriteHead,
+    /// Raise the cluster version to this one now, if this node leads and all members support it.
+    RaiseVersion(u16),
 }
 
 /// What a head says that the protocol must know.
@@ -288,9 +290,10 @@ pub trait Environment {
     }
     /// An entry with updates was proposed.
     fn updates_proposed(&self);
-    /// The least that any other node understands of the log, see `keyspace::CLUSTER_VERSION`; 0
-    /// while that of one is not known.
-    fn least_version(&self) -> u16;
+    /// The highest cluster version that another node supports; `None` while it is not connected.
+    fn peer_version(&self, node: NodeId) -> Option<u16>;
+    /// Makes the transaction log unreadable for programs that do not support this cluster version.
+    fn mark_log(&mut self, cluster_version: u16);
     /// Wall time in milliseconds since the epoch.
     fn wall_ms(&self) -> u64;
     /// Whether the machine seems to have stood still, and its clocks with it, since this was last asked.

@@ -160,6 +160,11 @@ impl Handle {
         self.inbox.push(Input::WriteHead);
     }
 
+    /// Asks the master to raise the cluster version to this one now.
+    pub fn raise_version(&self, version: u16) {
+        self.inbox.push(Input::RaiseVersion(version));
+    }
+
     /// Asks for a planned handover of the mastership.
     pub fn hand_over(&self, order: HandOverOrder) {
         self.inbox.push(Input::HandOver(order));

@@ -23,6 +23,7 @@ use super::message::{HeadChunk, HeadName};
 use crate::disk::{Disk, DiskFile, Open};
 use crate::head::{HeadBallot, HeadError, HeadMeta, HeadReader, HeadWriter, ReadAt};
 use crate::keyspace::Meta;
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, NewerVersion};
 use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
 use crate::store::{Store, StoreError};
@@ -58,6 +59,14 @@ pub enum HeadFileError {
     /// The store that it came from, or that it goes to.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The snapshot is of a cluster version that this program does not support.
+    #[error("{path}: {error}")]
+    Newer {
+        /// Which file.
+        path: PathBuf,
+        /// The two versions.
+        error: NewerVersion,
+    },
     /// The node stops; the head is not needed.
     #[error("the node stops")]
     Stopped,
@@ -108,6 +117,8 @@ pub struct HeadDirectory {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     cluster_id: String,
+    /// Snapshots of a cluster version above this one are not loaded.
+    highest_version: u16,
     /// Oldest first.
     heads: Arc<Mutex<Vec<HeadInfo>>>,
     writing: Arc<AtomicBool>,
@@ -140,6 +151,7 @@ impl HeadDirectory {
             disk,
             directory: directory.to_path_buf(),
             cluster_id: cluster_id.to_string(),
+            highest_version: CLUSTER_VERSION,
             heads: Arc::default(),
             writing: Arc::default(),
             failed: Arc::default(),
@@ -169,6 +181,11 @@ impl HeadDirectory {
     /// Oldest first.
     pub fn list(&self) -> Vec<HeadInfo> {
         self.heads.lock().clone()
+    }
+
+    /// Sets the highest cluster version whose snapshots are loaded.
+    pub fn supporting(self, highest_version: u16) -> HeadDirectory {
+        HeadDirectory { highest_version, ..self }
     }
 
     /// The one with the highest index.
@@ -362,6 +379,14 @@ impl HeadDirectory {
     ) -> Result<(), HeadFileError> {
         let path = self.path(name.index);
         let reader = self.reader(&path)?;
+        let first = reader.rows_from(ClusterRecord::ROW).and_then(|mut it| it.next().transpose());
+        if let Some((row, value)) = first.map_err(head_at(&path))?
+            && row == ClusterRecord::ROW
+            && !plants(Bug::OldNodeTakesNewHead)
+        {
+            NewerVersion::check(ClusterRecord::version_in(&value), self.highest_version)
+                .map_err(|error| HeadFileError::Newer { path: path.clone(), error })?;
+        }
         let source = [&name.index.0.to_le_bytes()[..], &name.hash].concat();
         let mut rebuild = store.rebuild_from(&source)?;
         let loaded = rebuild.last().cloned();

@@ -33,6 +33,7 @@ mod saving;
 mod stamp;
 pub mod standstill;
 mod status;
+mod version_gate;
 mod wall_clocks;
 mod world;
 
@@ -52,3 +53,4 @@ pub use refusal::Refusal;
 pub use runtime::{Ended, Node, Outbox, Surroundings};
 pub use stamp::{StampClock, StampFloor};
 pub use status::{CatchUp, Role, Status};
+pub use version_gate::{MemberVersions, VersionSettings};

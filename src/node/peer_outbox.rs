@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use super::message::NodeMessage;
 use super::runtime::Outbox;
-use crate::keyspace::{CLUSTER_VERSION, Identity};
+use crate::keyspace::Identity;
 use crate::paxos::{Message, NodeId};
 use crate::peers::{Channel, Peers};
 
@@ -15,10 +15,8 @@ use crate::peers::{Channel, Peers};
 #[derive(Default)]
 pub struct PeerOutbox {
     peers: OnceLock<Peers>,
-    /// There will never be any.
-    alone: bool,
-    /// May be known before the connections are there.
-    identity: Mutex<Option<Identity>>,
+    /// The cluster's identity and version, which may be known before the connections are there.
+    cluster: Mutex<Option<(Identity, u16)>>,
 }
 
 impl Outbox for Arc<PeerOutbox> {
@@ -35,27 +33,18 @@ impl Outbox for Arc<PeerOutbox> {
         }
     }
 
-    fn least_version(&self) -> u16 {
-        match self.peers.get() {
-            Some(peers) => peers.least_version(),
-            None if self.alone => CLUSTER_VERSION,
-            None => 0,
-        }
+    fn peer_version(&self, node: NodeId) -> Option<u16> {
+        self.peers.get()?.versions().of(node)
     }
 }
 
 impl PeerOutbox {
-    /// `alone`: there are no other nodes.
-    pub fn new(alone: bool) -> PeerOutbox {
-        PeerOutbox { alone, ..PeerOutbox::default() }
-    }
-
     /// From now on they are there. To be called once.
     pub fn set(&self, peers: Peers) {
         assert!(self.peers.set(peers).is_ok(), "the peers are set once");
-        let known = *self.identity.lock();
-        if let Some(identity) = known {
-            self.set_identity(identity);
+        let known = *self.cluster.lock();
+        if let Some((identity, version)) = known {
+            self.set_cluster(identity, version);
         }
     }
 
@@ -72,11 +61,12 @@ impl PeerOutbox {
         }
     }
 
-    /// This node has learned which cluster its data belong to.
-    pub fn set_identity(&self, identity: Identity) {
-        *self.identity.lock() = Some(identity);
+    /// This node has learned which cluster its data belong to, and that cluster's version.
+    pub fn set_cluster(&self, identity: Identity, version: u16) {
+        *self.cluster.lock() = Some((identity, version));
         if let Some(peers) = self.peers.get() {
             peers.set_identity(identity.0);
+            peers.versions().set_cluster_version(version);
         }
     }
 

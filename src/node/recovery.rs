@@ -15,8 +15,9 @@ use super::driver::Start;
 use super::early_stop::EarlyStop;
 use super::environment::Applied;
 use super::heads::{HeadDirectory, HeadFileError, HeadInfo};
+use super::version_gate::VersionSettings;
 use crate::disk::Disk;
-use crate::keyspace::{ClusterRecord, Meta};
+use crate::keyspace::{ClusterRecord, Meta, NewerVersion};
 use crate::paxos::{DurableState, Incarnation, Index, Recovered, Save, Settings, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{Distrust, Opened, Store, StoreError, StoreOptions, StorePlace};
@@ -55,6 +56,14 @@ pub enum StartError {
         /// Nodes in the config.
         listed: usize,
     },
+    /// The store was written at a cluster version that this program does not support.
+    #[error("{directory}: {error}")]
+    Newer {
+        /// The node's directory.
+        directory: PathBuf,
+        /// The two versions.
+        error: NewerVersion,
+    },
     /// It shall stop; the next start goes on with what is done.
     #[error("the node stops before it is open")]
     Stopped,
@@ -90,6 +99,8 @@ pub struct NodeSettings {
     pub log: transaction_log::Options,
     /// Bytes of log between heads.
     pub head_every_bytes: u64,
+    /// Which cluster version it supports, and when it raises the cluster's.
+    pub versions: VersionSettings,
     /// Whether it shall stop while it is opened.
     pub early_stop: EarlyStop,
 }
@@ -131,6 +142,7 @@ pub fn open(
     disk.create_directory(&log_directory)
         .map_err(|error| StartError::Io { path: log_directory.clone(), error })?;
     let heads = HeadDirectory::open(disk.clone(), &directory.join("heads"), &settings.cluster_id)?;
+    let heads = heads.supporting(settings.versions.highest);
     let newest = heads.newest();
     // A node that kept its heads but lost its log must still live above its earlier lives.
     let seat = usize::from(settings.paxos.node.0);
@@ -157,6 +169,11 @@ pub fn open(
         true => opened.applied,
         false => rebuild(&store, &opened, &heads, &found, directory, &settings.early_stop)?,
     };
+    // Before any other row is read, since a newer one might look damaged. Real damage is handled below.
+    if let Ok(found) = ClusterRecord::read_version(&store.read()) {
+        let checked = NewerVersion::check(found, settings.versions.highest);
+        checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
+    }
     let (applied, (meta, lives, cluster)) = match read_state(&store) {
         Ok(state) => (applied, state),
         Err(StoreError::Damaged(reason)) => {
@@ -195,6 +212,7 @@ pub fn open(
         applied,
         heads: heads.list().iter().map(|head| (head.name, head.size)).collect(),
         head_every_bytes: settings.head_every_bytes,
+        versions: settings.versions,
         log_bytes_since_head: match &newest {
             Some(head) if head.position.index >= found.base.index => {
                 log.bytes_since(head.position.index.next())

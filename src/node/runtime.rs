@@ -73,8 +73,8 @@ pub(super) fn timed<T>(what: &'static str, work: impl FnOnce() -> T) -> T {
 pub trait Outbox: Send {
     /// Sends, perhaps in vain; never waits.
     fn send(&self, to: NodeId, message: &NodeMessage);
-    /// See [`super::Environment::least_version`].
-    fn least_version(&self) -> u16;
+    /// See [`super::Environment::peer_version`].
+    fn peer_version(&self, node: NodeId) -> Option<u16>;
 }
 
 /// Called with what makes it impossible to go on; ends the process.

@@ -19,6 +19,7 @@ use crate::transaction_log::{LogError, TransactionLog};
 enum Job {
     Save(Vec<Save>),
     Collapse(Index),
+    Mark(u16),
 }
 
 /// The transaction log of a running node.
@@ -56,6 +57,11 @@ impl Saving {
         self.jobs.push(Job::Collapse(below));
     }
 
+    /// Queues [`TransactionLog::require_cluster_version`].
+    pub fn mark(&self, cluster_version: u16) {
+        self.jobs.push(Job::Mark(cluster_version));
+    }
+
     /// The store has synced more: what it alone still needed may go.
     pub fn collapse_again(&self) {
         let below = self.below.load(Ordering::SeqCst);
@@ -82,13 +88,16 @@ impl Saving {
     fn work(&self, jobs: impl Iterator<Item = Job>, store: &Store) -> Result<(), LogError> {
         let mut saves = Vec::new();
         let mut collapse = None;
+        let mut cluster_version = 0;
         for job in jobs {
             match job {
                 Job::Save(more) => saves.extend(more),
                 Job::Collapse(below) => collapse = collapse.max(Some(below)),
+                Job::Mark(version) => cluster_version = version,
             }
         }
         let mut log = self.log.lock();
+        log.require_cluster_version(cluster_version)?;
         self.append(&mut log, &saves)?;
         collapse.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
     }

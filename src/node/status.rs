@@ -4,6 +4,7 @@ use super::handover::HandOverState;
 use super::message::HeadName;
 use super::refusal::Refusal;
 use super::stamp::StampFloor;
+use super::version_gate::MemberVersions;
 use crate::keyspace::Identity;
 use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 
@@ -100,6 +101,8 @@ pub struct Status {
     pub catch_up: Option<CatchUp>,
     /// Which cluster this is, and what all of its nodes understand.
     pub cluster: Option<(Identity, u16)>,
+    /// The cluster versions that the members support.
+    pub versions: MemberVersions,
     /// For a node that waits for its cluster to be founded: who has not been heard.
     pub founding_lacks: Vec<NodeId>,
     /// Nodes whose silence keeps updates from being acknowledged, as the master knows or has told.

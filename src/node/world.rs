@@ -122,8 +122,12 @@ impl Environment for World {
         self.proposed_at_us.set(clock::boot_us());
     }
 
-    fn least_version(&self) -> u16 {
-        self.outbox.lock().least_version()
+    fn peer_version(&self, node: NodeId) -> Option<u16> {
+        self.outbox.lock().peer_version(node)
+    }
+
+    fn mark_log(&mut self, cluster_version: u16) {
+        self.common.saving.mark(cluster_version);
     }
 
     fn wall_ms(&self) -> u64 {

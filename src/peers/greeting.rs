@@ -1,6 +1,5 @@
 //! Which cluster a node's data belong to, as nodes tell each other when they connect.
 
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -8,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::config::PeersConfig;
+use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, NodeId};
 
 /// Connections between nodes that did not know their cluster when they met are made anew so long after
@@ -25,17 +25,21 @@ pub struct Greeting {
     pub members: Vec<String>,
 }
 
+/// Returns the highest cluster version that the sender of a greeting supports. Nodes of version 0 send none.
+pub(super) fn version_of(greeting: Option<&Greeting>) -> u16 {
+    greeting.map_or(0, |greeting| greeting.version)
+}
+
 /// What this node knows of the others beside their messages.
 #[derive(Debug)]
 pub(super) struct Acquaintance {
     identity: watch::Sender<Option<u128>>,
     seats: Vec<Seat>,
+    pub(super) versions: PeerVersions,
 }
 
 #[derive(Debug, Default)]
 struct Seat {
-    /// What it understands; 0: not heard, or of version 0.1.0.
-    version: AtomicU16,
     newest_life: Mutex<Incarnation>,
     /// Why this node and that one do not talk.
     refusal: Mutex<Option<String>>,
@@ -46,6 +50,7 @@ impl Acquaintance {
         Acquaintance {
             identity: watch::Sender::new(config.identity),
             seats: config.nodes.iter().map(|_| Seat::default()).collect(),
+            versions: PeerVersions::new(config.nodes.len()),
         }
     }
 
@@ -80,25 +85,12 @@ impl Acquaintance {
         }
     }
 
-    pub(super) fn heard(&self, from: NodeId, greeting: Option<&Greeting>) {
-        if let Some(seat) = self.seat(from) {
-            let version = greeting.map_or(0, |greeting| greeting.version);
-            seat.version.store(version, Ordering::Relaxed);
-        }
-    }
-
     /// Returns the newest life that was heard of that seat, this one included.
     pub(super) fn note_life(&self, from: NodeId, life: Incarnation) -> Incarnation {
         let Some(seat) = self.seat(from) else { return life };
         let mut newest = seat.newest_life.lock();
         *newest = newest.max(life);
         *newest
-    }
-
-    /// The least that any other node understands.
-    pub(super) fn least_version(&self, own: NodeId) -> u16 {
-        let others = self.seats.iter().enumerate().filter(|(at, _)| *at != usize::from(own.0));
-        others.map(|(_, seat)| seat.version.load(Ordering::Relaxed)).min().unwrap_or(u16::MAX)
     }
 
     pub(super) fn refusal(&self, node: NodeId) -> Option<String> {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::config::{OnFrame, PeersConfig};
 use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
-use super::greeting::Acquaintance;
+use super::greeting::{Acquaintance, version_of};
 use super::hello::{Answer, Channel, Hello, Reply, receive_hello, reply};
 use super::log_limit::LogLimit;
 
@@ -133,6 +133,9 @@ impl Inbound {
         drop(permit);
         let theirs = hello.greeting.as_ref().and_then(|greeting| greeting.identity);
 
+        let version = version_of(hello.greeting.as_ref());
+        let _counted = self.acquaintance.versions.count(hello.from, version);
+
         let seat = usize::from(hello.from.0);
         let line = &self.lines[seat][hello.channel.position()];
         let number = line.start();
@@ -143,6 +146,7 @@ impl Inbound {
             result = self.receive(&mut stream, &mut buffer, &hello, line, number) => result,
             () = wait_until_replaced(line, number) => Ok(()),
             () = self.acquaintance.must_greet_anew(greeted, theirs) => Ok(()),
+            () = self.acquaintance.versions.exceeded(version) => Ok(()),
         };
         line.end(number);
         result
@@ -150,8 +154,10 @@ impl Inbound {
 
     async fn welcome(&self, stream: &mut TcpStream, buffer: &mut BytesMut) -> io::Result<Hello> {
         let hello = receive_hello(stream, buffer).await?;
+        let version = version_of(hello.greeting.as_ref());
         let reason = hello
             .reason_to_refuse(&self.config, self.acquaintance.identity())
+            .or_else(|| self.acquaintance.versions.reason_to_refuse(&hello.from_name, version))
             .or_else(|| self.rival(&hello));
         let greeting = Some(self.acquaintance.greeting(&self.config));
         if let Some(reason) = reason {
@@ -159,7 +165,6 @@ impl Inbound {
             reply(stream, &Reply { answer, greeting }).await?;
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
         }
-        self.acquaintance.heard(hello.from, hello.greeting.as_ref());
         reply(stream, &Reply { answer: Answer::Welcome, greeting }).await?;
         Ok(hello)
     }

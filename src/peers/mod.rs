@@ -20,6 +20,7 @@ mod log_limit;
 mod outbound;
 mod queue;
 mod transport;
+mod versions;
 
 #[cfg(test)]
 mod tests;
@@ -30,3 +31,4 @@ pub use frame::FRAME_BYTES_MAX;
 pub use greeting::Greeting;
 pub use hello::Channel;
 pub use transport::{PeerStatus, Peers};
+pub use versions::{CountedVersion, PeerVersions};

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::config::{OnOtherOrder, PeersConfig};
 use super::frame::{put_frame, put_header};
-use super::greeting::{Acquaintance, Greeting};
+use super::greeting::{Acquaintance, Greeting, version_of};
 use super::hello::{Answer, Channel, Hello, Reply, greet};
 use super::log_limit::LogLimit;
 use super::queue::{Piece, Queue};
@@ -57,6 +57,7 @@ enum Ended {
     Stopping,
     NewIncarnation,
     NewIdentity,
+    NewClusterVersion,
 }
 
 impl Outbound {
@@ -78,7 +79,9 @@ impl Outbound {
                     self.queue.close();
                     match ended {
                         Ok(Ended::Stopping) => return,
-                        Ok(Ended::NewIncarnation | Ended::NewIdentity) => continue,
+                        Ok(
+                            Ended::NewIncarnation | Ended::NewIdentity | Ended::NewClusterVersion,
+                        ) => continue,
                         Err(error) => error,
                     }
                 }
@@ -109,8 +112,8 @@ impl Outbound {
         }
     }
 
-    /// With the identity of the cluster that the other node has named.
-    async fn connect(&mut self) -> io::Result<(TcpStream, Option<u128>)> {
+    /// Returns the connection and the other node's greeting.
+    async fn connect(&mut self) -> io::Result<(TcpStream, Option<Greeting>)> {
         let incarnation = *self.incarnation.borrow_and_update();
         let address = self
             .config
@@ -123,11 +126,16 @@ impl Outbound {
         let greeting = self.acquaintance.greeting(&self.config);
         let hello = Hello::ours(&self.config, incarnation, self.to, self.channel, greeting);
         let Reply { answer, greeting } = greet(&mut stream, &hello).await?;
-        self.acquaintance.heard(self.to, greeting.as_ref());
+        // An old node welcomes us whatever the cluster version is, so this side has to refuse.
+        let (name, version) = (self.config.name(self.to), version_of(greeting.as_ref()));
+        let answer = match (answer, self.acquaintance.versions.reason_to_refuse(name, version)) {
+            (Answer::Welcome, Some(reason)) => Answer::Refused(reason),
+            (answer, _) => answer,
+        };
         match answer {
             Answer::Welcome => {
                 self.acquaintance.set_refusal(self.to, None);
-                Ok((stream, greeting.and_then(|greeting| greeting.identity)))
+                Ok((stream, greeting))
             }
             Answer::Refused(reason) => {
                 self.take_refusal(&reason, greeting);
@@ -155,8 +163,11 @@ impl Outbound {
         &mut self,
         stream: TcpStream,
         greeted: Option<u128>,
-        theirs: Option<u128>,
+        greeting: Option<Greeting>,
     ) -> io::Result<Ended> {
+        let version = version_of(greeting.as_ref());
+        let _counted = self.acquaintance.versions.count(self.to, version);
+        let theirs = greeting.and_then(|greeting| greeting.identity);
         let (read_half, write_half) = stream.into_split();
         let line = Arc::new(write_half);
         self.queue.open(line.clone());
@@ -168,6 +179,7 @@ impl Outbound {
             }
             _ = incarnation.changed() => Ok(Ended::NewIncarnation),
             () = self.acquaintance.must_greet_anew(greeted, theirs) => Ok(Ended::NewIdentity),
+            () = self.acquaintance.versions.exceeded(version) => Ok(Ended::NewClusterVersion),
         }
     }
 }

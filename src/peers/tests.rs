@@ -403,3 +403,23 @@ async fn who_learns_of_its_cluster_greets_anew() {
         assert!(!node.peers.status(NodeId(other)).sending);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_version_counts_only_while_its_node_is_connected() {
+    let (mut nodes, _) = start_all(2).await;
+    assert_eq!(nodes[0].peers.versions().of(NodeId(1)), Some(1));
+    nodes.pop();
+    wait_for(|| nodes[0].peers.versions().of(NodeId(1)).is_none()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_raise_disconnects_an_older_node_in_both_directions() {
+    let (nodes, _) = start_all(2).await;
+    nodes[0].peers.versions().set_cluster_version(2);
+    let expected = "the cluster is at version 2, but n2 supports only version 1; upgrade n2";
+    for (node, other) in nodes.iter().zip([NodeId(1), NodeId(0)]) {
+        wait_for(|| node.peers.refusal(other).as_deref() == Some(expected)).await;
+        wait_for(|| node.peers.versions().of(other).is_none()).await;
+        assert!(!node.peers.status(other).sending);
+    }
+}

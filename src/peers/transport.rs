@@ -18,6 +18,7 @@ use super::inbound::Inbound;
 use super::log_limit::LogLimit;
 use super::outbound::Outbound;
 use super::queue::Queue;
+use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, NodeId};
 
 /// How long an orderly end may take to write what is queued.
@@ -132,9 +133,9 @@ impl Peers {
         self.acquaintance.set_identity(identity);
     }
 
-    /// The least that any other node understands of the log; 0 while one was not heard.
-    pub fn least_version(&self) -> u16 {
-        self.acquaintance.least_version(self.config.node)
+    /// Returns the versions of the cluster and of the connected nodes.
+    pub fn versions(&self) -> &PeerVersions {
+        &self.acquaintance.versions
     }
 
     /// Why that node and this one do not talk to each other, if one refuses.

@@ -66,6 +66,10 @@ pub trait Backend: Send + Sync {
     /// here nor failed yet.
     fn write_head(&self) -> Result<(), Refusal>;
 
+    /// Asks for a raise of the cluster version to at least this one. `Ok`: the master is about to propose it.
+    /// [`Refusal::TryAgain`] says what blocks it.
+    fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal>;
+
     /// Stops this node in order, soon: what it leads is handed over first.
     fn shut_down(&self);
 

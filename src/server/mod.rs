@@ -33,6 +33,7 @@ pub mod statistics;
 mod strangers;
 pub mod ticker;
 pub mod trouble;
+mod versions;
 mod waiters;
 
 #[cfg(test)]

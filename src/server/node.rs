@@ -298,6 +298,7 @@ impl NodeBackend {
         .into_iter()
         .map(|(name, value)| (name.to_string(), value))
         .collect::<Vec<_>>();
+        lines.extend(super::versions::info_fields(status, &self.config));
         for (seat, node) in self.config.nodes.iter().enumerate() {
             let value =
                 format!("name={},client={},peer={}", node.name, node.advertised(), node.peer);
@@ -441,6 +442,16 @@ impl Backend for NodeBackend {
         // Also when updates are refused for want of room: it makes log droppable.
         self.handle.serves(self.handle.store().applied())?;
         self.handle.write_head();
+        Ok(())
+    }
+
+    fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal> {
+        self.may_write()?;
+        let status = self.handle.status().ok_or(Refusal::Loading)?;
+        if let Some(obstacles) = super::versions::obstacles(&status, &self.config, version) {
+            return Err(Refusal::TryAgain(obstacles.into()));
+        }
+        self.handle.raise_version(version);
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! What the sessions of one node have in common.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -72,8 +72,8 @@ pub struct Shared {
     pub(super) tracking: Tracking,
     clients: Mutex<BTreeMap<u64, ClientInfo>>,
     clients_ever: AtomicU64,
-    /// The cluster was seen to be of this version; it never goes back.
-    upgraded: AtomicBool,
+    /// The highest cluster version seen so far; it never falls.
+    cluster_version: AtomicU16,
     commands: AtomicU64,
     /// What the sessions' generators are seeded with, beside their numbers.
     pub(super) seed: u64,
@@ -158,7 +158,7 @@ impl Shared {
             tracking: Tracking::default(),
             clients: Mutex::new(BTreeMap::new()),
             clients_ever: AtomicU64::new(0),
-            upgraded: AtomicBool::new(false),
+            cluster_version: AtomicU16::new(0),
             commands: AtomicU64::new(0),
             seed,
         }
@@ -326,14 +326,14 @@ impl Shared {
         picked.filter(kill).count()
     }
 
-    /// Whether all nodes know the commands of this version.
-    pub(super) fn is_upgraded(&self, backend: &dyn Backend) -> bool {
-        if !self.upgraded.load(Ordering::Relaxed) {
+    /// Whether the cluster has reached this version. The store is read only while the known version is lower.
+    pub(super) fn has_cluster_version(&self, needed: u16, backend: &dyn Backend) -> bool {
+        if self.cluster_version.load(Ordering::Relaxed) < needed {
             let mut version = Ok(0);
             let _ = backend.with_rows(&mut |rows| version = ClusterRecord::read_version(rows));
-            self.upgraded.store(version.is_ok_and(|version| version >= 1), Ordering::Relaxed);
+            self.cluster_version.fetch_max(version.unwrap_or(0), Ordering::Relaxed);
         }
-        self.upgraded.load(Ordering::Relaxed)
+        self.cluster_version.load(Ordering::Relaxed) >= needed
     }
 
     /// Calls the sessions that wait for this. To be told of everything that the node has to say.

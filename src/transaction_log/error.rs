@@ -64,7 +64,7 @@ pub enum LogError {
         wanted_node: String,
     },
     /// Written by a version of this program that knows more.
-    #[error("{} has format version {found}, this program reads up to {known}", file.display())]
+    #[error("{} has format version {found}, this program reads up to {known}; upgrade this node", file.display())]
     Version {
         /// Which segment.
         file: PathBuf,

@@ -23,6 +23,8 @@ use crate::planted::{Bug, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
+/// The segment that a raise of the cluster version begins is short, because writes wait while it is filled with zeros.
+const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
 /// A larger write buffer is given back after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
 /// More than any checkpoint takes: 256 seats of 8 bytes and some fixed fields.
@@ -55,6 +57,8 @@ pub(super) struct Active {
     pub end: u64,
     /// Everything below is durable.
     pub synced: u64,
+    /// See [`TransactionLog::require_cluster_version`].
+    pub cluster_version: u16,
 }
 
 /// Records encoded and not yet written, with what they change.
@@ -99,7 +103,7 @@ impl TransactionLog {
             state: DurableState::default(),
         };
         let active = preparer.take(first_bytes, |preparing| {
-            start_segment(&*disk, directory, preparing, 1, &identity, &checkpoint)
+            start_segment(&*disk, directory, preparing, 1, 1, &identity, &checkpoint)
         })?;
         let mut index = LogIndex::new(Position::default());
         index.segments.insert(active.id, active.segment.clone());
@@ -270,6 +274,22 @@ impl TransactionLog {
         })
     }
 
+    /// Begins a segment in the format of this cluster version, unless the log has that format already. A program
+    /// that does not support the version then refuses to open the log, before it changes anything. A new record
+    /// version would not do that: an old program may take such records for a torn tail and erase them.
+    ///
+    /// # Errors
+    /// As [`TransactionLog::append_all`].
+    pub fn require_cluster_version(&mut self, version: u16) -> Result<(), LogError> {
+        if version <= self.active.cluster_version {
+            return Ok(());
+        }
+        self.guarded(|log| {
+            log.active.cluster_version = version;
+            log.begin_segment(log.active.segment.length_bytes.min(RAISE_SEGMENT_BYTES))
+        })
+    }
+
     /// The log starts after this position.
     pub fn base(&self) -> Position {
         self.index.read().base
@@ -416,10 +436,17 @@ impl TransactionLog {
 
     /// Goes on in a new segment with room for a record of `record_bytes`.
     fn next_segment(&mut self, record_bytes: u64) -> Result<(), LogError> {
-        self.sync_active()?;
         let wanted = (SEGMENT_HEADER_BYTES as u64 + CHECKPOINT_BYTES_MAX + record_bytes)
             .next_multiple_of(BLOCK_BYTES)
             .max(self.preparer.next_bytes());
+        self.begin_segment(wanted)?;
+        self.preparer.note_gone_on();
+        Ok(())
+    }
+
+    /// Goes on in a new segment of at least `wanted` bytes.
+    fn begin_segment(&mut self, wanted: u64) -> Result<(), LogError> {
+        self.sync_active()?;
         let checkpoint = Checkpoint {
             last: self.last,
             chosen: self.chosen,
@@ -432,12 +459,12 @@ impl TransactionLog {
                 &self.directory,
                 preparing,
                 self.active.id + 1,
+                self.active.cluster_version,
                 &self.identity,
                 &checkpoint,
             )
         })?;
         self.preparer.note_active(self.active.end, self.active.segment.length_bytes);
-        self.preparer.note_gone_on();
         self.index.write().segments.insert(self.active.id, self.active.segment.clone());
         Ok(())
     }
@@ -450,11 +477,13 @@ fn start_segment(
     directory: &Path,
     preparing: Preparing,
     id: u64,
+    cluster_version: u16,
     identity: &Identity,
     checkpoint: &Checkpoint,
 ) -> Result<Active, LogError> {
     let Preparing { file, path: unfinished, filled_bytes: length_bytes, is_clean } = preparing;
-    let header = SegmentHeader { id, length_bytes, is_clean, identity: identity.clone() };
+    let header =
+        SegmentHeader { id, length_bytes, is_clean, cluster_version, identity: identity.clone() };
     let (mut bytes, seed) = header.encode()?;
     let offset = bytes.len() as u64;
     let place = RecordPlace { segment: id, seed, offset };
@@ -472,7 +501,7 @@ fn start_segment(
     disk.rename(&unfinished, &path).map_err(|e| LogError::io("rename", &unfinished, e))?;
     disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))?;
     let segment = Segment { file, path, seed, length_bytes, end };
-    Ok(Active { id, segment, end, synced: end })
+    Ok(Active { id, segment, end, synced: end, cluster_version })
 }
 
 /// The directory is synced after each removal: no power cut leaves a hole between segments.

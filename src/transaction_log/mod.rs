@@ -41,6 +41,7 @@ pub use error::LogError;
 pub use log::TransactionLog;
 pub use prepare::SegmentPreparer;
 pub use reader::Reader;
+pub use segment::CLUSTER_VERSION_MAX;
 
 use std::path::PathBuf;
 

@@ -59,6 +59,7 @@ pub(super) fn recover(
         previous_end: None,
     };
     let mut tail = None;
+    let mut cluster_version = 1;
     for (at, id) in ids.iter().copied().enumerate() {
         let path = segment_path(directory, id);
         if at > 0 && ids[at - 1] + 1 != id {
@@ -71,6 +72,7 @@ pub(super) fn recover(
         let (header, seed) = SegmentHeader::read(&*file, &path)?;
         check_header(&*file, &path, &header, id, identity)?;
         let length_bytes = header.length_bytes;
+        cluster_version = header.cluster_version;
         let mut segment = Segment { file, path, seed, length_bytes, end: 0 };
         let mut scan = Scan::new(&segment, id);
         let end = scan.replay_records(&mut replay)?;
@@ -100,7 +102,7 @@ pub(super) fn recover(
     let end = segment.end;
     Ok(Found {
         index: replay.index,
-        active: Active { id, segment, end, synced: end },
+        active: Active { id, segment, end, synced: end, cluster_version },
         state: replay.state,
         chosen: replay.chosen,
         tail_cut,

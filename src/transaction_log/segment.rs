@@ -14,10 +14,10 @@ pub(super) const PREPARING_NAME: &str = "next.preparing";
 const SPARE_SUFFIX: &str = ".spare";
 
 const MAGIC: [u8; 8] = *b"arakolog";
-/// Of a file that was zeros before its first record.
-const VERSION_CLEAN: u32 = 1;
-/// Of one that had been another segment: behind its records may be anything.
-const VERSION_USED: u32 = 2;
+/// The highest cluster version whose segments this program reads. Each version from 1 on has two format versions:
+/// an odd one for a file that was zeros before its first record, and the next one for a reused file.
+pub const CLUSTER_VERSION_MAX: u16 = 2;
+const FORMAT_MAX: u32 = 2 * CLUSTER_VERSION_MAX as u32;
 const NAME_BYTES_MAX: usize = 1024;
 const CRC: std::ops::Range<usize> = 12..16;
 
@@ -31,6 +31,8 @@ pub(super) struct SegmentHeader {
     /// There are only zeros behind what was written to it; otherwise there may be records of an older
     /// segment.
     pub is_clean: bool,
+    /// Only programs that support this cluster version read the segment. At least 1.
+    pub cluster_version: u16,
     pub identity: Identity,
 }
 
@@ -80,7 +82,7 @@ impl SegmentHeader {
         }
         let mut block = Vec::with_capacity(SEGMENT_HEADER_BYTES);
         block.extend_from_slice(&MAGIC);
-        let version = if self.is_clean { VERSION_CLEAN } else { VERSION_USED };
+        let version = 2 * u32::from(self.cluster_version) - u32::from(self.is_clean);
         block.extend_from_slice(&version.to_le_bytes());
         block.extend_from_slice(&[0; 4]);
         block.extend_from_slice(&self.id.to_le_bytes());
@@ -111,9 +113,9 @@ impl SegmentHeader {
             return Err(LogError::damaged(path, 0, "the segment's header is not valid"));
         }
         let version = u32_at(&block, 8);
-        if !(VERSION_CLEAN..=VERSION_USED).contains(&version) {
+        if !(1..=FORMAT_MAX).contains(&version) {
             let file = path.to_owned();
-            return Err(LogError::Version { file, found: version, known: VERSION_USED });
+            return Err(LogError::Version { file, found: version, known: FORMAT_MAX });
         }
         let mut at = 40;
         let mut name = || {
@@ -130,7 +132,8 @@ impl SegmentHeader {
         let header = SegmentHeader {
             id: u64_at(&block, 16),
             length_bytes: u64_at(&block, 24),
-            is_clean: version == VERSION_CLEAN,
+            is_clean: version % 2 == 1,
+            cluster_version: version.div_ceil(2) as u16,
             identity,
         };
         Ok((header, crc))

@@ -203,6 +203,10 @@ impl Backend for Turn<'_> {
         self.node.write_head()
     }
 
+    fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal> {
+        self.node.raise_cluster_version(version)
+    }
+
     fn shut_down(&self) {
         self.node.shut_down();
     }

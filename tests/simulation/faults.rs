@@ -219,7 +219,7 @@ impl World {
 
     /// A node may lose its disk while the others that vote, durably, are a majority: an entry must be
     /// chosen to admit it again.
-    fn may_lose(&self, node: usize) -> bool {
+    pub fn may_lose(&self, node: usize) -> bool {
         let votes = |seat: usize| {
             let machine = &self.machines[seat];
             seat != node && machine.durable.voting && !machine.damaged && !machine.headless
@@ -307,6 +307,7 @@ impl World {
         let start_us = self.rng.u64(1_000..20_000_000);
         let kept = self.rng.usize(..=self.machines[node].engine.unflushed());
         self.end_pause(node);
+        self.close_links(node);
         let machine = &mut self.machines[node];
         self.ending = true;
         let ends = machine.process.take().map(|process| process.sessions.ends);
@@ -399,7 +400,10 @@ impl World {
     pub fn end_if_failed(&mut self, node: usize) {
         let failed = self.process(node).and_then(|process| process.failed.take());
         if let Some(why) = failed {
-            if !is_disk_failure(&why) && !why.contains("damaged") {
+            if !is_disk_failure(&why)
+                && !why.contains("damaged")
+                && !self.upgrades_after(node, &why)
+            {
                 self.violate("storage", format!("n{} failed: {why}", node + 1));
             }
             self.note(node, "stopped by its disk", (0, 0));

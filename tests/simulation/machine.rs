@@ -15,6 +15,7 @@ use arakoon::node::recovery::{self, NodeSettings, OpenedNode, StartError};
 use arakoon::node::standstill::Standstill;
 use arakoon::node::{
     Applier, Driver, EarlyStop, Environment, Frozen, HeadName, Input, NodeMessage, Status,
+    VersionSettings,
 };
 use arakoon::paxos::{
     Ballot, DurableState, Incarnation, Index, NodeId, Position, Save, SaveId, Settings,
@@ -112,6 +113,8 @@ pub struct Machine {
     pub damaged: bool,
     /// It has lost its heads, and perhaps cannot start without them.
     pub headless: bool,
+    /// The highest cluster version that its program supports.
+    pub version: u16,
 }
 
 /// A save that is in the page cache only.
@@ -193,6 +196,7 @@ impl Machine {
             durable: DurableState::default(),
             damaged: false,
             headless: false,
+            version: CLUSTER_VERSION,
         }
     }
 
@@ -236,6 +240,7 @@ impl Machine {
         };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let mut settings = node_settings(plan, self.node);
+        settings.versions.highest = self.version;
         settings.store.spill_directory.clone_from(&self.spill_directory);
         let now_us = self.clock.now_us(now_us);
         let opened =
@@ -298,6 +303,10 @@ fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
         },
         log: Options { segment_bytes: plan.segment_bytes, first_segment_bytes: 16 << 10 },
         head_every_bytes: plan.head_every_bytes,
+        versions: VersionSettings {
+            highest: CLUSTER_VERSION,
+            raise_after_us: Some(plan.raise_after_us),
+        },
         early_stop: EarlyStop::default(),
     }
 }
@@ -321,6 +330,7 @@ pub enum Effect {
     Apply(ApplyJob),
     Head(HeadJob),
     Collapse(Index),
+    MarkLog(u16),
     Publish(Arc<Status>),
     CloseClients,
 }
@@ -336,6 +346,8 @@ pub struct Collector {
     pub held: Cell<bool>,
     /// One was proposed.
     pub proposed: Cell<bool>,
+    /// By seat.
+    pub peer_versions: Vec<Option<u16>>,
     pub effects: Vec<Effect>,
 }
 
@@ -380,7 +392,10 @@ impl Environment for Collector {
     fn stood_still(&mut self) -> bool {
         std::mem::take(&mut self.stood_still)
     }
-    fn least_version(&self) -> u16 {
-        CLUSTER_VERSION
+    fn peer_version(&self, node: NodeId) -> Option<u16> {
+        self.peer_versions[usize::from(node.0)]
+    }
+    fn mark_log(&mut self, cluster_version: u16) {
+        self.effects.push(Effect::MarkLog(cluster_version));
     }
 }

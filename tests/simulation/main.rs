@@ -15,6 +15,7 @@ mod plan;
 mod planted;
 mod runner;
 mod trace;
+mod upgrade;
 mod world;
 
 use plan::Plan;

@@ -23,6 +23,7 @@ impl World {
 
     /// Into the page cache at once, or once the sync before has ended; on disk some time later, in order.
     pub fn save(&mut self, node: usize, saves: Vec<Save>) {
+        self.check_raises(&saves);
         let Some(process) = self.process(node) else { return };
         if process.failed.is_some() {
             return;
@@ -227,6 +228,9 @@ impl World {
     fn apply(&mut self, node: usize, mut job: ApplyJob) {
         assert_eq!(job.entries.len(), 1, "an event for each entry");
         let Some((entry, waiters)) = job.entries.pop() else { return };
+        if let Some(error) = self.too_old_for(node, &entry) {
+            return self.fail(node, error);
+        }
         let apply_us_max = self.plan.apply_us_max;
         let Some(process) = self.process(node) else { return };
         let before = process.applier.applied();
@@ -404,6 +408,13 @@ impl World {
                 self.input(node, Input::Collapsed(base));
             }
             Err(error) => self.fail(node, error.to_string()),
+        }
+    }
+
+    pub fn mark_log(&mut self, node: usize, cluster_version: u16) {
+        let Some(process) = self.process(node) else { return };
+        if let Err(error) = process.log.require_cluster_version(cluster_version) {
+            self.fail(node, error.to_string());
         }
     }
 

@@ -146,6 +146,10 @@ pub struct Plan {
     pub ingests: bool,
     /// Layers that wait for a view go to a file when they are large.
     pub spills: bool,
+    /// The cluster starts with an old program and is upgraded during the run.
+    pub upgrades: bool,
+    /// How long the nodes must agree on a higher cluster version before it is taken.
+    pub raise_after_us: u64,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -204,6 +208,8 @@ impl Plan {
             saves_wait: seed % 2 == 1,
             ingests: true,
             spills: rng.u8(..4) == 0,
+            upgrades: seed % 7 == 6,
+            raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

@@ -15,7 +15,11 @@ use crate::runner::run;
 /// Seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 800;
 
-const BUGS: [Bug; 58] = [
+const BUGS: [Bug; 62] = [
+    Bug::GateIgnoresLearner,
+    Bug::GateTrustsClosedLink,
+    Bug::ScriptPassesGate,
+    Bug::OldNodeTakesNewHead,
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
     Bug::AnswersBeforeEstablished,
@@ -87,7 +91,12 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan.saves_wait = false;
     // The rarest is found in the runs that it was found in.
     plan.ingests = bug == Bug::IndexBehindRows;
+    plan.upgrades = false;
     let mut plan = match bug {
+        Bug::GateIgnoresLearner
+        | Bug::GateTrustsClosedLink
+        | Bug::ScriptPassesGate
+        | Bug::OldNodeTakesNewHead => Plan { upgrades: true, kept_entries_max: 0, ..plan },
         Bug::WipedNodeVotes | Bug::LifeReused => {
             plan.restart_us_max = 20_000;
             plan.at_least(Fault::Wipe, 1.0).at_least(Fault::Partition, 1.0)

@@ -20,6 +20,7 @@ use crate::connections::{Connection, EarlierView};
 use crate::machine::{Collector, Effect, Machine, Process};
 use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
+use crate::upgrade::Upgrade;
 
 /// Heartbeats and the master's time have a connection of their own.
 pub const CHANNELS: usize = 2;
@@ -67,6 +68,8 @@ pub enum Event {
         life: u64,
     },
     Fault(Fault),
+    /// The next step of a rolling upgrade.
+    Operator,
     /// A full disk has room again.
     DiskFreed {
         node: usize,
@@ -161,6 +164,7 @@ pub struct World {
     /// A process is being ended: its answers may be dropped.
     pub ending: bool,
     pub healed: bool,
+    pub upgrade: Option<Upgrade>,
     pub trace: Trace,
     pub violation: Option<Violation>,
     /// By index, ballot and hash of what any node applied there.
@@ -220,6 +224,7 @@ impl World {
             held: 0,
             ending: false,
             healed: false,
+            upgrade: None,
             trace: Trace::new(),
             violation: None,
             applied: Vec::new(),
@@ -242,6 +247,7 @@ impl World {
             let after_us = world.rng.u64(..500_000);
             world.after(after_us, Event::ClientNext { client });
         }
+        world.begin_upgrade();
         for (fault, rate) in world.plan.rates.clone() {
             world.plan_fault(fault, rate);
         }
@@ -404,6 +410,9 @@ impl World {
         }
         match event {
             Event::Deliver { to, from, incarnation, message } => {
+                if !self.connects(from, to) {
+                    return;
+                }
                 let from = arakoon::paxos::NodeId(from as u8);
                 self.input(to, Input::Message { from, incarnation, message });
             }
@@ -434,6 +443,7 @@ impl World {
                 }
             }
             Event::Fault(fault) => self.strike(fault),
+            Event::Operator => self.operate(),
             Event::DiskFreed { node } => self.free_disk(node),
             Event::PauseEnds { node } if self.machines[node].paused_until_us <= self.now_us => {
                 self.end_pause(node);
@@ -481,6 +491,7 @@ impl World {
     }
 
     pub fn step(&mut self, node: usize) {
+        let peer_versions = self.peer_versions(node);
         let now_us = self.now_us;
         let machine = &mut self.machines[node];
         let (clock_us, wall_ms) = (machine.clock.now_us(now_us), machine.wall_ms(now_us));
@@ -498,6 +509,7 @@ impl World {
             keeps_pace: pace_us_max > 0,
             held: Cell::new(held),
             proposed: Cell::new(false),
+            peer_versions,
             effects: Vec::new(),
         };
         process.driver.step(clock_us, inputs, &mut collector);
@@ -547,6 +559,7 @@ impl World {
         self.settle_answers(node);
         self.wake_parked(node);
         self.check_masters();
+        self.check_version_of_state(node);
         self.end_if_failed(node);
         self.restart_if_outlived(node);
         self.end_if_stopped(node);
@@ -606,6 +619,7 @@ impl World {
             Effect::Apply(job) => self.queue_apply(node, job),
             Effect::Head(job) => self.queue_head(node, job),
             Effect::Collapse(below) => self.collapse(node, below),
+            Effect::MarkLog(version) => self.mark_log(node, version),
             Effect::Publish(status) => {
                 if let Some(process) = self.process(node) {
                     process.sessions.handle.publish(&status);
@@ -636,7 +650,7 @@ impl World {
 
     fn quiet(&mut self) -> bool {
         let now_us = self.now_us;
-        let busy = self.clients.iter().any(Client::waits);
+        let busy = self.clients.iter().any(Client::waits) || !self.is_upgrade_complete();
         let mut applied = Vec::new();
         let mut masters = 0;
         for machine in &self.machines {

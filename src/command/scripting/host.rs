@@ -10,13 +10,15 @@ use super::trace;
 use crate::command::apply::{HALF_DONE, NOT_COUNTED};
 use crate::command::connection::Connection;
 use crate::command::outcome::{Failure, Read, run_read};
-use crate::command::parse::{NOT_AN_INTEGER, command_bytes, integer, parse_db, shown, wrong_arity};
+use crate::command::parse::{
+    NOT_AN_INTEGER, SYNTAX, command_bytes, integer, parse_db, shown, wrong_arity,
+};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
 use crate::command::table;
-use crate::keyspace::{Allowance, Keyspace, LogClock, ScriptLimits, V2, View};
+use crate::keyspace::{Allowance, CLUSTER_VERSION, Keyspace, LogClock, ScriptLimits, V1, V2, View};
 use crate::lua::{Host, Stopped};
-use crate::planted::{Bug, noise};
+use crate::planted::{Bug, noise, plants};
 use crate::store::StoreError;
 
 /// What a step of a command in the log counts as, in instructions: so many of the slowest take as long.
@@ -47,6 +49,20 @@ fn find(args: &[Bytes], is_v2: bool) -> Result<&'static Spec, Reply> {
         )));
     }
     Ok(spec)
+}
+
+/// Returns the error that a node of the entry's cluster version gives for a call that it does not know, if this is one.
+/// Scripts exist since version 1, so only later commands and options are concerned.
+fn too_new(keyspace: &Keyspace, args: &[Bytes]) -> Option<Reply> {
+    if keyspace.is_at_least(CLUSTER_VERSION) {
+        return None;
+    }
+    let spec = table::find_call(args).filter(|_| !plants(Bug::ScriptPassesGate))?;
+    let is_too_new = |version| version > V1 && !keyspace.is_at_least(version);
+    if is_too_new(spec.min_version(&args[..1])) {
+        return Some(Reply::error(UNKNOWN));
+    }
+    (spec.check_arity(args).is_ok() && is_too_new(spec.min_version(args))).then_some(SYNTAX)
 }
 
 const UNKNOWN: &str = "ERR Unknown Redis command called from script";
@@ -204,6 +220,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 impl Host for FromLog<'_, '_> {
     fn knows(&self, args: &[Bytes]) -> bool {
         table::find_call(args).is_some()
+            && too_new(self.keyspace, args) != Some(Reply::error(UNKNOWN))
     }
 
     fn seed(&self) -> u64 {
@@ -215,6 +232,9 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+        if let Some(reply) = too_new(self.keyspace, &args) {
+            return Ok(reply);
+        }
         let spec = match find(&args, self.keyspace.is_at_least(V2)) {
             Ok(spec) => spec,
             Err(reply) => return Ok(reply),

@@ -2,8 +2,9 @@
 
 use super::CONNECTION;
 use crate::command::connection::Connection;
-use crate::command::spec::Flag::{Fast, Loading, Stale};
-use crate::command::spec::{Group, Spec};
+use crate::command::spec::Flag::{Admin, Fast, Loading, NoMulti, NoScript, Stale};
+use crate::command::spec::{Group, More, Spec};
+use crate::keyspace::CLUSTER_VERSION;
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -57,4 +58,17 @@ pub static COMMANDS: &[Spec] = &[
         "Answers numbers about this node and its log, as names and values.",
     )
     .in_categories(CONNECTION),
+    // The session raises the cluster version for any command that needs a higher one, so this has nothing else to do.
+    Spec {
+        more: More { min_version: |_| CLUSTER_VERSION, ..More::NONE },
+        ..Spec::of_session(
+            "ak.upgrade",
+            1,
+            Connection::Upgrade,
+            &[Admin, NoScript, NoMulti],
+            (Group::Arakoon, "0.2.0"),
+            "",
+            "Raises the cluster version to this node's highest and returns it; no rollback is possible afterwards.",
+        )
+    },
 ];

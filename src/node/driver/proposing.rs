@@ -6,7 +6,6 @@ use super::super::environment::Environment;
 use super::super::proposals::LARGE_BATCH_BYTES;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
 use crate::paxos::Value;
 
 /// Entries proposed and not on this node's own disk; what comes meanwhile makes the next one. So a batch
@@ -27,6 +26,10 @@ impl Driver {
         }
         if self.holds_updates() {
             return;
+        }
+        // Before the updates, so that a new cluster applies even its first one by the newest rules.
+        if !self.stopping() {
+            self.propose_raise(environment);
         }
         while self.may_propose(environment) {
             let stamp_ms = self.stamp_ms();
@@ -56,18 +59,6 @@ impl Driver {
             && environment.admits_updates()
     }
 
-    /// Which cluster this is, once every node understands the entry that says so; and again when all of
-    /// them are newer.
-    fn cluster_to_tell(&mut self, environment: &dyn Environment) -> Option<ClusterRecord> {
-        let version = CLUSTER_VERSION;
-        let (identity, known) = self.applied.cluster.unzip();
-        let due = known.unwrap_or(0) < version && self.now_us >= self.cluster_proposed_until_us;
-        (due && environment.least_version() >= version).then(|| {
-            let identity = identity.unwrap_or_else(|| Identity(self.random.u128(..)));
-            ClusterRecord { version, identity, members: self.members.clone() }
-        })
-    }
-
     /// By how much the log's clock is ahead of real time, when a majority has found that out.
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
         self.applied.cluster?;
@@ -81,17 +72,14 @@ impl Driver {
         Some(ahead_ms)
     }
 
-    /// Entries that the master needs itself: which cluster this is, the clock's when a deadline is due,
+    /// Entries that the master needs itself: the clock's when a deadline is due,
     /// and heads.
     fn propose_own(&mut self, environment: &mut dyn Environment) {
         let mut items = BytesMut::new();
         let mut asks_for_head = false;
         let late_ms =
             self.applied.earliest_deadline_ms.and_then(|at| self.stamp_ms().checked_sub(at));
-        if let Some(record) = self.cluster_to_tell(environment) {
-            batch::encode_cluster(&mut items, &record);
-            self.cluster_proposed_until_us = self.now_us + 2 * self.settings.lease_us;
-        } else if let Some(ahead_ms) = self.correction_ms(environment) {
+        if let Some(ahead_ms) = self.correction_ms(environment) {
             batch::encode_real_time(&mut items, ahead_ms);
         } else if let Some(late_ms) =
             late_ms.filter(|_| self.clock_entries.may_propose(self.now_us))

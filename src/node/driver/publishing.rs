@@ -164,6 +164,7 @@ impl Driver {
             conflict: self.replica.conflict(),
             catch_up: self.catch_up.progress(),
             cluster: self.applied.cluster,
+            versions: self.version_gate.members().clone(),
             founding_lacks: self.replica.founding_lacks(),
             updates_lack: self.updates_lack.clone(),
             followed_until_us: self.followed_until_us,

@@ -27,15 +27,6 @@ impl Session {
         if is_command(Connection::Server(Server::Module)) && spec.has(Flag::Protected) {
             return Some(not_allowed("MODULE", "enable-module-command"));
         }
-        // The log has all commands of a transaction that writes.
-        let is_logged = spec.is_write() || self.transaction.is_some();
-        let needs_all = is_logged || spec.publishes();
-        if needs_all && spec.needs_upgrade() && !self.shared.is_upgraded(backend) {
-            return Some(Reply::error(format!(
-                "TRYAGAIN {} works once this version runs on all nodes; nothing was done",
-                spec.name.to_uppercase()
-            )));
-        }
         if self.transaction.is_some() {
             if spec.has(Flag::NoMulti) {
                 return Some(Reply::error("ERR Command not allowed inside a transaction"));

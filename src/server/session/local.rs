@@ -114,6 +114,7 @@ impl Session {
             Connection::TxId => self.txid(backend),
             Connection::AtLeast => self.at_least(args, backend),
             Connection::Master => arakoon::master(&backend.info()),
+            Connection::Upgrade => Reply::Integer(crate::keyspace::CLUSTER_VERSION.into()),
             Connection::Progress => arakoon::progress(backend),
             Connection::Stats => arakoon::stats(&backend.info_with_process()),
             Connection::Cluster => self.cluster(args, backend),

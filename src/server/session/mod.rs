@@ -31,6 +31,7 @@ mod subscribing;
 mod tracking;
 mod transaction;
 mod users;
+mod versions;
 mod watches;
 mod write;
 
@@ -418,9 +419,21 @@ impl Session {
             self.begin_command(place, spec, args);
             return self.block(spec, args, out, backend);
         }
-        self.begin_command(place, spec, args);
         let refused = self.monitor.as_ref().and_then(|_| monitor::monitor_may_not(spec));
-        if let Some(refused) = refused.or_else(|| self.refused(spec, args, backend)) {
+        let mut refused = refused.or_else(|| self.refused(spec, args, backend));
+        // Last, because a command that is refused anyway must not raise the cluster version.
+        if refused.is_none() {
+            match self.gate(spec, args, backend) {
+                versions::Gate::Open => {}
+                versions::Gate::Opening if !self.gathered.is_empty() => return Taken::Later,
+                versions::Gate::Opening => {
+                    return Taken::Park(None, Some(versions::RAISE_POLLED_EVERY));
+                }
+                versions::Gate::Closed(reply) => refused = Some(reply),
+            }
+        }
+        self.begin_command(place, spec, args);
+        if let Some(refused) = refused {
             self.count_rejected(place, spec, args);
             return self.reject(Some(spec), refused, out);
         }

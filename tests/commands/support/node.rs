@@ -156,6 +156,10 @@ impl Backend for OneNode {
         Ok(())
     }
 
+    fn raise_cluster_version(&self, _version: u16) -> Result<(), Refusal> {
+        Err(Refusal::TryAgain("n2 is not connected".into()))
+    }
+
     fn shut_down(&self) {
         self.0.lock().told_to_stop = true;
     }

@@ -1,0 +1,61 @@
+//! The driver's part in cluster versions: it feeds the version gate, proposes raises and marks the log.
+
+use bytes::BytesMut;
+
+use super::super::environment::Environment;
+use super::Driver;
+use crate::command::batch;
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
+use crate::paxos::{NodeId, Value};
+use crate::planted::{Bug, plants};
+use crate::transaction_log::CLUSTER_VERSION_MAX;
+
+const _: () = assert!(CLUSTER_VERSION == CLUSTER_VERSION_MAX, "each version has a segment format");
+
+impl Driver {
+    fn cluster_version(&self) -> u16 {
+        self.applied.cluster.map_or(0, |(_, version)| version)
+    }
+
+    /// Runs on every node, so that a new master does not start the wait for a raise again.
+    pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
+        // Only an applied raise counts. One that is merely in the log may be truncated, and then a rollback must work.
+        if self.cluster_version() > self.log_marked {
+            self.log_marked = self.cluster_version();
+            environment.mark_log(self.log_marked);
+        }
+        let is_ignored = |node| {
+            plants(Bug::GateIgnoresLearner)
+                && self.replica.followers().iter().any(|it| it.node == node && !it.votes)
+        };
+        let own = self.version_gate.highest();
+        let highest = (0..self.settings.seats as u8).map(NodeId).map(|node| {
+            match node == self.settings.node || is_ignored(node) {
+                true => Some(own),
+                false => environment.peer_version(node),
+            }
+        });
+        // Only batches set the log's clock.
+        let leads_empty_cluster = self.established() && self.applied.stamp_ms == 0;
+        self.version_gate.observe(highest, leads_empty_cluster, self.now_us);
+    }
+
+    /// Proposes the entry that raises the cluster version, if one is due. The first such entry also gives the cluster
+    /// its identity. The caller has checked that this node is the master.
+    pub(super) fn propose_raise(&mut self, environment: &mut dyn Environment) {
+        let due = self.version_gate.due(self.cluster_version());
+        let Some(version) = due.filter(|_| self.now_us >= self.cluster_proposed_until_us) else {
+            return;
+        };
+        tracing::info!(version, "raising the cluster version");
+        let identity = self.applied.cluster.map(|(identity, _)| identity);
+        let identity = identity.unwrap_or_else(|| Identity(self.random.u128(..)));
+        let mut items = BytesMut::new();
+        let record = ClusterRecord { version, identity, members: self.members.clone() };
+        batch::encode_cluster(&mut items, &record);
+        let payload = batch::seal(self.stamp_ms(), self.random.u64(..), 1, &[items]);
+        self.replica.propose(Value::Batch(payload)).expect("the caller has checked the lead");
+        self.cluster_proposed_until_us = self.now_us + 2 * self.settings.lease_us;
+        self.flush(environment);
+    }
+}

@@ -1,0 +1,178 @@
+//! Decides when the master raises the cluster version.
+//!
+//! A raise ends the possibility to roll back, so it needs every member, learners included, to be connected and to
+//! support the new version. Then a new cluster takes the version at once, and so does a cluster in which a client asks
+//! for it. Any other cluster waits until the members have agreed for the configured time. Version 1 never waits,
+//! because a cluster has no identity before it.
+
+use crate::keyspace::V1;
+
+/// What a node's program and config say about versions.
+#[derive(Clone, Copy, Debug)]
+pub struct VersionSettings {
+    /// The highest cluster version that the node supports. Only the simulator sets another than `CLUSTER_VERSION`.
+    pub highest: u16,
+    /// How long all members must support a version before the cluster takes it by itself. `None`: it never does.
+    pub raise_after_us: Option<u64>,
+}
+
+/// The members' versions as one node sees them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MemberVersions {
+    /// The highest version that each member supports, by seat. `None`: the member is not connected.
+    pub highest: Vec<Option<u16>>,
+    /// The time until the version that all members support is taken by itself. `None`: it never is.
+    pub raise_in_us: Option<u64>,
+}
+
+impl MemberVersions {
+    /// Returns the highest version that all members are known to support.
+    pub fn agreed(&self) -> u16 {
+        self.highest.iter().map(|version| version.unwrap_or(0)).min().unwrap_or(0)
+    }
+
+    /// Says which members keep the cluster from reaching a version, if any do. `names` are by seat.
+    pub fn obstacles<'a>(
+        &self,
+        wanted: u16,
+        names: impl Iterator<Item = &'a str>,
+    ) -> Option<String> {
+        let obstacle = |(name, highest): (&str, &Option<u16>)| match *highest {
+            None => Some(format!("{name} is not connected")),
+            Some(it) => (it < wanted).then(|| format!("{name} supports only version {it}")),
+        };
+        let obstacles: Vec<String> = names.zip(&self.highest).filter_map(obstacle).collect();
+        (!obstacles.is_empty()).then(|| obstacles.join(" and "))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct VersionGate {
+    settings: VersionSettings,
+    members: MemberVersions,
+    /// Since when [`MemberVersions::agreed`] has had its present value.
+    agreed_since_us: u64,
+    /// The version that a client has asked for.
+    requested: u16,
+    /// The cluster had no data when this node led it, and no member of cluster version 0.
+    is_new_cluster: bool,
+}
+
+impl VersionGate {
+    pub fn new(settings: VersionSettings) -> VersionGate {
+        let members = MemberVersions::default();
+        VersionGate { settings, members, agreed_since_us: 0, requested: 0, is_new_cluster: false }
+    }
+
+    pub fn highest(&self) -> u16 {
+        self.settings.highest
+    }
+
+    pub fn members(&self) -> &MemberVersions {
+        &self.members
+    }
+
+    /// Takes the highest version of every member, by seat. `leads_empty_cluster`: this node is the master, and no
+    /// batch has ever been applied.
+    pub fn observe(
+        &mut self,
+        highest: impl Iterator<Item = Option<u16>>,
+        leads_empty_cluster: bool,
+        now_us: u64,
+    ) {
+        let before = self.members.agreed();
+        self.members.highest.clear();
+        self.members.highest.extend(highest);
+        let agreed = self.members.agreed();
+        if agreed != before {
+            self.agreed_since_us = now_us;
+        }
+        // A request that could not be met must not take effect at some later time.
+        self.requested = self.requested.min(agreed);
+        self.is_new_cluster |= leads_empty_cluster;
+        self.is_new_cluster &= !self.members.highest.contains(&Some(0));
+        let waited_us = now_us - self.agreed_since_us;
+        self.members.raise_in_us =
+            self.settings.raise_after_us.map(|us| us.saturating_sub(waited_us));
+    }
+
+    /// A client needs this version now.
+    pub fn request(&mut self, version: u16) {
+        self.requested = self.requested.max(version);
+    }
+
+    /// Returns the version to propose in a cluster that is at `current`, if a raise is due.
+    pub fn due(&self, current: u16) -> Option<u16> {
+        let agreed = self.members.agreed();
+        let has_waited = self.members.raise_in_us == Some(0);
+        let version = match has_waited || (self.is_new_cluster && current == 0) {
+            true => agreed,
+            false => agreed.min(self.requested.max(V1)),
+        };
+        (version > current).then_some(version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WAIT_US: u64 = 600;
+    const ALL_NEW: [Option<u16>; 3] = [Some(2); 3];
+
+    fn gate(raise_after_us: Option<u64>) -> VersionGate {
+        VersionGate::new(VersionSettings { highest: 2, raise_after_us })
+    }
+
+    fn due(
+        gate: &mut VersionGate,
+        members: [Option<u16>; 3],
+        current: u16,
+        now_us: u64,
+    ) -> Option<u16> {
+        gate.observe(members.into_iter(), false, now_us);
+        gate.due(current)
+    }
+
+    #[test]
+    fn an_upgraded_cluster_waits_for_uninterrupted_agreement() {
+        let gate = &mut gate(Some(WAIT_US));
+        assert_eq!(due(gate, [Some(2), Some(2), Some(1)], 1, 5000), None);
+        assert_eq!(due(gate, ALL_NEW, 1, 6000), None);
+        assert_eq!(due(gate, [Some(2), None, Some(2)], 1, 6000 + WAIT_US), None);
+        assert_eq!(due(gate, ALL_NEW, 1, 7000), None);
+        assert_eq!(due(gate, ALL_NEW, 1, 7000 + WAIT_US - 1), None);
+        assert_eq!(due(gate, ALL_NEW, 1, 7000 + WAIT_US), Some(2));
+        assert_eq!(due(gate, ALL_NEW, 2, 9000), None);
+    }
+
+    #[test]
+    fn version_1_does_not_wait() {
+        let gate = &mut gate(None);
+        assert_eq!(due(gate, [Some(2), Some(0), Some(2)], 0, 1), None);
+        assert_eq!(due(gate, [Some(2), Some(1), Some(2)], 0, 2), Some(1));
+        assert_eq!(due(gate, ALL_NEW, 0, 3), Some(1));
+        assert_eq!(due(gate, ALL_NEW, 1, u64::MAX), None);
+    }
+
+    #[test]
+    fn a_new_cluster_takes_the_agreed_version_unless_an_old_node_bootstrapped_it() {
+        for (third, expected) in [(None, 2), (Some(2), 2), (Some(0), 1)] {
+            let gate = &mut gate(Some(WAIT_US));
+            gate.observe([Some(2), Some(2), third].into_iter(), true, 1);
+            assert_eq!(due(gate, ALL_NEW, 0, 2), Some(expected), "{third:?}");
+        }
+    }
+
+    #[test]
+    fn a_request_is_met_at_once_or_forgotten() {
+        let gate = &mut gate(None);
+        gate.request(2);
+        assert_eq!(due(gate, [Some(2), None, Some(1)], 1, 1), None);
+        let obstacles = gate.members().obstacles(2, ["a", "b", "c"].into_iter());
+        assert_eq!(obstacles.as_deref(), Some("b is not connected and c supports only version 1"));
+        assert_eq!(due(gate, ALL_NEW, 1, 2), None);
+        gate.request(2);
+        assert_eq!(due(gate, ALL_NEW, 1, 3), Some(2));
+    }
+}

@@ -1,0 +1,105 @@
+//! The cluster versions that the other nodes support, as their open connections say.
+//!
+//! A closed connection says nothing, because its node may have been rolled back since.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::paxos::NodeId;
+use crate::planted::{Bug, plants};
+
+/// The versions in the greetings of one node's open connections.
+type Open = Arc<Mutex<Vec<u16>>>;
+
+/// What one node knows about versions: the cluster's, and the highest that each connected node supports.
+#[derive(Debug)]
+pub struct PeerVersions {
+    cluster: watch::Sender<u16>,
+    /// By seat.
+    open: Vec<Open>,
+}
+
+/// Makes a node's version count until it is dropped with the connection.
+#[derive(Debug)]
+pub struct CountedVersion {
+    open: Open,
+    version: u16,
+}
+
+impl PeerVersions {
+    /// Starts without connections, at cluster version 0.
+    pub fn new(seats: usize) -> PeerVersions {
+        let open = (0..seats).map(|_| Open::default()).collect();
+        PeerVersions { cluster: watch::Sender::new(0), open }
+    }
+
+    /// Records the cluster version that this node has applied. It never falls.
+    pub fn set_cluster_version(&self, version: u16) {
+        self.cluster.send_modify(|known| *known = version.max(*known));
+    }
+
+    /// Returns why a node that supports only `version` must stay out, if it must. An old program checks the version
+    /// only in log entries, so it would install a newer snapshot and then apply entries by the old rules.
+    pub fn reason_to_refuse(&self, name: &str, version: u16) -> Option<String> {
+        let cluster = *self.cluster.borrow();
+        (version < cluster && !plants(Bug::OldNodeTakesNewHead)).then(|| {
+            format!(
+                "the cluster is at version {cluster}, but {name} supports only version {version}; \
+                 upgrade {name}"
+            )
+        })
+    }
+
+    /// Returns once the cluster version is above `version`.
+    pub(super) async fn exceeded(&self, version: u16) {
+        // The sender is in `self`, so this cannot fail.
+        let _ = self.cluster.subscribe().wait_for(|cluster| *cluster > version).await;
+    }
+
+    /// Counts a connection that both sides have accepted. The seat must exist.
+    pub fn count(&self, node: NodeId, version: u16) -> CountedVersion {
+        let open = self.open[usize::from(node.0)].clone();
+        if plants(Bug::GateTrustsClosedLink) {
+            open.lock().clear();
+        }
+        open.lock().push(version);
+        CountedVersion { open, version }
+    }
+
+    /// Returns the highest version that a node supports, or `None` while it is not connected. If the connections of
+    /// two of its processes overlap, the lower version counts.
+    pub fn of(&self, node: NodeId) -> Option<u16> {
+        self.open.get(usize::from(node.0))?.lock().iter().copied().min()
+    }
+}
+
+impl Drop for CountedVersion {
+    fn drop(&mut self) {
+        let mut open = self.open.lock();
+        if let Some(at) = open.iter().position(|version| *version == self.version)
+            && !plants(Bug::GateTrustsClosedLink)
+        {
+            open.swap_remove(at);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_open_connections_count_and_the_lowest_version_wins() {
+        let (versions, node) = (PeerVersions::new(3), NodeId(1));
+        let new = versions.count(node, 2);
+        assert_eq!((versions.of(node), versions.of(NodeId(2))), (Some(2), None));
+        let rolled_back = versions.count(node, 1);
+        assert_eq!(versions.of(node), Some(1));
+        drop(rolled_back);
+        assert_eq!(versions.of(node), Some(2));
+        drop(new);
+        assert_eq!(versions.of(node), None);
+    }
+}

@@ -1,0 +1,212 @@
+//! Rolling upgrades: machines run programs of different cluster versions, and an operator upgrades and rolls them back.
+//!
+//! An old program is the same code with a lower highest version. Its connections are modelled with the real
+//! `PeerVersions`: a connection opens with the first message that gets through, and closes when a process ends.
+
+use std::collections::BTreeSet;
+
+use arakoon::command::batch::{self, Batch, Item};
+use arakoon::keyspace::{CLUSTER_VERSION, V1, View};
+use arakoon::node::{Input, Keepers, Submission};
+use arakoon::paxos::{Entry, NodeId, Save, Value};
+use arakoon::peers::{CountedVersion, PeerVersions};
+use bytes::{Bytes, BytesMut};
+
+use crate::machine::Machine;
+use crate::world::{Event, World};
+
+/// The version of the old program.
+const OLD: u16 = V1;
+/// Every error of a program that is too old for its data ends like this.
+const TOO_OLD: &str = "upgrade this node";
+/// The clients use other databases.
+const PROBE_DATABASE: u8 = 9;
+/// Stores what a script gets from a command that the old program does not have.
+const PROBE: &str = "return redis.call('set', 'probe', redis.pcall('ak.upgrade').err)";
+
+/// The state of a run with a rolling upgrade.
+pub struct Upgrade {
+    /// What each node's process knows about the others.
+    peers: Vec<PeerVersions>,
+    /// The open connections, by receiver and sender.
+    links: Vec<Vec<Option<CountedVersion>>>,
+    /// The batches that have proposed a version above [`OLD`].
+    raises: BTreeSet<Bytes>,
+}
+
+/// Returns the batch of an entry that raises the cluster version above the old program's.
+fn raise_in(entry: &Entry) -> Option<&Bytes> {
+    let Value::Batch(bytes) = &entry.value else { return None };
+    let first = Batch::open(bytes).ok()?.next_item().ok()??;
+    matches!(first, Item::Cluster(record) if record.version > OLD).then_some(bytes)
+}
+
+/// Returns the cluster version that a machine's process has applied.
+fn cluster_version(machine: &Machine) -> u16 {
+    let cluster = machine.process.as_ref().and_then(|it| it.applier.applied().cluster);
+    cluster.map_or(0, |(_, version)| version)
+}
+
+impl World {
+    /// Installs the old program on every machine, if the plan has an upgrade.
+    pub fn begin_upgrade(&mut self) {
+        if !self.plan.upgrades {
+            return;
+        }
+        let seats = 0..self.plan.seats;
+        self.machines.iter_mut().for_each(|machine| machine.version = OLD);
+        self.upgrade = Some(Upgrade {
+            peers: seats.clone().map(|_| PeerVersions::new(seats.len())).collect(),
+            links: seats.clone().map(|_| seats.clone().map(|_| None).collect()).collect(),
+            raises: BTreeSet::new(),
+        });
+        self.after(1_000_000, Event::Operator);
+    }
+
+    /// Takes the operator's next step. Once the faults are over, every machine gets the new program.
+    pub fn operate(&mut self) {
+        if self.healed {
+            return (0..self.plan.seats)
+                .for_each(|node| self.install_program(node, CLUSTER_VERSION));
+        }
+        let node = self.rng.usize(..self.plan.seats);
+        let may_roll_back = self.upgrade.as_ref().is_some_and(|it| it.raises.is_empty());
+        match self.rng.u8(..12) {
+            0..3 => self.install_program(node, CLUSTER_VERSION),
+            3 if may_roll_back => self.install_program(node, OLD),
+            // A replacement machine has the old program, by mistake if the version has been raised.
+            4 if self.may_lose(node) => {
+                self.crash(node, false);
+                self.machines[node].wipe();
+                self.machines[node].version = OLD;
+            }
+            5 => self.input(node, Input::RaiseVersion(CLUSTER_VERSION)),
+            _ => self.submit_probe(node),
+        }
+        let delay_us = self.rng.u64(..1_000_000);
+        self.after(delay_us, Event::Operator);
+    }
+
+    fn install_program(&mut self, node: usize, version: u16) {
+        if std::mem::replace(&mut self.machines[node].version, version) != version {
+            self.note(node, "program installed", (version.into(), 0));
+            self.crash(node, false);
+        }
+    }
+
+    fn submit_probe(&mut self, node: usize) {
+        let machine = &self.machines[node];
+        if cluster_version(machine) < V1 {
+            return;
+        }
+        let mut items = BytesMut::new();
+        batch::encode_command(&mut items, PROBE_DATABASE, &["eval", PROBE, "0"].map(Bytes::from));
+        let submission = Submission {
+            items: items.freeze(),
+            count: 1,
+            charge: 0,
+            read_at_us: machine.clock.now_us(self.now_us),
+            keepers: Keepers::default(),
+            respond: Box::new(drop),
+        };
+        self.input(node, Input::Submission(submission));
+    }
+
+    /// Returns the version of every node as this one knows it, by seat.
+    pub fn peer_versions(&self, node: usize) -> Vec<Option<u16>> {
+        let version = |other| match &self.upgrade {
+            Some(upgrade) => upgrade.peers[node].of(NodeId(other)),
+            None => Some(CLUSTER_VERSION),
+        };
+        (0..self.plan.seats as u8).map(version).collect()
+    }
+
+    /// Whether a message gets through. It opens the connection, unless one of the two nodes refuses the other.
+    pub fn connects(&mut self, from: usize, to: usize) -> bool {
+        let Some(upgrade) = &mut self.upgrade else { return true };
+        let Some(sender) = self.machines.get(from).filter(|it| it.process.is_some()) else {
+            // The message was under way when its sender ended, or it is forged.
+            return true;
+        };
+        let refuses = |here: usize, other: usize| {
+            let peers = &upgrade.peers[here];
+            peers.set_cluster_version(cluster_version(&self.machines[here]));
+            peers.reason_to_refuse("", self.machines[other].version).is_some()
+        };
+        let is_refused = refuses(from, to) || refuses(to, from);
+        let link = &mut upgrade.links[to][from];
+        match is_refused {
+            true => *link = None,
+            false if link.is_some() => {}
+            false => *link = Some(upgrade.peers[to].count(NodeId(from as u8), sender.version)),
+        }
+        !is_refused
+    }
+
+    /// A process has ended, and with it its connections and what it knew.
+    pub fn close_links(&mut self, node: usize) {
+        let Some(upgrade) = &mut self.upgrade else { return };
+        upgrade.links.iter_mut().for_each(|links| links[node] = None);
+        upgrade.links[node].fill_with(|| None);
+        upgrade.peers[node] = PeerVersions::new(self.plan.seats);
+    }
+
+    /// Returns the error with which the old program ends at a raise.
+    pub fn too_old_for(&self, node: usize, entry: &Entry) -> Option<String> {
+        (self.machines[node].version == OLD && raise_in(entry).is_some())
+            .then(|| TOO_OLD.to_owned())
+    }
+
+    /// Whether a process has ended because its program is too old. Then the operator upgrades it.
+    pub fn upgrades_after(&mut self, node: usize, error: &str) -> bool {
+        let machine = &mut self.machines[node];
+        let is_too_old = machine.version == OLD && error.contains(TOO_OLD);
+        if is_too_old {
+            machine.version = CLUSTER_VERSION;
+        }
+        is_too_old
+    }
+
+    /// Checks that a raise is proposed only while every machine has the new program.
+    pub fn check_raises(&mut self, saves: &[Save]) {
+        let Some(upgrade) = &mut self.upgrade else { return };
+        let raises = saves.iter().flat_map(|save| &save.entries).filter_map(raise_in);
+        let proposed = raises.filter(|batch| upgrade.raises.insert((*batch).clone())).count();
+        let old = self.machines.iter().find(|machine| machine.version == OLD);
+        if let Some(old) = old.filter(|_| proposed > 0) {
+            let what = format!("a raise was proposed while n{} has the old program", old.node + 1);
+            self.violate("version gate", what);
+        }
+    }
+
+    /// Checks that a node's program supports its state, and that a state of the old version is what the old program
+    /// would have.
+    pub fn check_version_of_state(&mut self, node: usize) {
+        let machine = &self.machines[node];
+        let (Some(_), Some(process)) = (&self.upgrade, &machine.process) else { return };
+        let version = cluster_version(machine);
+        // A damaged store fails the read, which is another check's concern.
+        let probe = || {
+            let rows = process.store.read();
+            let stored = View::open(&rows, PROBE_DATABASE, 0, 0).ok()?.find(b"probe").ok()??;
+            Some(String::from_utf8_lossy(&stored.content()).into_owned())
+        };
+        let what = match () {
+            () if version > machine.version => {
+                format!("the old program has a state of version {version}")
+            }
+            () if version > OLD => return,
+            () => match probe().filter(|error| !error.contains("Unknown Redis command")) {
+                Some(error) => format!("a script got {error:?} from a command that is too new"),
+                None => return,
+            },
+        };
+        self.violate("version gate", format!("n{}: {what}", node + 1));
+    }
+
+    /// Whether every node has applied the newest cluster version.
+    pub fn is_upgrade_complete(&self) -> bool {
+        self.upgrade.is_none()
+            || self.machines.iter().all(|it| cluster_version(it) == CLUSTER_VERSION)
+    }
+}
