@@ -31,6 +31,9 @@ const CONNECTIONS: usize = 4;
 const ROUNDS: usize = 3;
 /// How rare heavy requests are in each round: the first round sends many calls, the last one large ones.
 const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 10, 1];
+/// The scripts' limit in each round. An endless script must end soon, but a heavy one must be able to build a string
+/// of 128 MiB.
+const INSTRUCTIONS: [&str; ROUNDS] = ["10000000", "10000000", "60000000"];
 const ROUND: Duration = Duration::from_secs(4);
 
 #[test]
@@ -86,14 +89,13 @@ struct Run {
 
 impl Run {
     fn start(seed: u64, inputs: Inputs, released: Option<&Path>) -> Run {
-        let mut nodes = Nodes::start(released, seed);
-        // An endless script then ends in a fraction of a second.
-        nodes.command(&["config", "set", "script-max-instructions", "10000000"]);
+        let nodes = Nodes::start(released, seed);
         let records = (0..CONNECTIONS).map(|_| Arc::default()).collect();
         Run { seed, inputs, rng: Rng::with_seed(seed), nodes, records }
     }
 
     fn round(&mut self, round: usize) {
+        self.nodes.command(&["config", "set", "script-max-instructions", INSTRUCTIONS[round]]);
         self.nodes.command(&["script", "load", scripts::LOADED]);
         self.nodes.command(&[
             "function",

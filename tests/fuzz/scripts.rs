@@ -19,12 +19,12 @@ const RECORDING: &str = "local reply
     redis.call('set', KEYS[1], cmsgpack.pack(reply))
     return reply";
 /// Runs a call with one argument that is longer than the protocol allows.
-const INFLATING: &str = "ARGV[tonumber(ARGV[1])] = string.rep('x', 21 * 2^20)
+const INFLATING: &str = "ARGV[tonumber(ARGV[1])] = string.rep(string.rep('x', 1024), 21 * 1024)
     return redis.pcall(unpack(ARGV, 2))";
 
 /// `N` stands for a number and `K` for a key.
 const SCRIPTS: &[&str] = &[
-    "return redis.call('set', K, string.rep('x', N))",
+    "return redis.call('set', K, string.rep(string.rep('x', 1024), N / 1024))",
     "for i = 1, N do redis.call('rpush', K, i) end",
     "for i = 1, N do redis.call('zadd', K, i / 7, 'm' .. i) end return redis.error_reply('ERR late')",
     "redis.call('set', K, 1) local t = {} for i = 1, N do t[i] = i end return t",
@@ -32,7 +32,7 @@ const SCRIPTS: &[&str] = &[
     "local t = {} for i = 1, N do t = {t} end return redis.call('set', K, cjson.encode(t))",
     "redis.call('del', K) return cjson.decode(string.rep('[', N))",
     "local function f(n) if n < N then return 1 + f(n + 1) end return 0 end return redis.call('set', K, f(0))",
-    "redis.call('del', K) return redis.call('publish', 'channel', string.rep('x', N))",
+    "redis.call('del', K) return redis.call('publish', 'channel', string.rep(string.rep('x', 1024), N / 1024))",
     "local s = string.rep('x', 2^20) redis.call('del', K) for i = 1, N / 50 do redis.call('publish', 'c', s) end",
     "redis.call('del', K) return string.find(string.rep('a', N), 'a-a-a-b')",
     "return redis.call('set', K, struct.pack('>i' .. N, N) .. bit.tohex(N, N))",
