@@ -368,3 +368,16 @@ fn keys_in_capitals_are_refused_with_the_right_ones() {
         "etc/demo.toml:7: unknown key \"CLIENT\" in [[node]]; write \"client\"",
     );
 }
+
+#[test]
+fn upgrade_after_is_a_duration_or_never() {
+    let with = |text: &str| DEMO.replace("id = ", &format!("upgrade_after = \"{text}\"\nid = "));
+    let read = |text: &str| parse(text).map(|config| config.cluster.upgrade_after);
+    assert_eq!(read(DEMO).ok(), Some(Some(Duration::from_secs(600))));
+    assert_eq!(read(&with("2h")).ok(), Some(Some(Duration::from_secs(7200))));
+    assert_eq!(read(&with("never")).ok(), Some(None));
+    for wrong in ["soon", "10", "2years"] {
+        let error = read(&with(wrong)).expect_err("it is refused");
+        assert!(error.message.contains("at most a year"), "{error}");
+    }
+}

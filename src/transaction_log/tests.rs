@@ -505,3 +505,25 @@ fn readers_and_the_preparer_work_beside_the_writer() {
     assert!(recovered.base.index > Index(500));
     assert_eq!(read_all(&log).len() as u64, LAST - recovered.base.index.0);
 }
+
+#[test]
+fn a_cluster_version_begins_a_segment_whose_format_all_later_ones_keep() {
+    let disk = SimulatedDisk::new(1);
+    let format = |id| disk.contents(&segment(id)).expect("the segment exists")[8];
+    let mut log = create(&disk);
+    log.require_cluster_version(1).unwrap();
+    log.append(&save(1, 3, 1, 100)).unwrap();
+    log.require_cluster_version(2).unwrap();
+    drop(log);
+    disk.crash(true);
+    let (mut log, found) = open(&disk);
+    assert_eq!(found.last, Index(3));
+    log.require_cluster_version(2).unwrap();
+    assert_eq!(segment_ids(&disk, Path::new(DIRECTORY)).unwrap(), [1, 2]);
+    log.append(&save(4, 4, 1, 20_000)).unwrap();
+    assert_eq!([1, 2, 3].map(format), [1, 3, 3]);
+
+    log.require_cluster_version(super::CLUSTER_VERSION_MAX + 1).unwrap();
+    drop(log);
+    assert!(matches!(try_open(&disk), Err(LogError::Version { found: 5, known: 4, .. })));
+}

@@ -1,15 +1,32 @@
-//! Data written by earlier versions opens, whole. `tests/fixtures/` has a directory of each, with the same
-//! history: 1,000 keys and a head, then changes, deletions, a restart and more changes.
+//! Data written by earlier releases opens, whole. `tests/fixtures/` has the node directories:
+//!
+//! - `version-0.1.0-*`, cluster version 0: 1,000 keys and a snapshot, then changes, deletions, a restart and more.
+//! - `collections-1-sled`, cluster version 1: every type as a small and as a large collection.
+//! - `cluster-version-1-fjall`: what the release 1847d37 wrote for the commands in `cluster-version-1.txt`.
 
 use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::harness::{Cluster, run};
+use crate::harness::{Cluster, eventually, run};
+use crate::upgrade::wait_for_version;
+
+const VERSION_1: &str = "cluster-version-1-fjall";
+/// The index and the hash of the last snapshot in that fixture, as the old release reported them.
+const VERSION_1_STATE: (u64, &str) = (58, "cfd7fe57dea35cb0");
 
 /// A running cluster of one node with this data.
 fn open(fixture: &str, engine: &'static str) -> Cluster {
+    start(unpack(fixture), engine, "")
+}
+
+fn start(dir: TempDir, engine: &'static str, settings: &str) -> Cluster {
+    Cluster::start_of(dir, 1, settings, |_| engine, "fixture")
+}
+
+/// Returns a directory that has the fixture as the data of `n1`.
+fn unpack(fixture: &str) -> TempDir {
     let dir = TempDir::new().expect("a directory");
     let node = dir.path().join("n1");
     std::fs::create_dir(&node).expect("a new directory");
@@ -17,7 +34,7 @@ fn open(fixture: &str, engine: &'static str) -> Cluster {
     let archive = fixtures.join(format!("{fixture}.tar.gz"));
     let unpacked = run(Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(&node));
     assert!(unpacked.status.success(), "{unpacked:?}");
-    Cluster::start_of(dir, 1, "", |_| engine, "fixture")
+    dir
 }
 
 #[test]
@@ -27,6 +44,7 @@ fn data_of_every_earlier_format_opens_whole() {
         // What the newer version has written, it reads as well.
         for _ in 0..2 {
             let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
+            wait_for_version(&cluster, 0, 1);
             assert_eq!(ask(&["dbsize"]), "903", "{fixture}");
             assert_eq!(ask(&["get", "key:0499"]), "changed 499", "{fixture}");
             assert_eq!(ask(&["get", "key:0500"]), "value 500", "{fixture}");
@@ -65,4 +83,49 @@ fn collections_of_their_first_format_open_whole() {
         cluster.stop(0);
         cluster.start_node(0);
     }
+}
+
+/// The log has commands whose effect differs at cluster version 2. Its last entry asks for a snapshot, so the replay
+/// writes one at the same index as the old release did.
+#[test]
+fn a_log_of_cluster_version_1_replays_to_the_same_state() {
+    // From the first snapshot on, and from the beginning of the log.
+    for (removed, engine) in [(&["3a"][..], "sled"), (&["3a", "15"], "fjall")] {
+        let dir = unpack(VERSION_1);
+        let node = dir.path().join("n1");
+        std::fs::remove_dir_all(node.join("store")).expect("it has a store");
+        for index in removed {
+            let snapshot = node.join(format!("heads/{index:0>16}.head"));
+            std::fs::remove_file(snapshot).expect("it has the snapshot");
+        }
+        let cluster = start(dir, engine, "");
+        let (index, hash) = VERSION_1_STATE;
+        let report = eventually("the last snapshot is written again", || {
+            cluster.report(0).filter(|report| report.number("head_index") == Some(index))
+        });
+        assert_eq!(report.text("head_hash"), hash, "without {removed:?}");
+    }
+}
+
+#[test]
+fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
+    let mut cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"never\"");
+    let ask =
+        |cluster: &Cluster, arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
+    let report = eventually("a report", || cluster.report(0));
+    assert_eq!(report.text("cluster_version"), "1");
+    assert_eq!(report.text("node_versions"), "n1=2");
+    assert_eq!(report.text("cluster_upgrade"), "version 2 waits for AK.UPGRADE");
+    let script = ["eval", "redis.call('incr', 'runs') return redis.pcall('ak.upgrade').err", "0"];
+    assert!(ask(&cluster, &script).contains("Unknown Redis command"));
+    assert_eq!(ask(&cluster, &["ak.upgrade"]), "2");
+    assert!(ask(&cluster, &script).contains("not allowed"));
+    cluster.kill(0);
+    cluster.start_node(0);
+    wait_for_version(&cluster, 0, 2);
+    assert_eq!(ask(&cluster, &["dbsize"]), "39");
+    drop(cluster);
+
+    let cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"500ms\"");
+    wait_for_version(&cluster, 0, 2);
 }

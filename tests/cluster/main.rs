@@ -18,7 +18,6 @@ mod events;
 mod failover;
 mod formats;
 mod handover;
-#[expect(dead_code, reason = "the fuzzer uses the rest")]
 mod harness;
 mod idle;
 mod limits;

@@ -1,55 +1,143 @@
-//! Nodes of the last release and of this version work together while a cluster is upgraded, node by node.
+//! Cluster versions on real nodes: bootstrap, rolling upgrade, rollback, and the refusal of an old program.
 //!
-//! `ARAKOON_RELEASED` names the program of the last release; `.ci/soak` builds it. Without it there is
-//! nothing to work together with, and the test says so.
+//! `ARAKOON_RELEASED` names the program of an earlier release; `.ci/soak` builds each. The tests that need it say
+//! when they are skipped.
 
 use std::path::PathBuf;
+use std::process::Command;
 
+use arakoon::keyspace::CLUSTER_VERSION;
 use tempfile::TempDir;
 
-use crate::harness::{Cluster, eventually, program};
+use crate::harness::{Cluster, eventually, program, released_program, run};
+
+/// Waits until a node has applied this cluster version.
+pub fn wait_for_version(cluster: &Cluster, seat: usize, version: u16) {
+    eventually(&format!("cluster version {version}"), || {
+        (cluster.report(seat)?.number("cluster_version")? == u64::from(version)).then_some(())
+    });
+}
+
+/// Waits until `arakoon status` prints this text.
+fn wait_for_status(cluster: &Cluster, text: &str) {
+    eventually(text, || {
+        let output = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
+        String::from_utf8_lossy(&output.stdout).contains(text).then_some(())
+    });
+}
+
+/// A cluster that the released program has bootstrapped, and a counter in it.
+struct Upgrading {
+    cluster: Cluster,
+    released: PathBuf,
+    acknowledged: u64,
+}
+
+impl Upgrading {
+    fn start() -> Option<Upgrading> {
+        let Some(released) = released_program() else {
+            println!("SKIPPED: ARAKOON_RELEASED names no program of an earlier release");
+            return None;
+        };
+        let dir = TempDir::new().expect("a directory");
+        let cluster = Cluster::start_with_program(dir, 3, "", &released);
+        let mut upgrading = Upgrading { cluster, released, acknowledged: 0 };
+        upgrading.write();
+        Some(upgrading)
+    }
+
+    /// Increments the counter, and checks that no acknowledged increment was lost.
+    fn write(&mut self) {
+        let count = eventually("an update is acknowledged", || {
+            let reply = self.cluster.redis_cli(self.cluster.master_now()?, &["incr", "count"]);
+            reply.parse::<u64>().ok()
+        });
+        assert!(count > self.acknowledged, "{} were acknowledged, now {count}", self.acknowledged);
+        self.acknowledged = count;
+    }
+
+    /// Switches the nodes to a program one after the other, with a write after each.
+    fn roll(&mut self, seats: std::ops::Range<usize>, program: PathBuf) {
+        for seat in seats {
+            self.cluster.switch_program(seat, &program);
+            self.write();
+        }
+    }
+
+    fn upgrade_command(&self) -> String {
+        self.cluster.redis_cli(self.cluster.master(), &["ak.upgrade"])
+    }
+}
+
+#[test]
+fn a_new_cluster_has_the_highest_version() {
+    let cluster = Cluster::start();
+    (0..3).for_each(|seat| wait_for_version(&cluster, seat, CLUSTER_VERSION));
+    wait_for_status(&cluster, "Cluster version 2; highest supported: n1 2, n2 2, n3 2.");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "2");
+}
 
 #[test]
 fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
-    let Some(released) = std::env::var_os("ARAKOON_RELEASED").map(PathBuf::from) else {
-        println!("skipped: ARAKOON_RELEASED names no program of the last release");
-        return;
-    };
-    let dir = TempDir::new().expect("a directory");
-    let mut cluster = Cluster::start_with_program(dir, 3, "", &released);
-    let mut written = 0;
-    let mut write = |cluster: &Cluster| {
-        written += 1;
-        let answer = eventually("an update is acknowledged", || {
-            let answer = cluster.redis_cli(cluster.master_now()?, &["incr", "count"]);
-            answer.parse::<u64>().ok()
-        });
-        assert!(answer >= written, "{written} were acknowledged, the count is {answer}");
-        written = answer;
-    };
-    write(&cluster);
-    // The master last, as the manual says; and the master dies each time, so that each version takes over
-    // from the other.
+    let Some(mut it) = Upgrading::start() else { return };
+    // The master goes last, as the manual says. It dies each time, so that each version takes over from the other.
     for _ in 0..3 {
-        let old = |seat: &usize| cluster.program(*seat) == released;
-        let master = cluster.master();
+        let old = |seat: &usize| it.cluster.program(*seat) == it.released;
+        let master = it.cluster.master();
         let next = (0..3).filter(old).find(|seat| *seat != master).unwrap_or(master);
-        cluster.stop(next);
-        cluster.set_program(next, &program());
-        cluster.start_node(next);
-        cluster.wait_until_current(next);
-        write(&cluster);
-        let master = cluster.master();
-        cluster.kill(master);
-        write(&cluster);
-        cluster.start_node(master);
-        cluster.wait_until_whole();
-        write(&cluster);
+        it.roll(next..next + 1, program());
+        let master = it.cluster.master();
+        it.cluster.kill(master);
+        it.write();
+        it.cluster.start_node(master);
+        it.cluster.wait_until_whole();
+        it.write();
     }
-    // What only new nodes understand comes once all of them are.
-    for seat in 0..3 {
-        eventually("the cluster has an identity", || {
-            (!cluster.report(seat)?.text("cluster_identity").is_empty()).then_some(())
-        });
+    // Even a cluster of version 0 reaches version 1 without waiting. Version 2 waits for ten minutes.
+    (0..3).for_each(|seat| wait_for_version(&it.cluster, seat, 1));
+    wait_for_status(&it.cluster, "Upgrade: version 2 begins in 9m");
+    assert_eq!(it.upgrade_command(), "2");
+    it.write();
+}
+
+#[test]
+fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
+    let Some(mut it) = Upgrading::start() else { return };
+    let report = eventually("a report", || it.cluster.report(0));
+    // A cluster of version 0 moves to version 1 with its last old node, so only the others can go back.
+    let is_version_0 = report.fields().all(|(name, _)| name != "cluster_identity");
+    let upgraded = if is_version_0 { 0..2 } else { 0..3 };
+    it.roll(upgraded.clone(), program());
+    it.roll(upgraded, it.released.clone());
+
+    it.roll(0..2, program());
+    let obstacle = format!("n3 supports only version {}", u8::from(!is_version_0));
+    wait_for_status(&it.cluster, &format!("Upgrade: version 2 is blocked because {obstacle}."));
+    // A node that was upgraded but is down may come back with the old program.
+    if !is_version_0 {
+        it.roll(2..3, program());
     }
+    it.cluster.stop(2);
+    eventually("the raise is refused", || {
+        let expected = "TRYAGAIN AK.UPGRADE needs cluster version 2, but n3 is not connected";
+        it.upgrade_command().starts_with(expected).then_some(())
+    });
+    it.cluster.set_program(2, &program());
+    it.cluster.start_node(2);
+    eventually("the raise", || (it.upgrade_command() == "2").then_some(()));
+    (0..3).for_each(|seat| wait_for_version(&it.cluster, seat, CLUSTER_VERSION));
+
+    it.cluster.stop(2);
+    it.cluster.set_program(2, &it.released);
+    let (exit, output) = it.cluster.refuses_to_start(2);
+    assert!(!exit.success() && output.contains("has format version 3"), "{exit}: {output}");
+
+    // Without data the old program starts, but the others keep it out.
+    std::fs::remove_dir_all(it.cluster.dir(2)).expect("the node has a directory");
+    it.cluster.start_node(2);
+    eventually("the old node is refused", || it.cluster.log(2).contains(&obstacle).then_some(()));
+    it.write();
+    assert_eq!(it.cluster.exit_status(2), None);
+    assert_eq!(eventually("a report", || it.cluster.report(2)).number("last_index"), Some(0));
+    it.roll(2..3, program());
 }

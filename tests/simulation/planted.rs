@@ -93,10 +93,14 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan.ingests = bug == Bug::IndexBehindRows;
     plan.upgrades = false;
     let mut plan = match bug {
-        Bug::GateIgnoresLearner
-        | Bug::GateTrustsClosedLink
-        | Bug::ScriptPassesGate
-        | Bug::OldNodeTakesNewHead => Plan { upgrades: true, kept_entries_max: 0, ..plan },
+        // A node is rolled back during the wait for the raise, and is still down when the wait ends.
+        Bug::GateTrustsClosedLink => {
+            Plan { upgrades: true, raise_after_us: 700_000, restart_us_max: 5_000_000, ..plan }
+                .only(&[])
+        }
+        Bug::GateIgnoresLearner | Bug::ScriptPassesGate | Bug::OldNodeTakesNewHead => {
+            Plan { upgrades: true, kept_entries_max: 0, ..plan }
+        }
         Bug::WipedNodeVotes | Bug::LifeReused => {
             plan.restart_us_max = 20_000;
             plan.at_least(Fault::Wipe, 1.0).at_least(Fault::Partition, 1.0)

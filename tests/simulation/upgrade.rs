@@ -7,12 +7,16 @@ use std::collections::BTreeSet;
 
 use arakoon::command::batch::{self, Batch, Item};
 use arakoon::keyspace::{CLUSTER_VERSION, V1, View};
+use arakoon::node::heads::HeadFileError;
+use arakoon::node::recovery::StartError;
 use arakoon::node::{Input, Keepers, Submission};
-use arakoon::paxos::{Entry, NodeId, Save, Value};
+use arakoon::paxos::{Entry, Incarnation, NodeId, Save, Value};
 use arakoon::peers::{CountedVersion, PeerVersions};
+use arakoon::store::MemoryEngine;
 use bytes::{Bytes, BytesMut};
 
 use crate::machine::Machine;
+use crate::plan::Plan;
 use crate::world::{Event, World};
 
 /// The version of the old program.
@@ -72,7 +76,11 @@ impl World {
         let node = self.rng.usize(..self.plan.seats);
         let may_roll_back = self.upgrade.as_ref().is_some_and(|it| it.raises.is_empty());
         match self.rng.u8(..12) {
-            0..3 => self.install_program(node, CLUSTER_VERSION),
+            0 => self.install_program(node, CLUSTER_VERSION),
+            1 | 2 => {
+                let old = self.machines.iter().position(|machine| machine.version == OLD);
+                self.install_program(old.unwrap_or(node), CLUSTER_VERSION);
+            }
             3 if may_roll_back => self.install_program(node, OLD),
             // A replacement machine has the old program, by mistake if the version has been raised.
             4 if self.may_lose(node) => {
@@ -209,4 +217,19 @@ impl World {
         self.upgrade.is_none()
             || self.machines.iter().all(|it| cluster_version(it) == CLUSTER_VERSION)
     }
+}
+
+#[test]
+fn an_old_program_refuses_a_newer_store_and_a_newer_snapshot() {
+    let mut world = World::new(Plan { rates: Vec::new(), ..Plan::new(0) });
+    world.run();
+    world.crash(0, false);
+    let World { machines, plan, now_us, .. } = &mut world;
+    let machine = &mut machines[0];
+    machine.version = OLD;
+    let started = machine.start(plan, Incarnation(1), 0, *now_us);
+    assert!(matches!(started, Err(StartError::Newer { .. })), "{started:?}");
+    machine.engine = MemoryEngine::new();
+    let started = machine.start(plan, Incarnation(1), 0, *now_us);
+    assert!(matches!(started, Err(StartError::Head(HeadFileError::Newer { .. }))), "{started:?}");
 }
