@@ -77,6 +77,13 @@ fn a_long_history_is_read_to_its_end_or_its_count() {
         assert_eq!(entries.len(), expected);
         assert_eq!(items(&entries[expected - 1])[0], Reply::bulk(format!("{expected}-0")));
     }
+    // Entries that are delivered as new again change their owner.
+    client.run("XGROUP SETID a g 1000");
+    assert_eq!(lengths(&client.run("XREADGROUP GROUP g two STREAMS a >")), [1500]);
+    let Reply::Bulk(payload) = client.run("DUMP a") else { panic!("no payload") };
+    assert_eq!(client.run_with("RESTORE b 0", &[payload]), Reply::OK);
+    assert_eq!(lengths(&client.run("XREADGROUP GROUP g one STREAMS a b 0 0")), [1000, 1000]);
+    client.verify();
 }
 
 #[test]

@@ -139,14 +139,16 @@ fn put_group(
         charge(name.len())?;
         let consumer = Consumer { seen_ms: *seen_ms, active_ms: *active_ms };
         stream.put_consumer(group, name, consumer)?;
-        for rdb::Pending { id, delivered_ms, deliveries } in pending {
+        let all = pending.iter().map(|&rdb::Pending { id, delivered_ms, deliveries }| {
+            let (id, consumer) = (StreamId::of_number(id), name.clone());
+            Pending { id, consumer, delivered_ms, deliveries }
+        });
+        if stream.adds_pending_in_bulk(pending.len()) {
+            stream.add_all_pending(group, all)?;
+            continue;
+        }
+        for pending in all {
             charge(name.len())?;
-            let pending = Pending {
-                id: StreamId::of_number(*id),
-                consumer: name.clone(),
-                delivered_ms: *delivered_ms,
-                deliveries: *deliveries,
-            };
             stream.put_pending(group, &pending, None)?;
         }
     }

@@ -375,6 +375,16 @@ impl Reader<'_, '_, '_, '_> {
         Ok(entry_reply(entry))
     }
 
+    /// Whether an entry from this id on is pending, which happens after XGROUP SETID or XCLAIM FORCE.
+    fn has_pending_from(&self, id: StreamId) -> Result<bool, Failure> {
+        let mut found = false;
+        self.stream.all_pending(self.group, None, id, &mut |_| {
+            found = true;
+            Ok(false)
+        })?;
+        Ok(found)
+    }
+
     /// What nobody of the group has been given.
     fn new_entries(&mut self, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
         let (group_name, consumer) = self.call.group.expect("it was parsed for a group");
@@ -394,6 +404,14 @@ impl Reader<'_, '_, '_, '_> {
         let state: StreamState = self.stream.state()?;
         let counters =
             self.stream.is_at_least(V2).then(|| self.stream.counters(state)).transpose()?;
+        let in_bulk = !self.call.no_ack
+            && self.stream.adds_pending_in_bulk(entries.len())
+            && !self.has_pending_from(entries[0].0)?;
+        let delivered_ms = self.now_ms;
+        let pending = |id| Pending { id, consumer: consumer.clone(), delivered_ms, deliveries: 1 };
+        if in_bulk {
+            self.stream.add_all_pending(self.group, entries.iter().map(|(id, _)| pending(*id)))?;
+        }
         for (id, _) in &entries {
             self.group.read = match &counters {
                 Some(counters) => counters.read_with(self.group, *id),
@@ -403,13 +421,11 @@ impl Reader<'_, '_, '_, '_> {
             let is_forgotten = plants(Bug::GivenNotPending)
                 && entries.len() > 1
                 && entries.last().is_some_and(|(last, _)| last == id);
-            if self.call.no_ack || is_forgotten {
+            if self.call.no_ack || in_bulk || is_forgotten {
                 continue;
             }
             let before = self.stream.pending(self.group, *id)?;
-            let consumer = consumer.clone();
-            let pending = Pending { id: *id, consumer, delivered_ms: self.now_ms, deliveries: 1 };
-            self.stream.put_pending(self.group, &pending, before.as_ref())?;
+            self.stream.put_pending(self.group, &pending(*id), before.as_ref())?;
         }
         if plants(Bug::GroupSkipsEntries) {
             self.group.last = state.last;

@@ -9,12 +9,16 @@ use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId,
 use crate::keyspace::V2;
 use crate::keyspace::collection::Collection;
 use crate::keyspace::elements::ENTRIES;
-use crate::keyspace::tree::{Action, Root, Seek, entry_bytes, put_string};
+use crate::keyspace::tree::{Action, Element, Root, Seek, entry_bytes, put_string};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
 /// A pass over a group's pending entries is faster than lookups if at least one entry in this many goes.
 const PASS_RATIO: u64 = 32;
+/// Up to this many pending entries are written one by one.
+const SINGLY_MAX: usize = 16;
+/// More are merged into the tree in batches of about this size.
+const MERGED_BYTES: usize = 256 << 10;
 
 impl Collection<'_, '_> {
     /// Whether it was not there.
@@ -170,6 +174,36 @@ impl Collection<'_, '_> {
         }
         self.put_element(GROUPS, &group.pending_of_name(consumer, *id), &[])?;
         self.put_element(GROUPS, &group.pending_name(*id), &pending.encode()).map(drop)
+    }
+
+    /// Whether [`Collection::add_all_pending`] is faster for this many entries, and allowed by the cluster's version.
+    pub fn adds_pending_in_bulk(&self, entries: usize) -> bool {
+        self.is_at_least(V2) && entries > SINGLY_MAX
+    }
+
+    /// Makes entries pending that are not yet. They belong to one consumer of an existing group.
+    pub fn add_all_pending(
+        &mut self,
+        group: StreamGroup,
+        all: impl IntoIterator<Item = Pending>,
+    ) -> Result<(), StoreError> {
+        let (mut batch, mut bytes) = (Vec::<Element>::new(), 0);
+        let mut all = all.into_iter().peekable();
+        while let Some(pending) = all.next() {
+            batch.push((group.pending_name(pending.id), pending.encode()));
+            batch.push((group.pending_of_name(&pending.consumer, pending.id), Vec::new()));
+            bytes += 2 * (pending.consumer.len() + 32);
+            if bytes >= MERGED_BYTES || all.peek().is_none() {
+                batch.sort_unstable();
+                let rows = &self.keyspace.rows;
+                let changed = self.trees[GROUPS].merge(&batch, rows, &mut self.cache)?;
+                self.bytes = self.bytes.saturating_add_signed(changed.bytes);
+                self.touch();
+                batch.clear();
+                bytes = 0;
+            }
+        }
+        Ok(())
     }
 
     /// An entry waits no longer.

@@ -101,7 +101,7 @@ impl Root {
     }
 
     /// The root is now several nodes.
-    fn grow(&mut self, mut parts: Vec<Part>, cache: &mut Cache) {
+    pub(super) fn grow(&mut self, mut parts: Vec<Part>, cache: &mut Cache) {
         loop {
             let members = parts.into_iter().map(|part| Member {
                 node: cache.add(part.data),
@@ -142,20 +142,20 @@ impl Root {
 
 /// Whether a node has the tree's first element, and its last one.
 #[derive(Clone, Copy, Default)]
-struct Edge {
+pub(super) struct Edge {
     first: bool,
     last: bool,
 }
 
 /// A node that was made of another one.
-struct Part {
-    separator: Separator,
-    data: Data,
-    count: u64,
+pub(super) struct Part {
+    pub separator: Separator,
+    pub data: Data,
+    pub count: u64,
 }
 
 /// What became of a node.
-enum Parts {
+pub(super) enum Parts {
     /// One; without bytes: there is no element left.
     One(Data),
     /// Several.
@@ -403,7 +403,7 @@ impl Edit<'_> {
 }
 
 /// One branch of these children, or several.
-fn split_branch(mut members: Vec<Member>, edge: Edge, cache: &Cache) -> Parts {
+pub(super) fn split_branch(mut members: Vec<Member>, edge: Edge, cache: &Cache) -> Parts {
     if cache.truncates_separators {
         members.iter_mut().for_each(|member| member.separator.truncate());
     }

@@ -48,10 +48,13 @@ impl Tree {
     fn retain(&mut self, ranks: std::ops::Range<u64>, keep: &mut Keep) {
         let mut cache = self.cache();
         let changed = self.root.retain(self.form, ranks, keep, &self.rows, &mut cache);
-        let changed = changed.expect("the tree is right");
+        self.count(changed.expect("the tree is right"));
+        self.write(cache);
+    }
+
+    fn count(&mut self, changed: edit::Changed) {
         self.count += changed.elements;
         self.bytes += changed.bytes;
-        self.write(cache);
     }
 
     fn change(&mut self, seek: Seek, action: Action) -> Option<Found> {
@@ -384,4 +387,28 @@ fn long_common_prefixes_do_not_make_large_branches() {
         assert!(largest <= 2 * SEPARATOR_BYTES_MAX + NODE_BYTES_MAX, "a branch of {largest} bytes");
     }
     assert!(tree.all(false).iter().map(|(name, _)| name).eq(&model));
+}
+
+#[test]
+fn merging_sorted_elements_is_as_extending_a_map() {
+    let mut random = fastrand::Rng::with_seed(9);
+    let mut tree = Tree::new(Form { order: Order::Bytes, pairs: true });
+    let mut model = BTreeMap::new();
+    for round in 0..40 {
+        let names = if round % 2 == 0 { 30_000 } else { 300 };
+        let count = 1 << random.u8(..(round / 2 + 1).min(13));
+        let mut element = || (string(&mut random, names), string(&mut random, 100));
+        let new: BTreeMap<Vec<u8>, Vec<u8>> = (0..count).map(|_| element()).collect();
+        let mut cache = tree.cache();
+        let changed = tree.root.merge(&Vec::from_iter(new.clone()), &tree.rows, &mut cache);
+        tree.count(changed.expect("the tree is right"));
+        tree.write(cache);
+        tree.check();
+        for (name, value) in &new {
+            let found = tree.read(|reader| reader.find(name)).expect("reads");
+            assert_eq!(found.expect("it was merged").value, value);
+        }
+        model.extend(new);
+        assert!(tree.all(false).iter().map(|(name, _)| name).eq(model.keys()));
+    }
 }
