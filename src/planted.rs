@@ -148,6 +148,12 @@ pub enum Bug {
     ScriptOrderOfNode,
     /// `math.random` is seeded by the node, not by the entry.
     ScriptSeedOfNode,
+    /// A transaction that hits a limit is refused, but its earlier writes stay.
+    LimitKeepsWrites,
+    /// A deferred command is reported as refused, and proposed again all the same.
+    DeferredAndRefused,
+    /// A node that skipped a command after a panic continues without asking the others.
+    SkipNotConfirmed,
     /// The last bit of a power in a script depends on the node.
     ScriptRoundingOfNode,
     /// The cluster version is raised although a learner does not support it.
@@ -163,6 +169,7 @@ pub enum Bug {
 #[cfg(feature = "planted-bugs")]
 thread_local! {
     static PLANTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+    static PANICS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     static NOISE: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
@@ -171,6 +178,31 @@ thread_local! {
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
     NOISE.set(0);
+}
+
+/// Makes every command that this thread applies panic, or none.
+#[cfg(feature = "planted-bugs")]
+pub fn plant_panics(panics: bool) {
+    PANICS.set(panics);
+}
+
+/// Panics after a command was applied, as a bug in it would: if `plant_panics` asks for it, or if an argument equals
+/// the environment variable `ARAKOON_PLANTED_PANIC`. Does nothing in a release.
+#[inline]
+pub fn panic_if_planted(args: &[bytes::Bytes]) {
+    #[cfg(feature = "planted-bugs")]
+    {
+        static ARGUMENT: std::sync::LazyLock<Option<String>> =
+            std::sync::LazyLock::new(|| std::env::var("ARAKOON_PLANTED_PANIC").ok());
+        let is_named = ARGUMENT.as_ref().is_some_and(|it| args.iter().any(|arg| arg == it));
+        assert!(!is_named, "a planted panic");
+        if PANICS.get() {
+            // This skips the panic hook, which would print thousands of lines in a simulation.
+            std::panic::resume_unwind(Box::new("a planted panic"));
+        }
+    }
+    #[cfg(not(feature = "planted-bugs"))]
+    let _ = args;
 }
 
 /// Stands for what differs between machines: another number at each call, in a sequence that a seed repeats. 0 unless

@@ -111,6 +111,10 @@ pub struct ServeArgs {
     /// Answer as Redis does without a cluster, like `redis_cluster = false` in the config file.
     #[arg(long)]
     pub no_redis_cluster: bool,
+    /// Let the cluster continue without commands that panic on a majority of its nodes, even though they may have
+    /// been acknowledged. Use it on one node, and only when the log asks for it.
+    #[arg(long)]
+    pub skip_failed_commands: bool,
     /// End when this process, the parent, is gone; how `dev` keeps nodes from staying behind.
     #[arg(long, value_name = "PID", hide = true)]
     pub exit_with_parent: Option<i32>,

@@ -70,6 +70,8 @@ pub struct ServeOptions {
     pub seat: NodeId,
     /// Without a config file: no peers to listen for.
     pub alone: bool,
+    /// See [`ServeArgs::skip_failed_commands`].
+    pub skip_failed_commands: bool,
 }
 
 /// Checks the arguments and reads the config file. With `--exit-with-parent` it also ties this
@@ -82,11 +84,11 @@ pub fn options(args: &ServeArgs) -> anyhow::Result<ServeOptions> {
         (Some(file), Some(name)) => options_of(Config::load(file)?, name, file)?,
         _ => {
             let config = Config::single(args.bind, args.port, &args.dir);
-            ServeOptions { config, seat: NodeId(0), alone: true }
+            ServeOptions { config, seat: NodeId(0), alone: true, skip_failed_commands: false }
         }
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
-    Ok(options)
+    Ok(ServeOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }
 
 /// For the node of that name in the config, which was read from `file`.
@@ -95,7 +97,7 @@ pub fn options_of(config: Config, name: &str, file: &Path) -> anyhow::Result<Ser
         let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
         bail!("--node {name}: {} has the nodes {}", file.display(), names.join(", "));
     };
-    Ok(ServeOptions { config, seat, alone: false })
+    Ok(ServeOptions { config, seat, alone: false, skip_failed_commands: false })
 }
 
 /// Runs a node until SIGTERM or Ctrl-C, then stops it in order.
@@ -258,6 +260,9 @@ async fn serve(
     }
 
     let handle = running.handle().clone();
+    if options.skip_failed_commands {
+        handle.skip_failed_commands();
+    }
     // A read that goes on while the store is closed fails, but the disk did not.
     let closing = Arc::new(AtomicBool::new(false));
     let read_failed: Fatal = Arc::new({
@@ -555,6 +560,9 @@ fn end_the_process_on_panic() {
         if engine_panic_is_caught() {
             return; // It becomes an error that says more.
         }
+        if crate::node::panics::panic_is_contained() {
+            return logging::tell_of_panic(panic);
+        }
         // First: to tell may wait for the log's reader.
         distrust_engines_of_this_thread();
         logging::tell_of_panic(panic);
@@ -583,6 +591,7 @@ mod tests {
 
     fn args(config: Option<PathBuf>, node: Option<&str>) -> ServeArgs {
         ServeArgs {
+            skip_failed_commands: false,
             config,
             node: node.map(str::to_string),
             bind: "127.0.0.1".parse().expect("an address"),

@@ -1,28 +1,34 @@
-//! Applying an entry of the log to the keyspace.
+//! Applies an entry of the log to the keyspace.
 //!
-//! The same on every node: nothing but the entry and the rows is looked at. Replies are for the
-//! clients of the master; where nobody waits for them, reads are not run at all. Commands were checked
-//! before they entered the log, so an error here comes from the state (a wrong type, an overflow);
-//! it is an ordinary reply and has changed nothing, unless it is a script's result. Should a command break that rule,
-//! all nodes would meet its entry again at each start: so none stops there, see [`ApplyError::HalfDone`].
+//! The result depends only on the entry and the rows, so it is the same on every node. An error from a command is an
+//! ordinary reply. `item.rs` runs one command or transaction, and `version_1.rs` does so for older cluster versions.
+//!
+//! An entry keeps all its changes and replies in memory until it ends. Once its items have used the entry's budget,
+//! the remaining items are deferred: they are not run, and the master proposes them again (`node/deferred.rs`). So
+//! memory is bounded, and no item fails because of another.
+
+mod item;
+mod version_1;
+
+use std::cell::Cell;
 
 use bytes::Bytes;
 use resp::Reply;
 
+use self::version_1::SharedBudget;
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
-use super::charge::{
-    ASSERTION_STEPS_MAX, ENTRY_CHARGE_MAX, ENTRY_REPLY_BYTES_MAX, ENTRY_STEPS_MAX, RESULTS_MAX,
-    TRANSACTION_REPLY_BYTES_MAX, TRANSACTION_STEPS_MAX, of_values,
-};
-use super::outcome::{ASSERT_FAILED, run_read};
 use super::scripting::LuaCall;
-use super::spec::{Kind, Spec};
+use super::spec::Spec;
 use super::table;
 use crate::keyspace::{
-    Allowance, Changed, ClusterRecord, EventClasses, Filled, Keyspace, Published, ReadError,
-    Version,
+    Changed, ClusterRecord, EventClasses, Filled, Keyspace, Published, ReadError, V2, Version,
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
+
+/// An entry starts no further item once its items hold this many bytes. All nodes must have the same number.
+pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
+/// An entry starts no further item after this many steps, about a second of work. All nodes must have the same number.
+pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
 /// Rows of removals that one clock item looks at at most: about a millisecond's work. All nodes must
 /// have the same number.
@@ -35,7 +41,7 @@ const EXPECTED_AT_ONCE: usize = 64;
 /// What an entry says to the outside.
 #[derive(Debug, PartialEq)]
 pub struct Effects {
-    /// One for each item. A transaction's is an array, or `NullArray` when a watched key had
+    /// One for each item that was not deferred. A transaction's is an array, or `NullArray` when a watched key had
     /// changed, or the error of an assertion; those of clock and head items are OK.
     pub replies: Vec<Reply>,
     /// Counts that replies lack, in the items' order.
@@ -59,6 +65,8 @@ pub struct Effects {
     pub ahead_ms: i64,
     /// The entry says which cluster this is.
     pub names_cluster: bool,
+    /// The entry has changed the record of skipped commands.
+    pub changes_skips: bool,
     /// Lists and sorted sets that have more elements than before, in the order in which they got them.
     pub filled: Vec<Filled>,
     /// Databases have changed places.
@@ -94,11 +102,14 @@ pub enum ApplyError {
     /// A newer version put in the log what this one cannot do.
     #[error("the log holds the command '{0}', which this version does not know: upgrade this node")]
     UnknownCommand(String),
-    /// A command answered an error after it had changed something. The same on every node. To undo it costs
+    /// Below cluster version 2, a command returned an error after it had changed something. The same on every node. To undo it costs
     /// something in all commands, so it is done by another run on the rows as they were before the entry, see
     /// [`Mode::in_parts`].
     #[error("'{0}' answered an error after a change")]
     HalfDone(&'static str),
+    /// The code around the commands panicked, so there is no command to skip.
+    #[error("applying entry {0} panicked outside of any command")]
+    Panicked(u64),
 }
 
 /// Whether anybody waits for the replies. State never depends on it.
@@ -106,7 +117,7 @@ pub enum ApplyError {
 pub enum Replies {
     /// The master, for its clients.
     Wanted,
-    /// Other nodes, and every node that replays its log. Reads are left out; their replies are null.
+    /// Other nodes, and every node that replays its log. Replies are dropped at once and replaced by nulls.
     Unwanted,
 }
 
@@ -154,7 +165,16 @@ pub fn apply_batch_as(
     rows: &mut dyn RowsMut,
     mode: Mode,
 ) -> Result<Effects, ApplyError> {
-    apply_batch_observed(index, batch, rows, mode, &|_| ())
+    apply_batch_observed(index, batch, rows, mode, &|_| (), &Progress::default())
+}
+
+/// Lets the caller find the item that panicked, and run the entry again without it.
+#[derive(Debug, Default)]
+pub struct Progress {
+    /// The position of the item that is running.
+    pub running: Cell<Option<usize>>,
+    /// The positions of the items to leave out.
+    pub skipped: Vec<usize>,
 }
 
 /// The same, and `on_script` is told of each script that begins, and `None` when it has ended.
@@ -164,6 +184,7 @@ pub fn apply_batch_observed(
     rows: &mut dyn RowsMut,
     mode: Mode,
     on_script: &dyn Fn(Option<LuaCall>),
+    progress: &Progress,
 ) -> Result<Effects, ApplyError> {
     let Mode { replies, cluster_version, events, notes_reads, in_parts } = mode;
     let mut batch = Batch::open(batch)?;
@@ -171,40 +192,60 @@ pub fn apply_batch_observed(
     keyspace.know_cluster(cluster_version);
     keyspace.know_events(events);
     keyspace.note_reads(notes_reads);
-    let room = Allowance { steps: ENTRY_STEPS_MAX, reply_bytes: ENTRY_REPLY_BYTES_MAX };
+    let has_budgets = keyspace.is_at_least(V2);
     let mut applying = Applying {
         keyspace,
         on_script,
-        in_parts,
         wanted: replies,
-        room,
         level: 1,
-        results: 0,
         part: 0,
         counted_later: Vec::new(),
+        held_bytes: 0,
+        shared: SharedBudget::new(in_parts),
     };
     // An item takes at least a byte, but its reply more: a made-up count must not reserve much.
     let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
     let mut head_requested = false;
     let mut names_cluster = false;
+    let mut changes_skips = false;
     let mut removal_ended = false;
     let mut expired_keys = 0;
     let mut first = true;
     let mut next = Next::default();
-    while next.read(&mut batch, &mut applying.keyspace)? {
+    'items: while next.read(&mut batch, &mut applying.keyspace)? {
         for NextItem { level, script_seed, item, spec } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
+                if has_budgets && applying.is_entry_full() {
+                    break 'items;
+                }
                 applying.keyspace.next_item();
             }
             applying.level = level;
             applying.keyspace.seed_scripts(script_seed);
-            applying.keyspace.bound(level >= LEVEL_BOUNDED);
+            applying.keyspace.bound(has_budgets || level >= LEVEL_BOUNDED);
             let asked_for = matches!(item, Item::Command(_) | Item::Transaction { .. });
             applying.keyspace.act_for(asked_for.then_some(replies.len() as u32));
             let later = applying.counted_later.len();
+            progress.running.set(Some(replies.len()));
             replies.push(match item {
-                Item::Command(call) => applying.command(&call, spec)?,
-                Item::Transaction { watches, calls } => applying.transaction(&watches, &calls)?,
+                _ if progress.skipped.contains(&replies.len()) => {
+                    applying.keyspace.skip_item(replies.len())?;
+                    changes_skips = true;
+                    Reply::error(HALF_DONE)
+                }
+                Item::ConfirmSkips { digest } => {
+                    applying.keyspace.confirm_skips(digest)?;
+                    (changes_skips, head_requested) = (true, true);
+                    Reply::OK
+                }
+                Item::Command(call) if has_budgets => applying.command(&call, spec)?,
+                Item::Command(call) => applying.command_v1(&call, spec)?,
+                Item::Transaction { watches, calls } if has_budgets => {
+                    applying.transaction(&watches, &calls)?
+                }
+                Item::Transaction { watches, calls } => {
+                    applying.transaction_v1(&watches, &calls)?
+                }
                 Item::Clock { expired_keys_max } => {
                     let limit = usize::from(expired_keys_max);
                     expired_keys += applying.keyspace.delete_expired(limit)?;
@@ -226,6 +267,7 @@ pub fn apply_batch_observed(
                     Reply::OK
                 }
             });
+            progress.running.set(None);
             let item = replies.len() - 1;
             applying.counted_later[later..].iter_mut().for_each(|later| later.item = item);
         }
@@ -249,6 +291,7 @@ pub fn apply_batch_observed(
         expired_fields,
         changes,
         names_cluster,
+        changes_skips,
         filled,
         swapped,
         published,
@@ -284,7 +327,7 @@ impl Next {
                 Item::Transaction { calls, .. } => {
                     calls.iter().for_each(|call| self.add(call, spec_of(call), keyspace));
                 }
-                Item::Clock { .. } | Item::Head | Item::Cluster(_) | Item::RealTime { .. } => {}
+                _ => {}
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
             self.items.push(NextItem { level, script_seed, item, spec });
@@ -318,210 +361,54 @@ fn spec_of(call: &Call) -> Option<&'static Spec> {
     table::find_call(&call.args)
 }
 
+fn unknown(call: &Call) -> ApplyError {
+    ApplyError::UnknownCommand(String::from_utf8_lossy(&call.args[0]).into_owned())
+}
+
 /// An entry that is being applied.
 struct Applying<'a> {
     keyspace: Keyspace<'a>,
     on_script: &'a dyn Fn(Option<LuaCall>),
-    /// Each command can be undone, not only transactions that need it anyway.
-    in_parts: bool,
     wanted: Replies,
-    /// What the reads of all its transactions may cost yet; counted only where replies are wanted.
-    room: Allowance,
-    /// The item's.
+    /// The level of the running item.
     level: u8,
-    /// What the results of its items of a bounded level come to; the same on every node.
-    results: usize,
-    /// The reply at hand, in its transaction.
+    /// The position of the running command in its transaction.
     part: usize,
     counted_later: Vec<CountedLater>,
-}
-
-/// What became of a call.
-enum Ran {
-    Replied(Reply),
-    /// It was not run: the results of the entry would be too large. So many bytes are its own.
-    TooLarge(usize),
-    /// It answered an error after a change, which is to be undone.
-    HalfDone,
+    /// What the finished items held, including those that were rolled back.
+    held_bytes: u64,
+    /// Used below cluster version 2 only.
+    shared: SharedBudget,
 }
 
 impl Applying<'_> {
-    fn command(&mut self, call: &Call, spec: Option<&'static Spec>) -> Result<Reply, ApplyError> {
-        self.part = 0;
-        if self.in_parts {
-            self.keyspace.begin_part();
-        }
-        let ran = self.run(call, spec, &mut Allowance::UNLIMITED.to_owned())?;
-        match ran {
-            Ran::HalfDone => self.keyspace.undo_part(),
-            _ if self.in_parts => self.keyspace.keep_part(),
-            _ => {}
-        }
-        Ok(match ran {
-            Ran::Replied(reply) => reply,
-            Ran::TooLarge(_) => Reply::error(TRY_LATER),
-            Ran::HalfDone => Reply::error(HALF_DONE),
-        })
+    fn is_entry_full(&self) -> bool {
+        self.held_bytes >= ENTRY_BYTES_MAX || self.keyspace.steps() >= ENTRY_STEPS_MAX
     }
 
-    /// All commands or, when a watched key has changed, an assertion answers an error, the results are too
-    /// large or a command is half done, none. Any other command that fails does not keep the others from being run.
-    fn transaction(&mut self, watches: &[Watch], calls: &[Call]) -> Result<Reply, ApplyError> {
+    /// Whether every watched key still has the version that WATCH saw.
+    fn watches_hold(&mut self, watches: &[Watch]) -> Result<bool, StoreError> {
         for watch in watches {
             self.keyspace.select(watch.db);
-            let found =
-                self.keyspace.view().version(&watch.key).map_err(ReadError::of_unlimited)?;
-            if found != watch.version {
-                return Ok(Reply::NullArray);
+            let found = self.keyspace.view().version(&watch.key);
+            if found.map_err(ReadError::of_unlimited)? != watch.version {
+                return Ok(false);
             }
         }
-        let bounded = self.level >= LEVEL_BOUNDED;
-        let undoable = bounded || self.in_parts || calls.iter().any(asserts);
-        if undoable {
-            self.keyspace.begin_part();
-        }
-        let mut room = Allowance {
-            steps: self.room.steps.min(TRANSACTION_STEPS_MAX),
-            reply_bytes: self.room.reply_bytes.min(TRANSACTION_REPLY_BYTES_MAX),
-        };
-        let (before, results) = (room, self.results);
-        let later = self.counted_later.len();
-        let mut replies = Vec::with_capacity(calls.len());
-        let mut refusal = None;
-        for call in calls {
-            self.part = replies.len();
-            if bounded && !replies.is_empty() {
-                // Two databases may change places, and then a key of one must not have the version
-                // that the other's has.
-                self.keyspace.next_item();
-            }
-            match self.run(call, spec_of(call), &mut room)? {
-                Ran::Replied(reply) if asserts(call) && self.undoes(&reply) => {
-                    refusal = Some(reply);
-                    break;
-                }
-                Ran::Replied(reply) => replies.push(reply),
-                Ran::TooLarge(bytes) => {
-                    let own = self.results - results + bytes;
-                    let alone = own > RESULTS_MAX - ENTRY_CHARGE_MAX;
-                    refusal = Some(Reply::error(if alone { TOO_LARGE } else { TRY_LATER }));
-                    break;
-                }
-                Ran::HalfDone => {
-                    refusal = Some(Reply::error(HALF_DONE));
-                    break;
-                }
-            }
-        }
-        self.room.steps -= before.steps - room.steps;
-        self.room.reply_bytes -= before.reply_bytes - room.reply_bytes;
-        if let Some(refusal) = refusal {
-            self.keyspace.undo_part();
-            self.counted_later.truncate(later);
-            return Ok(refusal);
-        }
-        if undoable {
-            self.keyspace.keep_part();
-        }
-        Ok(Reply::Array(replies))
+        Ok(true)
     }
 
-    /// Whether an assertion that answers this undoes its transaction.
-    fn undoes(&self, reply: &Reply) -> bool {
-        match reply {
-            Reply::Error(text) => {
-                self.level >= LEVEL_BOUNDED || text.split(' ').next() == Some(ASSERT_FAILED)
-            }
-            _ => false,
-        }
-    }
-
-    fn run(
-        &mut self,
-        call: &Call,
-        spec: Option<&'static Spec>,
-        room: &mut Allowance,
-    ) -> Result<Ran, ApplyError> {
-        let name = &call.args[0];
-        let unknown = || ApplyError::UnknownCommand(String::from_utf8_lossy(name).into_owned());
-        let spec = spec.ok_or_else(unknown)?;
-        if let Err(reply) = spec.check_arity(&call.args) {
-            return Ok(Ran::Replied(reply));
-        }
-        let keyspace = &mut self.keyspace;
-        keyspace.select(call.db);
-        match spec.kind {
-            Kind::Write { apply, .. } => {
-                if self.level >= LEVEL_BOUNDED {
-                    let view = keyspace.view();
-                    let bytes =
-                        of_values(spec, &call.args, &view).map_err(ReadError::of_unlimited)?;
-                    if self.results + bytes > RESULTS_MAX {
-                        return Ok(Ran::TooLarge(bytes));
-                    }
-                    self.results += bytes;
-                }
-                if let Some(script) = LuaCall::of(spec, &call.args) {
-                    (self.on_script)(Some(script));
-                    let reply = apply(keyspace, &call.args);
-                    (self.on_script)(None);
-                    let reply = reply?;
-                    // Known only now, so it is what comes next that is refused.
-                    self.results += reply.memory_bytes() + keyspace.take_script_bytes() as usize;
-                    // An error is a result like any other. Whether its commands are half done is checked one by one.
-                    return Ok(Ran::Replied(reply));
-                }
-                let changes = keyspace.changes();
-                let reply = apply(keyspace, &call.args)?;
-                if let Some(removal) = keyspace.take_replies_later() {
-                    // The item is filled in by who counts them.
-                    self.counted_later.push(CountedLater { item: 0, part: self.part, removal });
-                }
-                match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {
-                    false => Ok(Ran::Replied(reply)),
-                    true if self.in_parts => Ok(Ran::HalfDone),
-                    true => Err(ApplyError::HalfDone(spec.name)),
-                }
-            }
-            // It decides what becomes of its transaction, so it must be the same everywhere.
-            Kind::Read(read) if spec.is_assertion() => {
-                let mut allowance = Allowance::UNLIMITED;
-                if self.level >= LEVEL_BOUNDED {
-                    allowance.steps = ASSERTION_STEPS_MAX;
-                }
-                let view = keyspace.view().allowing(allowance);
-                Ok(Ran::Replied(read(&view, &call.args)?))
-            }
-            Kind::Read(_) if self.wanted == Replies::Unwanted => Ok(Ran::Replied(Reply::Null)),
-            Kind::Read(read) => {
-                keyspace.note_read(spec.keys_of(&call.args));
-                let view = keyspace.view().allowing(*room);
-                let reply = run_read(read, &view, &call.args)?;
-                *room = view.left();
-                Ok(Ran::Replied(reply))
-            }
-            Kind::Connection(command) => {
-                keyspace.publish(command.message(&call.args).ok_or_else(unknown)?);
-                Ok(Ran::Replied(NOT_COUNTED))
-            }
-        }
+    /// Frees a reply that no client waits for.
+    fn if_wanted(&self, reply: Reply) -> Reply {
+        if self.wanted == Replies::Wanted { reply } else { Reply::Null }
     }
 }
 
 /// What PUBLISH answers in the log: who has subscribed is no part of the state.
 pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
 
-const TRY_LATER: &str =
-    "TRYAGAIN the results of all that was proposed together are too large; nothing was done";
-const TOO_LARGE: &str =
-    "ERR the results of the transaction come to more than 512 MiB; nothing was done";
-
 pub(super) const HALF_DONE: &str =
     "ERR a fault of this server: the command failed half way; all of it was undone";
-
-fn asserts(call: &Call) -> bool {
-    spec_of(call).is_some_and(Spec::is_assertion)
-}
 
 #[cfg(test)]
 pub(crate) mod tests;

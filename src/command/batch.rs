@@ -13,6 +13,7 @@
 //!   7 cluster:     string, a `ClusterRecord`
 //!   8 real time:   by how much the log's clock is ahead of it, in ms: i64
 //!   9 seed:        u64 for its scripts, then an item of kind 1 or 2; behind the level, if there is one
+//!  10 confirm skips: digest u64; from cluster version 2 on
 //! arguments:   number, then as many strings; the first is the command's name
 //! string:      number of bytes, then the bytes
 //! ```
@@ -41,6 +42,7 @@ const SHORT_CLOCK: u8 = 6;
 const CLUSTER: u8 = 7;
 const REAL_TIME: u8 = 8;
 const SEED: u8 = 9;
+const CONFIRM_SKIPS: u8 = 10;
 
 /// Expired keys that a clock item deletes, unless it says fewer.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
@@ -98,6 +100,12 @@ pub enum Item {
     RealTime {
         /// In ms; negative: behind.
         ahead_ms: i64,
+    },
+    /// The commands that a majority skipped after a panic stay skipped. It also requests a snapshot, so that later
+    /// replays do not meet them again.
+    ConfirmSkips {
+        /// See [`crate::keyspace::Skipped::digest`].
+        digest: u64,
     },
 }
 
@@ -189,6 +197,12 @@ pub fn encode_cluster(out: &mut BytesMut, record: &ClusterRecord) {
 pub fn encode_real_time(out: &mut BytesMut, ahead_ms: i64) {
     out.put_u8(REAL_TIME);
     out.put_i64(ahead_ms);
+}
+
+/// Appends an [`Item::ConfirmSkips`].
+pub fn encode_confirm_skips(out: &mut BytesMut, digest: u64) {
+    out.put_u8(CONFIRM_SKIPS);
+    out.put_u64(digest);
 }
 
 /// Makes a batch of `count` items, encoded in `items` one after the other. `stamp_ms` is the
@@ -337,9 +351,21 @@ impl Items {
                 let cut = BatchError::Damaged("cut short in a span");
                 Item::RealTime { ahead_ms: ahead_ms.map_err(|_| cut)? }
             }
+            CONFIRM_SKIPS => {
+                let cut = |_| BatchError::Damaged("cut short in a digest");
+                Item::ConfirmSkips { digest: self.rest.try_get_u64().map_err(cut)? }
+            }
             other => return Err(BatchError::UnknownKind(other)),
         };
         Ok(Some(item))
+    }
+
+    /// Returns the encoded items that follow the first `count`.
+    pub fn skip(mut self, count: u32) -> Result<Bytes, BatchError> {
+        for _ in 0..count {
+            self.next_item()?;
+        }
+        Ok(self.rest)
     }
 
     fn watch(&mut self) -> Result<Watch, BatchError> {
@@ -445,6 +471,7 @@ mod tests {
                 Item::Head => encode_head(&mut out),
                 Item::Cluster(record) => encode_cluster(&mut out, record),
                 Item::RealTime { ahead_ms } => encode_real_time(&mut out, *ahead_ms),
+                Item::ConfirmSkips { digest } => encode_confirm_skips(&mut out, *digest),
             }
         }
         seal(7, 9, items.len() as u32, &[out])
@@ -469,6 +496,7 @@ mod tests {
             Just(Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX }),
             (0..EXPIRED_PER_CLOCK_MAX).prop_map(|max| Item::Clock { expired_keys_max: max }),
             Just(Item::Head),
+            any::<u64>().prop_map(|digest| Item::ConfirmSkips { digest }),
             any::<i64>().prop_map(|ahead_ms| Item::RealTime { ahead_ms }),
             (0..=CLUSTER_VERSION, any::<u128>(), vec(any::<String>(), 0..7)).prop_map(
                 |(version, identity, members)| {

@@ -1,10 +1,8 @@
-//! Upper bounds for the results of commands, which limit the memory that one entry can take.
+//! Estimates of the size of commands' results, and the limits of cluster versions 0 and 1.
 //!
-//! A few bytes can ask for a value of 16 MiB, and all results of an entry are in memory together.
-//! What a command's result depends on is stated in its row, see [`super::spec::Cost`].
-//! Where a result depends on the values that are there, the master looks at them before it
-//! proposes: that decides how much is gathered into an entry, and may be wrong. What must not fail
-//! is decided when the entry is applied, by the same measure, see [`RESULTS_MAX`].
+//! A few bytes can ask for a value of 16 MiB. The master estimates each command's result from its
+//! [`super::spec::Cost`] and closes an entry when the estimates are large. An estimate may be wrong: from cluster
+//! version 2 on, the budgets in `apply.rs` decide. Older versions enforce the limits below (`apply/version_1.rs`).
 
 use bytes::Bytes;
 

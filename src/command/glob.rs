@@ -5,6 +5,12 @@
 /// matches nothing; so it is in Redis, which would call itself too deeply.
 const STARS_MAX: usize = 1000;
 
+/// Returns the steps of a budget that [`matches()`] takes at most.
+pub fn steps(pattern: &[u8], text: &[u8]) -> u64 {
+    const COMPARISONS_OF_STEP: u64 = 1024;
+    (pattern.len() as u64).saturating_mul(text.len() as u64) / COMPARISONS_OF_STEP
+}
+
 /// Whether the whole of `text` matches.
 ///
 /// Only the last `*` met is ever tried again, so the time is at most pattern times text.

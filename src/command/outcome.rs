@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use super::limits::read_exceeded;
 use crate::keyspace::{Allowance, Exceeded, Keyspace, ReadError, View};
 use crate::store::StoreError;
 
@@ -60,7 +61,7 @@ pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
     match outcome {
         Ok(reply) | Err(Failure::Refused(reply)) => Ok(reply),
         Err(Failure::Store(error)) => Err(error),
-        Err(Failure::Exceeded(what)) => Ok(exceeded(what)),
+        Err(Failure::Exceeded(what)) => Ok(read_exceeded(what)),
     }
 }
 
@@ -73,21 +74,8 @@ pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreE
 /// Takes a reply off what its view allowed before; the error for that if it is too large.
 pub fn within_allowance(reply: Reply, view: &View, before: Allowance) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
-        Err(ReadError::Exceeded(what)) => Ok(exceeded(what)),
+        Err(ReadError::Exceeded(what)) => Ok(read_exceeded(what)),
         Err(ReadError::Store(error)) => Err(error),
         Ok(()) => Ok(reply),
     }
-}
-
-/// What a client hears when its read costs too much.
-fn exceeded(what: Exceeded) -> Reply {
-    Reply::error(match what {
-        Exceeded::Steps => {
-            "ERR too much to look at; a transaction that writes may look at about 100000 keys"
-        }
-        Exceeded::ReplyBytes => {
-            "ERR the reply is too large; the limit is 512 MiB, and 64 MiB for all replies of a \
-             transaction that writes"
-        }
-    })
 }

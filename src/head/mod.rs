@@ -26,9 +26,9 @@ pub use format::VERSION;
 pub use reader::{HeadReader, HeadRows, ReadAt};
 pub use writer::{HeadSummary, HeadWriter};
 
-/// A row with its value takes at most this many bytes: the limit of key plus value, 16 MiB, and
-/// ample room for what the keyspace adds.
-pub const ROW_BYTES_MAX: usize = 20 << 20;
+/// The largest row with its value that the format's 32-bit lengths can hold, with space for compression overhead.
+/// The keyspace allows far less, but cluster version 1 had no such guard, and every row that exists must be written.
+pub const ROW_BYTES_MAX: usize = 3 << 30;
 
 /// A head cannot be written or read.
 #[derive(Debug, thiserror::Error)]

@@ -47,17 +47,17 @@ pub enum ReadError {
 }
 
 impl ReadError {
-    /// For a view that allows everything.
+    /// For a view that only the budget of the running item limits.
     pub fn of_unlimited(self) -> StoreError {
         match self {
             ReadError::Store(error) => error,
-            ReadError::Exceeded(what) => panic!("{what:?}: more than everything"),
+            ReadError::Exceeded(_) => StoreError::OverBudget,
         }
     }
 }
 
 /// Bytes of a value that count as one step.
-const STEP_BYTES: usize = 8 << 10;
+pub(super) const STEP_BYTES: usize = 8 << 10;
 
 /// Looking at a row with such a value.
 pub(super) fn steps_of(value: &[u8]) -> u64 {

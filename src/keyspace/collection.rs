@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::allowance::STEP_BYTES;
 use super::elements::{FIELDS, SCORE_BYTES, form_of, score_bytes, score_of, scored, split_scored};
 use super::header::is_past;
 use super::{EventClass, Header, Keyspace, Stored, Type, V2};
@@ -106,6 +107,12 @@ impl Collection<'_, '_> {
     ) -> Result<Option<Found>, StoreError> {
         let rows = &self.keyspace.rows;
         let changed = self.trees[tree].change(form, seek, action, rows, &mut self.cache)?;
+        if self.keyspace.is_at_least(super::V2) {
+            // Changed nodes stay in the cache until `finish`, where the budget cannot see them.
+            rows.budget.spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
+            rows.budget.reserve(self.cache.bytes() as u64);
+            rows.budget.check()?;
+        }
         self.changed |= changed.any();
         self.bytes = self.bytes.saturating_add_signed(changed.bytes);
         let still_counted = changed.elements < 0 && plants(Bug::RemovedStillCounted);

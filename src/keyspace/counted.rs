@@ -1,12 +1,11 @@
-//! Counts the work of an entry, which scripts are charged for. Only rows that are there count, so all nodes come to the
-//! same number.
-
-use std::cell::Cell;
+//! The rows of an entry, with every read and write charged to the budget. Only rows that exist count, so all nodes
+//! arrive at the same numbers.
 
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::allowance::steps_of;
+use super::budget::Budget;
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// Shorter values are bounded by the arguments and steps that it takes to write them.
@@ -36,24 +35,27 @@ impl Held {
 pub(super) struct Counted<'a> {
     /// For views, which count by themselves.
     pub uncounted: &'a mut dyn RowsMut,
-    pub steps: Cell<u64>,
+    pub budget: Budget,
     /// Only while a script runs.
     pub held: Option<Held>,
 }
 
 impl Counted<'_> {
     fn count(&self, value: &[u8]) {
-        self.steps.update(|steps| steps + steps_of(value));
+        self.budget.spend(steps_of(value));
     }
 }
 
 impl Rows for Counted<'_> {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.uncounted.get(row).inspect(|value| self.count(value.as_deref().unwrap_or_default()))
+        let value = self.uncounted.get(row)?;
+        self.count(value.as_deref().unwrap_or_default());
+        self.budget.check().map(|()| value)
     }
 
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
         self.count(&[]);
+        self.budget.check()?;
         self.uncounted.peek(row, look)
     }
 
@@ -66,20 +68,23 @@ impl Rows for Counted<'_> {
     ) -> Result<(), StoreError> {
         self.uncounted.scan(first, end, reverse, &mut |row, value| {
             self.count(value);
-            visit(row, value)
-        })
+            self.budget.exceeded().is_none() && visit(row, value)
+        })?;
+        self.budget.check()
     }
 }
 
 impl RowsMut for Counted<'_> {
     fn put(&mut self, row: &[u8], value: Bytes) {
         self.count(&value);
+        self.budget.write_row(row, Some(value.len()));
         self.held.iter_mut().for_each(|held| held.set(row, value.len()));
         self.uncounted.put(row, value);
     }
 
     fn delete(&mut self, row: &[u8]) {
         self.count(&[]);
+        self.budget.write_row(row, None);
         if let Some(held) = &mut self.held {
             held.set(row, 0);
             held.deletions += 1;

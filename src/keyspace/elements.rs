@@ -150,6 +150,7 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     /// The value of a field. A member of a set has an empty one.
     pub fn get(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
+        self.view().spend_from_v2(steps_of(name))?;
         match self.first().find(name)? {
             Some(found) if self.shows(name)? => Ok(Some(found.value)),
             _ => Ok(None),
@@ -158,10 +159,16 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     /// The score of a member of a sorted set.
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, ReadError> {
+        self.view().spend_from_v2(steps_of(member))?;
         if self.content.trees.len() > 1 {
             let found = self.tree(1, FIELDS).find(member)?;
             return Ok(found.and_then(|found| score_of(&found.value)));
         }
+        let root = &self.content.trees[0];
+        if root.level == 0 && memchr::memmem::find(&root.node, member).is_none() {
+            return Ok(None);
+        }
+        self.view().spend_from_v2(self.count / ELEMENTS_OF_STEP)?;
         let mut score = None;
         self.first().scan(0, false, &mut |found| {
             if found.name.get(SCORE_BYTES..) == Some(member) {

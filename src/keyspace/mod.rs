@@ -6,6 +6,7 @@
 //! |---|---|---|---|
 //! | 0 | `M` | | [`Meta`]: the log's clock, the databases and their counts |
 //! | 0 | `C` | | [`ClusterRecord`]: who belongs to the cluster |
+//! | 0 | `P` | | [`Skipped`]: commands that panicked here, see `skipped.rs` |
 //! | 0 | `G` | maybe a number | Nodes of collections that are gone, see `dead.rs` |
 //! | 0 | `S` | SHA1 | a script |
 //! | 0 | `N` | | which events subscribers are told of, see `notifying.rs` |
@@ -34,6 +35,7 @@
 //! Everything here depends on rows and arguments only, so it is the same on every node.
 
 mod allowance;
+mod budget;
 mod bulk_load;
 mod bulk_removal;
 mod changed;
@@ -50,11 +52,13 @@ mod lifetimes;
 mod meta;
 mod notifying;
 mod publishing;
+mod random;
 mod range;
 mod removals;
 mod removing;
 mod script_limits;
 mod scripts;
+mod skipped;
 mod streams;
 pub mod tree;
 mod verify;
@@ -62,6 +66,7 @@ mod view;
 mod writer;
 
 pub use allowance::{Allowance, Exceeded, ReadError};
+pub use budget::{Budget, ITEM_BYTES_MAX, ITEM_STEPS_MAX, Limit, ROW_BYTES_MAX};
 pub use bulk_load::HashField;
 pub use changed::{Changed, Touched};
 pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2};
@@ -73,11 +78,13 @@ pub use lifetimes::mean_lifetime_ms;
 pub use meta::{DATABASES, Database, LogClock, Meta, earliest_deadline};
 pub use notifying::{EventClass, EventClasses, KeyEvent};
 pub use publishing::{ChannelMessage, Published};
+pub use random::Random;
 pub use range::{KeyRange, after_prefix, next_key};
 pub use removals::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};
 pub use removing::Removed;
 pub use script_limits::ScriptLimits;
 pub use scripts::script_count;
+pub use skipped::Skipped;
 pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
     StreamState,

@@ -21,6 +21,11 @@ impl ChannelMessage {
         let (channel, payload) = (Bytes::copy_from_slice(channel), Bytes::copy_from_slice(payload));
         ChannelMessage { sharded, channel, payload }
     }
+
+    /// Returns about how much memory the message takes. The number is the same on every node.
+    fn memory_bytes(&self) -> u64 {
+        (64 + self.channel.len() + self.payload.len()) as u64
+    }
 }
 
 /// What an entry has for subscribers.
@@ -35,6 +40,7 @@ pub enum Published {
 impl Keyspace<'_> {
     /// Publishes once the entry is applied, unless its part is undone.
     pub fn publish(&mut self, message: ChannelMessage) {
+        self.budget().hold(message.memory_bytes());
         self.published.push(Published::Message(message));
     }
 

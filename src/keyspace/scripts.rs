@@ -90,14 +90,18 @@ impl Keyspace<'_> {
         let (database, counters) =
             (self.database, (self.version, self.collections, self.expired_fields));
         let touched = self.touching.changed.keys.len();
+        let (checkpoint, written) =
+            (self.rows.budget.checkpoint(), self.rows.budget.suspend_rows());
         self.begin_part();
         self.rows.held = Some(Held::default());
         let result = run(self);
         self.rows.held = None;
+        self.rows.budget.resume_rows(written, result.is_ok());
         if result.is_ok() {
             self.keep_part();
         } else {
             self.undo_part();
+            self.rows.budget.restore(&checkpoint);
             self.touching.changed.keys.truncate(touched);
             (self.version, self.collections, self.expired_fields) = counters;
         }
@@ -108,7 +112,7 @@ impl Keyspace<'_> {
     /// The work of the entry so far, in steps of an [`super::Allowance`]. What a script that may write adds to it is
     /// the same on every node.
     pub fn steps(&self) -> u64 {
-        self.rows.steps.get()
+        self.rows.budget.steps()
     }
 
     /// Of the long values that the running script has written, each as it is now: a short command can make one.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 
 use super::allowance::{Allowance, Exceeded, ReadError, steps_of};
+use super::budget::Budget;
 use super::changed::ReadBytes;
 use super::header::is_past;
 use super::meta::{Database, LogClock, Meta};
@@ -13,7 +14,7 @@ use super::removals::{Removal, hider};
 use super::scripts::ScriptState;
 use super::{
     CLUSTER_VERSION, ChannelMessage, ClusterRecord, Header, KeyRange, PREFIX_BYTES, Stored,
-    TAG_KEY, Version, prefix, with_key_row,
+    TAG_KEY, V2, Version, prefix, with_key_row,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, StoreError};
@@ -45,8 +46,8 @@ pub struct View<'a> {
     removals: Vec<Removal>,
     due: Cell<bool>,
     left: Cell<Allowance>,
-    /// Within an entry: see [`super::Keyspace::steps`].
-    spent: Option<&'a Cell<u64>>,
+    /// Within an entry: its budget.
+    budget: Option<&'a Budget>,
     /// The reader shall do no more.
     stop: Option<&'a AtomicBool>,
     exceeded: Cell<Option<Exceeded>>,
@@ -102,7 +103,7 @@ impl<'a> View<'a> {
             removals,
             due,
             left,
-            spent: None,
+            budget: None,
             stop,
             exceeded,
             hits,
@@ -128,6 +129,7 @@ impl<'a> View<'a> {
         };
         (other.latest, other.stop) = (self.latest, self.stop);
         other.cluster_version = self.cluster_version;
+        other.budget = self.item_budget();
         other.allow(self.left());
         let result = read(&other);
         self.allow(other.left());
@@ -177,12 +179,26 @@ impl<'a> View<'a> {
     pub fn spend(&self, steps: u64) -> Result<(), ReadError> {
         let left = self.left.get();
         let stopped = self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
-        let Some(steps) = left.steps.checked_sub(steps).filter(|_| !stopped) else {
+        let Some(steps_left) = left.steps.checked_sub(steps).filter(|_| !stopped) else {
             return Err(self.exceed(Exceeded::Steps));
         };
-        self.spent.inspect(|spent| spent.update(|spent| spent + (left.steps - steps)));
-        self.left.set(Allowance { steps, ..left });
+        self.left.set(Allowance { steps: steps_left, ..left });
+        if let Some(budget) = self.budget {
+            budget.spend(steps);
+            budget.check()?;
+        }
         Ok(())
+    }
+
+    /// Like [`View::spend`], for work that cluster version 1 does not count.
+    pub fn spend_from_v2(&self, steps: u64) -> Result<(), ReadError> {
+        if self.is_at_least(V2) { self.spend(steps) } else { Ok(()) }
+    }
+
+    /// Returns the budget of the log item that reads this view, from cluster version 2 on. Such a read decides whether
+    /// its item is rolled back, so it must cost the same on every node.
+    pub fn item_budget(&self) -> Option<&'a Budget> {
+        self.budget.filter(|_| self.is_at_least(V2))
     }
 
     /// Takes a part of a reply, so many bytes of a string, off what is left.
@@ -231,9 +247,10 @@ impl<'a> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
 
-    /// The same, which adds the steps that it takes to these.
-    pub(super) fn counting(self, spent: &'a Cell<u64>) -> View<'a> {
-        View { spent: Some(spent), ..self }
+    /// Returns the view with its steps charged to the budget, and its results limited to what the budget can hold.
+    pub(super) fn charging(self, budget: &'a Budget) -> View<'a> {
+        self.allow(Allowance { reply_bytes: budget.bytes_left(), ..self.left() });
+        View { budget: Some(budget), ..self }
     }
 
     /// From now on anything random is derived from this.

@@ -1,9 +1,8 @@
 //! Changing the keyspace, as one log entry does.
 
-use std::cell::Cell;
-
 use bytes::{Bytes, BytesMut};
 
+use super::budget::Budget;
 use super::changed::Touching;
 use super::counted::Counted;
 use super::dead::Dead;
@@ -104,7 +103,7 @@ impl<'a> Keyspace<'a> {
         let (cluster_version, room, collections) = (0, BytesMut::new(), 0);
         let dead_before = meta.dead;
         Ok(Keyspace {
-            rows: Counted { uncounted: rows, steps: Cell::new(0), held: None },
+            rows: Counted { uncounted: rows, budget: Budget::default(), held: None },
             meta,
             database,
             version,
@@ -287,7 +286,29 @@ impl<'a> Keyspace<'a> {
             .up_to(self.is_at_least(V1).then_some(self.version))
             .in_cluster_version(self.cluster_version)
             .among(&self.meta, &self.removals)
-            .counting(&self.rows.steps)
+            .charging(&self.rows.budget)
+    }
+
+    /// Returns the budget that all reads and writes of the entry are charged to.
+    pub fn budget(&self) -> &Budget {
+        &self.rows.budget
+    }
+
+    /// Starts a client's command or transaction: a part that can be undone, with a budget of its own.
+    pub fn begin_item(&mut self) {
+        self.rows.budget.begin_item();
+        self.begin_part();
+    }
+
+    /// Keeps or undoes what was done since [`Keyspace::begin_item`]. Returns the bytes that the item held.
+    pub fn end_item(&mut self, keep: bool) -> u64 {
+        if keep {
+            self.keep_part();
+        } else {
+            self.undo_part();
+            self.replies_later = None;
+        }
+        self.rows.budget.end_item()
     }
 
     /// The key, if it is there. The row of one that is expired or hidden is deleted.

@@ -4,19 +4,23 @@
 //! heartbeats nor the log.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Buf;
 use parking_lot::Mutex;
 
-use super::environment::{Answers, Applied, ApplyJob, InstalledHead, News, OnNews, Waiter};
+use super::environment::{
+    Answers, Applied, ApplyJob, InstalledHead, News, OnNews, Submission, Waiter,
+};
 use super::heads::{HeadDirectory, HeadFileError};
 use super::keepers::Keepers;
 use super::message::HeadName;
+use super::refusal::Refusal;
+use super::{deferred, panics};
 use crate::command::apply::{
-    ApplyError, CountedLater, Effects, Mode, Replies, apply_batch_observed,
+    ApplyError, CountedLater, Effects, Mode, Progress, Replies, apply_batch_observed,
 };
-use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published};
+use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped};
 use crate::paxos::{Entry, Position, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{FrozenView, Rows, RowsMut, Store, StoreError};
@@ -44,6 +48,7 @@ pub struct AppliedCounts {
     expired_keys: AtomicU64,
     changes: AtomicU64,
     events: Mutex<EventClasses>,
+    is_unconfirmed: AtomicBool,
 }
 
 impl AppliedCounts {
@@ -55,6 +60,11 @@ impl AppliedCounts {
     /// Changes made to keys otherwise.
     pub fn changes(&self) -> u64 {
         self.changes.load(Ordering::Relaxed)
+    }
+
+    /// Whether the visible state may lack a command that other nodes applied. It becomes true before that state does.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed.load(Ordering::SeqCst)
     }
 
     /// Which events subscribers are told of now.
@@ -80,15 +90,18 @@ pub struct Applier {
     /// Events up to here are old: whoever subscribed when they happened has lost this node since.
     /// An entry of a later ballot is new at any index: it has replaced the end of the log.
     old: Position,
+    deferred: Vec<Submission>,
 }
 
 impl Applier {
     /// `applied` is where the store is.
     pub fn new(store: Store, applied: Applied) -> Applier {
+        let is_unconfirmed = AtomicBool::new(applied.skipped.is_some());
         Applier {
             store,
             applied,
-            counts: Arc::default(),
+            deferred: Vec::new(),
+            counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
             on_news: None,
             events_at_first: EventClasses::NONE,
@@ -151,16 +164,22 @@ impl Applier {
         self.applied
     }
 
+    /// Returns the submissions that must be proposed again, as [`super::Input::Deferred`].
+    pub fn take_deferred(&mut self) -> Vec<Submission> {
+        std::mem::take(&mut self.deferred)
+    }
+
     /// An entry that deleted expired keys took so long.
     pub fn note_expiry(&mut self, us: u64) {
         self.applied.expiry_us += us;
     }
 
-    /// The present state, which is that after the entry at `position`.
-    pub fn freeze(&self, position: Position) -> Frozen {
+    /// The present state, which is that after the entry at `position`; `None` while it is unconfirmed.
+    pub fn freeze(&self, position: Position) -> Option<Frozen> {
         let Applied { index, stamp_ms, changes, .. } = self.applied;
         assert_eq!(index, position.index, "the store is at another entry");
-        Frozen { position, stamp_ms, changes, view: self.store.freeze() }
+        let frozen = || Frozen { position, stamp_ms, changes, view: self.store.freeze() };
+        self.applied.skipped.is_none().then(frozen)
     }
 
     /// Checks a fetched head and replaces the store's state by it. `None`: it is damaged, or the
@@ -187,7 +206,9 @@ impl Applier {
             expiry_us: self.applied.expiry_us,
             changes: self.applied.changes,
             cluster: self.read_cluster()?,
+            skipped: Skipped::read(&self.store.read())?,
         };
+        self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         self.read_events()?;
         heads.note_saved(self.applied.changes);
         self.tell(News::Changed(Changed::ALL, Keepers::default()));
@@ -202,7 +223,7 @@ impl Applier {
     /// The node must stop.
     pub fn apply(&mut self, job: ApplyJob) -> Result<Vec<Frozen>, ApplyError> {
         let mut frozen = Vec::new();
-        for (entry, waiters) in job.entries {
+        for (entry, mut waiters) in job.entries {
             if entry.index <= self.applied.index {
                 continue; // A head brought the store further than the job knew.
             }
@@ -210,6 +231,16 @@ impl Applier {
             let wanted = wanted(&waiters);
             let keepers = keepers(&waiters);
             let mut effects = self.apply_entry(&entry, wanted, keepers.keep_reads())?;
+            if self.applied.skipped.is_some() {
+                // Nothing of an unconfirmed state may leave the node.
+                waiters.iter_mut().for_each(|waiter| waiter.answer(Err(Refusal::Uncertain)));
+                continue;
+            }
+            if effects.changes_skips {
+                // The entries since the first skip have not notified any session.
+                (effects.changed, effects.swapped, effects.removal_ended) =
+                    (Changed::ALL, true, true);
+            }
             let head_requested = effects.head_requested;
             if effects.removal_ended {
                 self.tell(News::RemovalEnded);
@@ -231,7 +262,10 @@ impl Applier {
                 self.tell(News::Published(published));
             }
             let filled = std::mem::take(&mut effects.filled);
-            let then = move || answer(effects, waiters);
+            let answers = self.distribute(effects, waiters);
+            let then = move || {
+                answers.into_iter().for_each(|(mut waiter, answers)| waiter.answer(Ok(answers)));
+            };
             match &self.on_news {
                 Some(on_news) if !filled.is_empty() => {
                     on_news(News::Filled(filled, Box::new(then)))
@@ -239,7 +273,7 @@ impl Applier {
                 _ => then(),
             }
             if head_requested {
-                frozen.push(self.freeze(entry.position()));
+                frozen.extend(self.freeze(entry.position()));
             }
         }
         Ok(frozen)
@@ -251,20 +285,65 @@ impl Applier {
         wanted: Replies,
         notes_reads: bool,
     ) -> Result<Effects, ApplyError> {
-        let mode = self.mode(wanted, notes_reads);
-        let mut rows = self.store.entry();
-        let effects = match self.run(entry, &mut rows, mode) {
-            Err(error @ ApplyError::HalfDone(_)) => {
-                tracing::error!(index = %entry.index, "{error}; it is undone, as on all nodes");
-                drop(rows);
-                rows = self.store.entry();
-                self.run(entry, &mut rows, Mode { in_parts: true, ..mode })?
+        let (mut mode, mut progress) = (self.mode(wanted, notes_reads), Progress::default());
+        // Each failed attempt is dropped whole, and changes how the next one runs.
+        let (rows, effects) = loop {
+            let mut rows = self.store.entry();
+            match panics::contain(|| self.run(entry, &mut rows, mode, &progress)) {
+                Ok(Err(error @ ApplyError::HalfDone(_))) if !mode.in_parts => {
+                    tracing::error!(index = %entry.index, "{error}; it is undone, as on all nodes");
+                    mode.in_parts = true;
+                }
+                Ok(effects) => break (rows, effects?),
+                Err(_) => {
+                    let item = progress.running.take().filter(|it| !progress.skipped.contains(it));
+                    let item = item.ok_or(ApplyError::Panicked(entry.index.0))?;
+                    tracing::error!(
+                        index = %entry.index, item,
+                        "a command panicked and is skipped; this node serves no client until the cluster has \
+                         confirmed its state. Please report this bug"
+                    );
+                    self.tell(News::Script(None));
+                    progress.skipped.push(item);
+                }
             }
-            effects => effects?,
         };
+        if effects.changes_skips && !plants(Bug::SkipNotConfirmed) {
+            self.applied.skipped = Skipped::read(&rows)?;
+            self.counts.is_unconfirmed.store(true, Ordering::SeqCst);
+        }
         rows.commit(entry.index.0);
+        if effects.changes_skips {
+            self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
+        }
         self.note(entry, &effects)?;
         Ok(effects)
+    }
+
+    /// Gives each waiter its part of an entry's replies. A waiter with deferred items is not returned.
+    fn distribute(&mut self, effects: Effects, waiters: Vec<Waiter>) -> Vec<(Waiter, Answers)> {
+        let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
+        let Effects { mut replies, counted_later, .. } = effects;
+        if plants(Bug::RepliesSwapped) {
+            replies.reverse();
+        }
+        let (mut replies, mut counted_later) =
+            (replies.into_iter(), counted_later.into_iter().peekable());
+        let (mut first, mut complete) = (0, Vec::with_capacity(waiters.len()));
+        for waiter in waiters {
+            let count = waiter.count as usize;
+            let part: Vec<Reply> = replies.by_ref().take(count).collect();
+            let mut answers = Answers { replies: part, counted_later: Vec::new(), time_ms };
+            while let Some(later) = counted_later.next_if(|later| later.item < first + count) {
+                answers.counted_later.push(CountedLater { item: later.item - first, ..later });
+            }
+            first += count;
+            match answers.replies.len() == count {
+                true => complete.push((waiter, answers)),
+                false => self.deferred.extend(deferred::remainder(waiter, answers)),
+            }
+        }
+        complete
     }
 
     fn mode(&self, replies: Replies, notes_reads: bool) -> Mode {
@@ -278,11 +357,19 @@ impl Applier {
         entry: &Entry,
         rows: &mut dyn RowsMut,
         mode: Mode,
+        progress: &Progress,
     ) -> Result<Effects, ApplyError> {
         match &entry.value {
             Value::Batch(batch) => {
                 let on_script = |call| self.tell(News::Script(call));
-                return apply_batch_observed(entry.index.0, batch, rows, mode, &on_script);
+                return apply_batch_observed(
+                    entry.index.0,
+                    batch,
+                    rows,
+                    mode,
+                    &on_script,
+                    progress,
+                );
             }
             Value::Establish { members } => change_members(rows, |known| {
                 known.resize(known.len().max(members.len()), 0);
@@ -308,6 +395,7 @@ impl Applier {
             expired_fields: 0,
             changes: 0,
             names_cluster: false,
+            changes_skips: false,
             filled: Vec::new(),
             swapped: false,
             published: Vec::new(),
@@ -333,6 +421,7 @@ impl Applier {
             expiry_us: self.applied.expiry_us,
             changes: self.applied.changes + effects.changes,
             cluster,
+            skipped: self.applied.skipped,
         };
         self.counts.expired_keys.store(self.applied.expired_keys, Ordering::Relaxed);
         self.counts.changes.store(self.applied.changes, Ordering::Relaxed);
@@ -381,29 +470,6 @@ fn change_members(
     let value: Vec<u8> = lives.iter().flat_map(|life| life.to_be_bytes()).collect();
     rows.put(&MEMBERS_ROW, value.into());
     Ok(())
-}
-
-/// Hands each waiter its part of an entry's replies.
-fn answer(effects: Effects, waiters: Vec<Waiter>) {
-    let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
-    let Effects { mut replies, counted_later, .. } = effects;
-    if plants(Bug::RepliesSwapped) {
-        replies.reverse();
-    }
-    let (mut replies, mut counted_later) =
-        (replies.into_iter(), counted_later.into_iter().peekable());
-    let mut first = 0;
-    for mut waiter in waiters {
-        let count = waiter.count as usize;
-        let part: Vec<Reply> = replies.by_ref().take(count).collect();
-        assert_eq!(part.len(), count, "an entry with fewer replies than items");
-        let mut answers = Answers { replies: part, counted_later: Vec::new(), time_ms };
-        while let Some(later) = counted_later.next_if(|later| later.item < first + count) {
-            answers.counted_later.push(CountedLater { item: later.item - first, ..later });
-        }
-        waiter.answer(Ok(answers));
-        first += count;
-    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //! heartbeats nor the log.
 
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::applier::Applier;
 use super::environment::{Applied, ApplyJob, Input};
@@ -25,7 +25,10 @@ pub(super) fn run(mut applier: Applier, common: &Common) {
                 StoreJob::Apply(job) => apply(&mut applier, job, common),
                 StoreJob::Install(name) => install(&mut applier, name, common),
                 StoreJob::Freeze(position) => {
-                    common.frozen.replace(applier.freeze(position));
+                    match applier.freeze(position) {
+                        Some(frozen) => common.frozen.replace(frozen),
+                        None => common.inbox.push(Input::HeadFailed(position.index)),
+                    }
                     Ok(())
                 }
             };
@@ -50,14 +53,26 @@ fn apply(applier: &mut Applier, job: ApplyJob, common: &Common) -> Result<(), St
             // One that waits would keep its layers in memory, and be thrown away unread.
             common.frozen.replace(frozen);
         }
+        for submission in applier.take_deferred() {
+            common.inbox.push(Input::Deferred(submission));
+        }
+        wait_for_memory(common);
     }
     let applied = Input::Applied(applier.applied());
-    match common.applied_is_awaited.load(Ordering::SeqCst) {
+    match common.applied_is_awaited.load(Ordering::SeqCst) || applier.applied().skipped.is_some() {
         true => common.inbox.push(applied),
         // The driver takes it when it steps anyway: to wake it for each entry costs a system call.
         false => common.inbox.push_quietly(applied),
     }
     Ok(())
+}
+
+/// Waits until the store has flushed enough for the next entry. The driver checks the same before it hands entries
+/// over, but a few bytes of log can write hundreds of megabytes, and it hands over many entries at once.
+fn wait_for_memory(common: &Common) {
+    while common.store.undrained().is_overfull() && !common.stopping.load(Ordering::SeqCst) {
+        std::thread::sleep(Duration::from_millis(2));
+    }
 }
 
 fn install(applier: &mut Applier, name: HeadName, common: &Common) -> Result<(), String> {

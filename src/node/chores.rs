@@ -109,6 +109,7 @@ pub(super) fn run_head(common: &Common) {
 
 pub(super) fn run_housekeeping(preparer: &SegmentPreparer, place: &DiskPlace, common: &Common) {
     let (mut appended, mut since, mut is_scarce) = (0, Instant::now(), true);
+    let mut was_log_full = false;
     while !common.stopping.load(Ordering::SeqCst) {
         if std::mem::replace(&mut appended, preparer.appended()) != appended {
             since = Instant::now();
@@ -140,6 +141,10 @@ pub(super) fn run_housekeeping(preparer: &SegmentPreparer, place: &DiskPlace, co
             };
             tracing::warn!(free_bytes, reserve_bytes, undrained_bytes, lacks_segment, "{text}");
             common.inbox.push(Input::DiskNearlyFull(full));
+        }
+        let is_log_full = lacks_segment && preparer.is_nearly_used();
+        if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
+            common.inbox.push(Input::LogFull(is_log_full));
         }
         if worked {
             continue;

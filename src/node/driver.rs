@@ -8,13 +8,15 @@
 mod dispatching;
 mod proposing;
 mod publishing;
+mod skipping;
 mod versions;
 
 use std::sync::Arc;
 
+use self::skipping::Skipping;
 use super::catch_up::CatchUpState;
 use super::clock_entries::ClockEntries;
-use super::environment::{Applied, Environment, Input, ReadPurpose};
+use super::environment::{Applied, Environment, Input, ReadPurpose, Submission};
 use super::handover::{HandOver, HandOverState};
 use super::head_plan::{HeadPlan, HeadSize};
 use super::head_requests::HeadRequests;
@@ -25,6 +27,7 @@ use super::stamp::StampClock;
 use super::status::{Role, Status};
 use super::version_gate::{MemberVersions, VersionGate, VersionSettings};
 use super::wall_clocks::{SLEWED_MS_MAX, WallClocks};
+use crate::command::deleting;
 use crate::paxos::{
     Ballot, Event, Incarnation, Index, Message, NodeId, Rank, Recovered, Replica, Settings,
 };
@@ -107,6 +110,8 @@ pub struct Driver {
     pub(super) catch_up: CatchUpState,
     pub(super) head_requests: HeadRequests,
     pub(super) disk_nearly_full: bool,
+    skipping: Skipping,
+    log_full: bool,
     stopping_since_us: Option<u64>,
     handed_over: bool,
     pub(super) hand_over: Option<HandOver>,
@@ -186,7 +191,9 @@ impl Driver {
             heads: HeadPlan::new(start.heads, start.head_every_bytes, start.log_bytes_since_head),
             catch_up: CatchUpState::default(),
             head_requests: HeadRequests::default(),
+            skipping: Skipping::default(),
             disk_nearly_full: false,
+            log_full: false,
             stopping_since_us: None,
             handed_over: false,
             hand_over: None,
@@ -216,7 +223,8 @@ impl Driver {
         }
         self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
         let to_apply = self.replica.chosen().0.saturating_sub(self.applied.index.0);
-        self.replica.set_catching_up(to_apply > STANDS_WITHIN_ENTRIES);
+        self.replica
+            .set_catching_up(to_apply > STANDS_WITHIN_ENTRIES || self.yields_to_confirmed_nodes());
         if environment.stood_still() {
             self.replica.distrust_lease(self.now_us);
         }
@@ -234,6 +242,7 @@ impl Driver {
         // Before anything is stamped: after a pause the clock may have much to make up for.
         self.keep_time(environment);
         self.track_versions(environment);
+        self.settle_skips(environment);
         self.propose(environment);
         self.dispatch(environment);
         self.go_on_handing_over(environment);
@@ -318,10 +327,10 @@ impl Driver {
             Input::Message { from, incarnation, message } => {
                 self.take_message(from, incarnation, message, environment);
             }
-            Input::Submission(submission) => match self.refusal_of_updates() {
-                Some(refusal) => (submission.respond)(Err(refusal)),
-                None => self.proposals.enqueue(submission),
-            },
+            Input::Submission(submission) => self.take_submission(submission),
+            Input::Deferred(submission) => {
+                self.take_submission(Submission { read_at_us: now_us, ..submission });
+            }
             Input::Saved(id) => self.replica.saved(now_us, id),
             Input::Read(ReadPurpose::Replica(request), entries) => {
                 self.replica.entries_read(now_us, request, entries);
@@ -349,15 +358,32 @@ impl Driver {
             Input::HeadChunkKept { name, kept_bytes, size_bytes } => {
                 self.take_chunk_kept(name, kept_bytes, size_bytes, environment);
             }
-            Input::HeadInstalled(installed) => self.take_head_installed(installed),
+            Input::HeadInstalled(installed) => {
+                // Only a confirmed state is ever written as a snapshot.
+                self.applied.skipped.take_if(|_| installed.is_some());
+                self.take_head_installed(installed);
+            }
             Input::Collapsed(base) => self.replica.collapse(base.min(self.replica.chosen())),
             Input::DiskNearlyFull(full) => self.disk_nearly_full = full,
+            Input::LogFull(full) => self.log_full = full,
+            Input::SkipFailedCommands => self.skipping.confirms_any = true,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
             Input::WriteHead => self.heads.want(self.replica.is_leader()),
             Input::RaiseVersion(version) => self.version_gate.request(version),
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),
             Input::AskForMastership { force } => self.ask_for_mastership(force, environment),
+        }
+    }
+
+    /// Queues a submission or refuses it. A nearly full disk still takes commands that only delete.
+    fn take_submission(&mut self, submission: Submission) {
+        let only_deletes =
+            || !self.log_full && deleting::only_deletes(submission.items.clone(), submission.count);
+        match self.refusal_of_updates() {
+            Some(Refusal::Misconf(_)) if only_deletes() => self.proposals.enqueue(submission),
+            Some(refusal) => (submission.respond)(Err(refusal)),
+            None => self.proposals.enqueue(submission),
         }
     }
 
@@ -394,6 +420,12 @@ impl Driver {
             NodeMessage::AskForMastership { ballot } => self.asked_for_mastership(from, ballot),
             NodeMessage::WallClock { ahead_ms } => {
                 self.wall_clocks.hear(from, ahead_ms, self.now_us);
+            }
+            NodeMessage::Skipped { digest, index } => {
+                self.on_skipped(from, digest, index, environment);
+            }
+            NodeMessage::SkipsRejected { snapshot } => {
+                self.on_skips_rejected(from, snapshot, environment);
             }
             // They go to the server.
             NodeMessage::Publish { .. } | NodeMessage::Received { .. } => {}

@@ -16,7 +16,7 @@ use super::refusal::Refusal;
 use super::status::Status;
 use crate::command::apply::CountedLater;
 use crate::command::scripting::LuaCall;
-use crate::keyspace::{Changed, Filled, Identity, Published};
+use crate::keyspace::{Changed, Filled, Identity, Published, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
 /// What a submission is answered that was applied.
@@ -89,6 +89,8 @@ impl std::fmt::Debug for Submission {
 pub struct Waiter {
     /// How many of the replies.
     pub count: u32,
+    /// The encoded items, in case some of them are deferred.
+    pub items: Bytes,
     /// Who of them keep values of their own.
     pub keepers: Keepers,
     /// `None`: it has been answered already, or nobody asked.
@@ -171,6 +173,8 @@ pub enum Input {
     },
     /// A client wants something in the log.
     Submission(Submission),
+    /// The items of a submission that did not fit in their entry's budget.
+    Deferred(Submission),
     /// This save, and each before it, is on disk.
     Saved(SaveId),
     /// Entries came from the log; empty: they are not there.
@@ -204,6 +208,10 @@ pub enum Input {
     Collapsed(Index),
     /// Disk space is short, or is not any more.
     DiskNearlyFull(bool),
+    /// Whether the log is about to run out of space, so that even deletions must be refused.
+    LogFull(bool),
+    /// The operator allows this node to confirm the skipping of commands that may have been acknowledged.
+    SkipFailedCommands,
     /// Stop in order: hand over what is led.
     Stop,
     /// Hand over what is led, and go on as a replica.
@@ -257,6 +265,8 @@ pub struct Applied {
     pub ahead_ms: i64,
     /// Which cluster this is, and what all of its nodes understand; `None`: no entry has said so.
     pub cluster: Option<(Identity, u16)>,
+    /// The state is unconfirmed: it lacks commands that panicked here (`driver/skipping.rs`).
+    pub skipped: Option<Skipped>,
 }
 
 /// The world around a driver. No call blocks.

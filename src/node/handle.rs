@@ -104,6 +104,9 @@ impl Handle {
     /// Whether this node is master, its lease holds at this moment, and a view at `view_index` is
     /// of this mastership. To be asked after reading and before replying.
     pub fn serves(&self, view_index: u64) -> Result<(), Refusal> {
+        if self.counts.is_unconfirmed() {
+            return Err(Refusal::UNCONFIRMED);
+        }
         // A lease that ended while we looked at the clock counts as ended.
         let until_us = self.published.serving_until_us.load(Ordering::SeqCst);
         if self.boot_us() < until_us || (until_us > 0 && plants(Bug::LeaseEndIgnored)) {
@@ -163,6 +166,11 @@ impl Handle {
     /// Asks the master to raise the cluster version to this one now.
     pub fn raise_version(&self, version: u16) {
         self.inbox.push(Input::RaiseVersion(version));
+    }
+
+    /// See [`Input::SkipFailedCommands`].
+    pub fn skip_failed_commands(&self) {
+        self.inbox.push(Input::SkipFailedCommands);
     }
 
     /// Asks for a planned handover of the mastership.

@@ -32,6 +32,14 @@ impl Keepers {
         self.0.extend(others.0.iter().map(moved));
     }
 
+    /// Returns the same for the items that follow the first `count`.
+    pub fn without_first(&self, count: u32) -> Keepers {
+        let moved = |(items, keeper): &(Range<u32>, Keeper)| {
+            (items.start.saturating_sub(count)..items.end - count, *keeper)
+        };
+        Keepers(self.0.iter().filter(|(items, _)| items.end > count).map(moved).collect())
+    }
+
     /// Who proposed an item.
     pub fn of(&self, item: u32) -> Option<Keeper> {
         let at = self.0.partition_point(|(items, _)| items.end <= item);

@@ -63,6 +63,18 @@ pub enum NodeMessage {
         /// Once for each subscription.
         receivers: u64,
     },
+    /// To the leader: the sender skipped commands after a panic (`driver/skipping.rs`).
+    Skipped {
+        /// Identifies the skipped commands.
+        digest: u64,
+        /// The last entry that the sender has started to apply.
+        index: paxos::Index,
+    },
+    /// From the leader: the receiver's state is wrong, and must be replaced by a snapshot.
+    SkipsRejected {
+        /// The leader's newest snapshot, if it is ahead of the receiver.
+        snapshot: Option<HeadName>,
+    },
 }
 
 /// Names one head: heads of one index have one hash on all nodes.

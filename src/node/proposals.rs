@@ -106,7 +106,12 @@ impl Proposals {
             count += submission.count;
             deadline_us = deadline_us.min(self.deadline_us(&submission));
             let Submission { keepers, respond, .. } = submission;
-            waiters.push(Waiter { count: submission.count, keepers, respond: Some(respond) });
+            waiters.push(Waiter {
+                count: submission.count,
+                items: submission.items.clone(),
+                keepers,
+                respond: Some(respond),
+            });
             items.push(submission.items);
         }
         self.queue_bytes -= bytes;

@@ -194,6 +194,7 @@ pub fn open(
         expiry_us: 0,
         changes: 0,
         cluster: cluster.as_ref().map(|record| (record.identity, record.version)),
+        skipped: crate::keyspace::Skipped::read(&store.read())?,
     };
     let chosen = found.chosen.max(applied.index);
     take_over_members(&mut found.state, &lives, incarnation, &settings.paxos);

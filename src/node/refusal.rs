@@ -21,3 +21,9 @@ pub enum Refusal {
     /// Proposed, and nobody knows whether it will be chosen.
     Uncertain,
 }
+
+impl Refusal {
+    /// The node skipped a command after a panic, and does not know yet whether the other nodes did.
+    pub const UNCONFIRMED: Refusal =
+        Refusal::TryAgain("this node is recovering from an internal error in a command");
+}

@@ -22,6 +22,13 @@ impl Replica {
         }
     }
 
+    /// Steps down without nominating a successor.
+    pub fn resign(&mut self, reason: &'static str) {
+        if self.is_leader() {
+            self.step_down(reason);
+        }
+    }
+
     /// Steps down in favour of that replica.
     pub fn hand_over_to(&mut self, heir: NodeId, reason: &'static str) {
         let Role::Leader(leading) = &self.role else { return };

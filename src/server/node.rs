@@ -348,6 +348,7 @@ impl Backend for NodeBackend {
 
     fn follows(&self) -> Result<(), Refusal> {
         match self.handle.status() {
+            Some(_) if self.handle.counts().is_unconfirmed() => Err(Refusal::Loading),
             Some(status) if !self.is_leaderless(&status) => Ok(()),
             _ => Err(Refusal::Loading),
         }

@@ -28,6 +28,9 @@ pub enum StoreError {
     /// The whole state is being replaced, or was replaced since this view was taken.
     #[error("the store is being replaced by a head")]
     Replaced,
+    /// The item that is being applied exceeded its budget. It is rolled back, and the node continues.
+    #[error("the command exceeded its budget")]
+    OverBudget,
 }
 
 /// A consistent, readable view of all rows.

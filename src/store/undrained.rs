@@ -23,6 +23,12 @@ impl Undrained {
     pub fn is_full(&self) -> bool {
         self.memory_bytes > self.memory_bytes_max
     }
+
+    /// Whether the bound is exceeded by more than the ordinary entries that are already on their way can add.
+    pub fn is_overfull(&self) -> bool {
+        const IN_FLIGHT_BYTES: usize = 64 << 20;
+        self.memory_bytes > self.memory_bytes_max.saturating_add(IN_FLIGHT_BYTES)
+    }
 }
 
 #[derive(Default)]

@@ -142,6 +142,12 @@ impl SegmentPreparer {
     }
 
     /// Of the segment in use so much is gone that a disk without room for the next one has to be told of.
+    /// Whether less than an eighth of the segment in use is free.
+    pub fn is_nearly_used(&self) -> bool {
+        let Shared { active_end, active_bytes, .. } = &*self.shared;
+        active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 8 * 7
+    }
+
     fn is_half_full(&self) -> bool {
         let Shared { active_end, active_bytes, .. } = &*self.shared;
         active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 2

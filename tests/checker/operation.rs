@@ -374,6 +374,18 @@ fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     all
 }
 
+/// Commands that use up their entry's budget, so that later items are deferred, and then hit a limit, so that their
+/// transaction is rolled back. Below cluster version 2 the transaction is applied, and they leave nothing behind.
+fn over_limits() -> [Vec<Bytes>; 4] {
+    let key = || text("t");
+    [
+        call("SETRANGE", [key(), text(1 << 20), text("x")]),
+        call("EXISTS", std::iter::repeat_n(key(), 8000)),
+        call("SETRANGE", [key(), text(16 << 20), text("x")]),
+        call("DEL", [key()]),
+    ]
+}
+
 fn guarded(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     let mut all = vec![call("MULTI", [])];
     all.extend(calls);
@@ -396,6 +408,9 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
             one(scripts::get_both(op, &[list_key(keys.0), list_key(keys.1)]))
         }
         Kind::AppendBoth { keys } => transaction([append(keys.0), append(keys.1)]),
+        Kind::ReadAppend { keys } if op.is_multiple_of(8) => {
+            transaction([get(keys.0), append(keys.1)].into_iter().chain(over_limits()))
+        }
         Kind::ReadAppend { keys } => transaction([get(keys.0), append(keys.1)]),
         Kind::Get { key } => one(get(*key)),
         // Only a master answers it.
@@ -503,6 +518,10 @@ pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
             break;
         }
     }
+    if let (Kind::ReadAppend { .. }, Reply::Array(replies)) = (kind, &mut last) {
+        // Any further replies are those of `over_limits`.
+        replies.truncate(2);
+    }
     let Reply::Error(error) = &last else { return Heard::Reply(last) };
     let mut words = error.split(' ');
     match words.next() {
@@ -510,6 +529,9 @@ pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
         Some("EXECABORT") => Heard::Refused { master: None },
         Some("MOVED") => Heard::Refused { master: words.nth(1).map(str::to_owned) },
         Some(word) if REFUSALS.contains(&word) => Heard::Refused { master: None },
+        _ if error.starts_with("ERR the transaction was rolled back") => {
+            Heard::Refused { master: None }
+        }
         _ if scripts::was_not_loaded(error) => Heard::Refused { master: None },
         _ => Heard::Reply(last),
     }

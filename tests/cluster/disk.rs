@@ -75,6 +75,7 @@ fn a_full_disk_is_announced_and_reads_go_on() {
     let master = cluster.master();
     load.stop().check(&cluster);
 
+    cluster.call(master, &["RPUSH", "list", "a", "b", "c"]).expect("an answer");
     let value = "v".repeat(16 << 10);
     let mut number = 0;
     let refused = eventually("updates are refused", || {
@@ -96,6 +97,18 @@ fn a_full_disk_is_announced_and_reads_go_on() {
     }
     let answer = cluster.call(master, &["EXISTS", &format!("fill:{number}")]).expect("an answer");
     assert_eq!(answer, Reply::Integer(0), "a refused write is not there");
+    for (command, deleted) in [("DEL", 1), ("UNLINK", 2)] {
+        let answer = cluster.call(master, &[command, &format!("fill:{deleted}")]);
+        assert_eq!(answer.expect("an answer"), Reply::Integer(1), "{command}");
+    }
+    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("connects");
+    let mut call =
+        |line: &str| client.call(&line.split(' ').collect::<Vec<_>>()).expect("an answer");
+    assert_eq!([call("MULTI"), call("LTRIM list 1 1")], [Reply::OK, Reply::QUEUED]);
+    assert_eq!([call("XTRIM stream MAXLEN 0"), call("LLEN list")], [Reply::QUEUED, Reply::QUEUED]);
+    assert_eq!(call("EXEC"), Reply::Array(vec![Reply::OK, Reply::Integer(0), Reply::Integer(1)]));
+    assert!(matches!(call("RPUSH list d"), Reply::Error(text) if text.starts_with("MISCONF ")));
+    assert_eq!([call("FLUSHALL"), call("DBSIZE")], [Reply::OK, Reply::Integer(0)]);
 
     std::fs::remove_file(&ballast).expect("it can be removed");
     eventually("updates are taken again", || {

@@ -17,7 +17,7 @@ const VERSION_1: &str = "cluster-version-1-fjall";
 const VERSION_1_STATE: (u64, &str) = (58, "cfd7fe57dea35cb0");
 
 /// A running cluster of one node with this data.
-fn open(fixture: &str, engine: &'static str) -> Cluster {
+pub fn open(fixture: &str, engine: &'static str) -> Cluster {
     start(unpack(fixture), engine, "")
 }
 

@@ -251,6 +251,14 @@ impl Cluster {
         self.spawn(seat, command);
     }
 
+    /// Starts a node with one more flag.
+    pub fn start_node_with_flag(&mut self, seat: usize, flag: &str) {
+        let log = std::fs::File::options().append(true).open(&self.nodes[seat].log);
+        let mut command = self.serve(seat);
+        command.arg(flag).stdout(Stdio::null()).stderr(log.expect("it has run before"));
+        self.spawn(seat, command);
+    }
+
     fn spawn(&mut self, seat: usize, mut command: Command) {
         let node = &mut self.nodes[seat];
         assert!(node.process.is_none(), "{} runs already", node.name);

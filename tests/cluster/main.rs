@@ -7,6 +7,7 @@
 mod addresses;
 mod belonging;
 mod blocking;
+mod budgets;
 mod catch_up;
 mod clocks;
 mod commands;
@@ -25,6 +26,7 @@ mod load;
 mod monitors;
 mod output;
 mod overload;
+mod panics;
 mod publishing;
 mod quorum;
 mod ranges;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use arakoon::command::batch;
+use arakoon::keyspace::V1;
 use arakoon::node::Keepers;
 use arakoon::server::Submission;
 use bytes::{Bytes, BytesMut};
@@ -100,12 +101,6 @@ fn small_writes_with_large_results_do_not_share_an_entry() {
     let (submissions, _) = client.send((0..10).map(setrange).collect());
     let counts: Vec<u32> = submissions.iter().map(|submission| submission.count).collect();
     assert_eq!(counts, [5, 5]);
-    assert_eq!(client.ask(&[b"MULTI"]), Reply::OK);
-    for place in 0..33 {
-        let reply = client.ask(&[b"RENAME", b"k0", b"k1"]);
-        assert_eq!(is_error(&reply, "536870912"), place == 32, "{reply:?}");
-    }
-    assert!(is_error(&client.ask(&[b"EXEC"]), "EXECABORT"));
 }
 
 #[test]
@@ -140,8 +135,9 @@ fn small_writes_of_small_values_share_an_entry() {
 }
 
 #[test]
-fn results_that_are_too_large_together_are_refused_when_applied() {
+fn version_1_refuses_results_that_are_too_large_together() {
     let mut client = Client::new();
+    client.node.set_version(V1);
     client.ask(&[b"SETRANGE", b"a", b"16000000", b"x"]);
     let mut items = BytesMut::new();
     for to in 0..50 {
@@ -158,8 +154,9 @@ fn results_that_are_too_large_together_are_refused_when_applied() {
 
 /// What another client's update, still on its way, makes large is in nobody's view.
 #[test]
-fn short_updates_of_a_value_that_became_long_are_bounded() {
+fn version_1_bounds_short_updates_of_a_value_that_became_long() {
     let mut client = Client::new();
+    client.node.set_version(V1);
     for lines in [
         ["GETEX a", "GETEX a"],
         ["SET a x NX GET", "SET a x NX GET"],
@@ -292,7 +289,7 @@ fn only_the_read_that_exceeds_its_allowance_fails() {
     let Some(Reply::Array(replies)) = replies.pop() else { panic!("EXEC answers an array") };
     let small = Reply::bulk("1");
     assert_eq!((&replies[0], &replies[2]), (&small, &small));
-    assert!(is_error(&replies[1], "the reply is too large"), "{:?}", replies[1]);
+    assert!(is_error(&replies[1], "the result is too large"), "{:?}", replies[1]);
     assert_eq!(replies[3], Reply::Array(vec![Reply::bulk("large"), Reply::bulk("small")]));
 }
 

@@ -268,11 +268,14 @@ impl World {
         }
     }
 
-    /// Refusals come within the promised time by the node's clock, unless it stood still.
+    /// Refusals come within the promised time of the request or the node's last progress, unless it stood still.
     fn check_bound(&mut self, node: usize, ticket: &Ticket, outcome: &Option<Outcome>) {
         let machine = &self.machines[node];
         let paused = machine.paused_lately_us >= ticket.asked_at_us;
-        let took_us = machine.clock.now_us(self.now_us).saturating_sub(ticket.read_at_us);
+        let took_us = machine
+            .clock
+            .now_us(self.now_us)
+            .saturating_sub(ticket.read_at_us.max(machine.progress.1));
         // A tick is at most 10 ms; execution comes on top.
         let limit_us = match outcome {
             Some(Err(_)) => self.plan.answer_within_us() + 12_000,

@@ -86,11 +86,17 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    pub fn new(node: usize, seats: usize, store: Store, seed: u64) -> Sessions {
+    pub fn new(
+        node: usize,
+        seats: usize,
+        store: Store,
+        counts: Arc<arakoon::node::applier::AppliedCounts>,
+        seed: u64,
+    ) -> Sessions {
         let clock_us = Arc::new(AtomicU64::new(0));
         let clock = clock_us.clone();
         let clock = Arc::new(move || clock.load(Ordering::SeqCst));
-        let handle = Handle::new(Arc::default(), store, clock);
+        let handle = Handle::new(Arc::default(), store, clock).with_counts(counts);
         let fatal = Arc::new(Mutex::new(None));
         let failed = fatal.clone();
         let fail = Arc::new(move |why: &str| {

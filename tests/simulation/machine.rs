@@ -107,6 +107,8 @@ pub struct Machine {
     /// Where its store spills layers.
     spill_directory: Option<PathBuf>,
     pub paused_lately_us: u64,
+    /// The chosen and applied indexes, and when they last advanced or nothing was unchosen, by the node's clock.
+    pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
     pub above: Incarnation,
     /// The state that a power cut would leave.
     pub durable: DurableState,
@@ -192,6 +194,7 @@ impl Machine {
             slow_until_us: 0,
             spill_directory: None,
             paused_lately_us: 0,
+            progress: Default::default(),
             above: Incarnation(0),
             durable: DurableState::default(),
             damaged: false,
@@ -251,7 +254,7 @@ impl Machine {
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start);
         let status = driver.status().clone();
-        let sessions = Sessions::new(self.node, plan.seats, store.clone(), seed);
+        let sessions = Sessions::new(self.node, plan.seats, store.clone(), applier.counts(), seed);
         let shared = sessions.shared();
         applier.tell_news(Arc::new(move |news| shared.tell(news)));
         self.process = Some(Process {

@@ -10,6 +10,7 @@ mod faults;
 mod final_state;
 mod machine;
 mod node_work;
+mod panics;
 mod plan;
 #[cfg(feature = "planted-bugs")]
 mod planted;

@@ -207,11 +207,13 @@ impl World {
         match work {
             ApplyWork::Job(job) => self.apply(node, job),
             ApplyWork::Install(name) => self.install(node, name),
-            ApplyWork::Freeze(position) => {
-                let frozen = process.applier.freeze(position);
-                process.heading.push_back(HeadWork::Write(Box::new(frozen)));
-                self.begin_head(node);
-            }
+            ApplyWork::Freeze(position) => match process.applier.freeze(position) {
+                Some(frozen) => {
+                    process.heading.push_back(HeadWork::Write(Box::new(frozen)));
+                    self.begin_head(node);
+                }
+                None => self.input(node, Input::HeadFailed(position.index)),
+            },
         }
         // What a failed store leaves unanswered, its process takes with it.
         self.ending = self.process(node).is_some_and(|process| process.failed.is_some());
@@ -232,11 +234,13 @@ impl World {
             return self.fail(node, error);
         }
         let apply_us_max = self.plan.apply_us_max;
+        self.plant_panics(node, entry.index);
         let Some(process) = self.process(node) else { return };
         let before = process.applier.applied();
         let new = entry.index > before.index;
         let job = ApplyJob { entries: vec![(entry.clone(), waiters)] };
         let frozen = process.applier.apply(job);
+        crate::panics::set_panics(false);
         let frozen = match frozen {
             Ok(frozen) => frozen,
             Err(error) => return self.fail(node, error.to_string()),
@@ -245,7 +249,7 @@ impl World {
             // Now quick, now slow.
             process.applier.note_expiry(entry.index.0 % 4 * apply_us_max);
         }
-        let applied = process.applier.applied();
+        let (applied, deferred) = (process.applier.applied(), process.applier.take_deferred());
         for frozen in frozen {
             // One that waits is not written any more: only the newest matters.
             process.heading.retain(|work| !matches!(work, HeadWork::Write(_)));
@@ -258,6 +262,7 @@ impl World {
         }
         self.acknowledge(node, &entry);
         self.input(node, Input::Applied(applied));
+        deferred.into_iter().for_each(|submission| self.input(node, Input::Deferred(submission)));
     }
 
     /// Every node applies the same at one index.

@@ -6,6 +6,7 @@
 use fastrand::Rng;
 
 use crate::checker::Workload;
+use crate::panics::Panics;
 
 /// What can be done to a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -150,6 +151,7 @@ pub struct Plan {
     pub upgrades: bool,
     /// How long the nodes must agree on a higher cluster version before it is taken.
     pub raise_after_us: u64,
+    pub panics: Panics,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -210,6 +212,8 @@ impl Plan {
             spills: rng.u8(..4) == 0,
             upgrades: seed % 7 == 6,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
+            // The old program does not survive a panic.
+            panics: if seed % 7 == 6 { Panics::Nowhere } else { Panics::of_seed(seed) },
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

@@ -15,7 +15,7 @@ use crate::runner::run;
 /// Seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 800;
 
-const BUGS: [Bug; 62] = [
+const BUGS: &[Bug] = &[
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
     Bug::ScriptPassesGate,
@@ -78,6 +78,9 @@ const BUGS: [Bug; 62] = [
     Bug::ScriptOrderOfNode,
     Bug::ScriptSeedOfNode,
     Bug::ScriptRoundingOfNode,
+    Bug::LimitKeepsWrites,
+    Bug::DeferredAndRefused,
+    Bug::SkipNotConfirmed,
 ];
 
 /// The plan of a seed in which the circumstances of a bug are frequent.
@@ -92,6 +95,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     // The rarest is found in the runs that it was found in.
     plan.ingests = bug == Bug::IndexBehindRows;
     plan.upgrades = false;
+    plan.panics = crate::panics::Panics::Nowhere;
     let mut plan = match bug {
         // A node is rolled back during the wait for the raise, and is still down when the wait ends.
         Bug::GateTrustsClosedLink => {
@@ -101,6 +105,10 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::GateIgnoresLearner | Bug::ScriptPassesGate | Bug::OldNodeTakesNewHead => {
             Plan { upgrades: true, kept_entries_max: 0, ..plan }
         }
+        Bug::LimitKeepsWrites | Bug::DeferredAndRefused => {
+            Plan { clients: 10, think_us: 3_000, ..plan }
+        }
+        Bug::SkipNotConfirmed => Plan { panics: crate::panics::Panics::OnFirstNode, ..plan },
         Bug::WipedNodeVotes | Bug::LifeReused => {
             plan.restart_us_max = 20_000;
             plan.at_least(Fault::Wipe, 1.0).at_least(Fault::Partition, 1.0)
@@ -275,7 +283,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
 
 /// The plan of a seed for the bug of that name.
 pub fn of(seed: u64, name: &str) -> Plan {
-    let bug = BUGS.into_iter().find(|bug| format!("{bug:?}") == name);
+    let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
     plan(seed, bug.unwrap_or_else(|| panic!("no bug is called {name}")))
 }
 
@@ -311,7 +319,7 @@ fn search(bug: Bug) -> Option<(u64, Violation)> {
 fn planted_bugs_are_found() {
     let wanted = std::env::var("ARAKOON_BUG").ok();
     let chosen = |bug: &Bug| wanted.as_ref().is_none_or(|name| *name == format!("{bug:?}"));
-    let bugs: VecDeque<Bug> = BUGS.into_iter().filter(chosen).collect();
+    let bugs: VecDeque<Bug> = BUGS.iter().copied().filter(chosen).collect();
     assert!(!bugs.is_empty(), "no bug is called {wanted:?}");
     std::panic::set_hook(Box::new(|_| ())); // An assertion in the node is a way to be found.
     let (left, missed) = (Mutex::new(bugs), Mutex::new(Vec::new()));

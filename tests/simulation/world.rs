@@ -165,6 +165,10 @@ pub struct World {
     pub ending: bool,
     pub healed: bool,
     pub upgrade: Option<Upgrade>,
+    /// No later entry panics.
+    pub panics_until: arakoon::paxos::Index,
+    /// Commands have panicked on all nodes, so the operator will allow skipping them.
+    pub operator_skips: bool,
     pub trace: Trace,
     pub violation: Option<Violation>,
     /// By index, ballot and hash of what any node applied there.
@@ -225,6 +229,8 @@ impl World {
             ending: false,
             healed: false,
             upgrade: None,
+            panics_until: Default::default(),
+            operator_skips: false,
             trace: Trace::new(),
             violation: None,
             applied: Vec::new(),
@@ -492,6 +498,7 @@ impl World {
 
     pub fn step(&mut self, node: usize) {
         let peer_versions = self.peer_versions(node);
+        self.permit_skips(node);
         let now_us = self.now_us;
         let machine = &mut self.machines[node];
         let (clock_us, wall_ms) = (machine.clock.now_us(now_us), machine.wall_ms(now_us));
@@ -518,6 +525,10 @@ impl World {
         }
         self.held += u64::from(held && process.driver.status().queued > 0);
         let status = process.driver.status().clone();
+        let indexes = (status.chosen, status.applied);
+        if indexes != machine.progress.0 || status.chosen == status.last {
+            machine.progress = (indexes, clock_us);
+        }
         let leads = process.driver.replica().is_leader();
         let keeps_time = process.driver.keeps_time();
         let elected = leads && process.led != status.ballot;

@@ -109,7 +109,7 @@ mod tests {
         }
         let config = Config::parse(Path::new("c.toml"), &text).expect("a right config");
         let seat = config.seat(own).expect("one of them");
-        ServeOptions { config, seat, alone: false }
+        ServeOptions { config, seat, alone: false, skip_failed_commands: false }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::command::batch::{
     encode_transaction, seal,
 };
 use crate::command::spec::access::OVERWRITE;
-use crate::command::spec::{Cost, Group, KeySpec, More};
+use crate::command::spec::{Cost, Group, KeySpec, Kind, More};
 use crate::keyspace::Version;
 use crate::store::Rows;
 

@@ -56,7 +56,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes the keys from one to another, all at one moment, and answers how many.",
         complexity: "O(N), N: the keys; others are not held up",
         more: More {
-            behaviours: &[Behaviour::Scans, Behaviour::AnswersLater],
+            behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::AnswersLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             ..More::NONE
         },
@@ -74,7 +74,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes the keys that begin with these bytes, all at one moment; answers how many.",
         complexity: "O(N), N: the keys; others are not held up",
         more: More {
-            behaviours: &[Behaviour::Scans, Behaviour::AnswersLater],
+            behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::AnswersLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             ..More::NONE
         },

@@ -1,5 +1,6 @@
 //! What commands on collections have in common.
 
+pub mod excluded;
 pub mod pages;
 pub mod random;
 
@@ -9,7 +10,7 @@ use resp::Reply;
 use super::double;
 use super::outcome::Failure;
 use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE};
-use crate::keyspace::{Allowance, Collection, Elements, Keyspace, Type, View};
+use crate::keyspace::{Allowance, Collection, Elements, Keyspace, Type, V2, View};
 
 /// The elements at a key, if there are any; an error for another type.
 pub fn elements<'v, 'a>(
@@ -48,9 +49,15 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
     }
 }
 
-/// What a command from the log may look at in collections, and what it may write or answer of them: others wait
-/// meanwhile. All nodes must have the same numbers.
+/// What a write may read, and what it may change or return, in cluster version 1.
 pub const WRITE_ALLOWANCE: Allowance = Allowance { steps: 500_000, reply_bytes: 64 << 20 };
+
+/// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster version 2 on, only
+/// the item's budget limits it.
+pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
+    let view = keyspace.view();
+    if keyspace.is_at_least(V2) { view } else { view.allowing(WRITE_ALLOWANCE) }
+}
 
 /// Takes what a command from the log does off what it may do. A command that is refused has changed nothing, as long
 /// as it has not finished the collection.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::parse::integer_argument;
+use crate::keyspace::Random;
 
 /// How many are wanted, as HRANDFIELD and its like say it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,19 +42,15 @@ impl Wanted {
     }
 
     /// Places among `count` elements, without an end where any are wanted. Different ones ascend.
-    pub fn ranks(
-        self,
-        count: u64,
-        random: &mut fastrand::Rng,
-    ) -> Box<dyn Iterator<Item = u64> + '_> {
+    pub fn ranks(self, count: u64, random: &mut Random) -> Box<dyn Iterator<Item = u64> + '_> {
         match self {
-            Wanted::Any(wanted) => Box::new((0..wanted).map(move |_| random.u64(..count))),
+            Wanted::Any(wanted) => Box::new((0..wanted).map(move |_| random.below(count))),
             Wanted::Different(wanted) if wanted >= count => Box::new(0..count),
             // Robert Floyd's algorithm: as many draws as elements.
             Wanted::Different(wanted) => {
                 let mut ranks = BTreeSet::new();
                 for last in count - wanted..count {
-                    let rank = random.u64(..=last);
+                    let rank = random.below(last + 1);
                     if !ranks.insert(rank) {
                         ranks.insert(last);
                     }
@@ -66,7 +63,7 @@ impl Wanted {
 
 #[test]
 fn all_places_are_equally_likely() {
-    let mut random = fastrand::Rng::with_seed(1);
+    let mut random = Random::new(1);
     for (wanted, drawn) in [(3, 3), (-3, 3), (10, 10), (11, 10), (-20, 20), (0, 0)] {
         let mut times = [0; 10];
         for _ in 0..10_000 {

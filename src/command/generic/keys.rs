@@ -9,7 +9,7 @@ use crate::command::spec::access::{LOOK, REMOVE};
 use crate::command::spec::{
     Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
-use crate::keyspace::{KeyRange, Keyspace, ReadError, View};
+use crate::keyspace::{KeyRange, Keyspace, Random, ReadError, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -132,6 +132,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes all keys of the selected database.",
         complexity: "O(1)",
         more: More {
+            behaviours: &[Behaviour::Deletes],
             categories: &[Category::Keyspace, Category::Dangerous],
             tips: &[Tip::RequestAllShards, Tip::ResponseAllSucceeded],
             ..More::NONE
@@ -150,6 +151,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes all keys of all databases.",
         complexity: "O(1)",
         more: More {
+            behaviours: &[Behaviour::Deletes],
             categories: &[Category::Keyspace, Category::Dangerous],
             tips: &[Tip::RequestAllShards, Tip::ResponseAllSucceeded],
             ..More::NONE
@@ -194,14 +196,14 @@ fn type_of(view: &View, args: &[Bytes]) -> Outcome {
 const COUNTED_KEYS_MAX: u64 = 256;
 
 fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
-    let mut random = fastrand::Rng::with_seed(view.seed());
+    let mut random = Random::new(view.seed());
     let mut range = KeyRange::all();
     if view.keys() > COUNTED_KEYS_MAX {
         let bounds = (first_key(view, false)?, first_key(view, true)?);
         let (Some(least), Some(greatest)) = bounds else { return Ok(Reply::Null) };
         range.first = between(&least, &greatest, &mut random);
     }
-    let mut skip = random.u64(..view.keys().clamp(1, COUNTED_KEYS_MAX));
+    let mut skip = random.below(view.keys().clamp(1, COUNTED_KEYS_MAX));
     let mut found = None;
     // Expired keys count but are not there, and there may be few keys behind a place in between:
     // what is last then must do.
@@ -224,13 +226,13 @@ fn first_key(view: &View, greatest: bool) -> Result<Option<Bytes>, ReadError> {
 }
 
 /// A byte string that is not above `greatest` and, but for what the two have in common, random.
-fn between(least: &[u8], greatest: &[u8], random: &mut fastrand::Rng) -> Vec<u8> {
+fn between(least: &[u8], greatest: &[u8], random: &mut Random) -> Vec<u8> {
     let common = least.iter().zip(greatest).take_while(|(one, other)| one == other).count();
     let low = least.get(common).copied().unwrap_or(0);
     let high = greatest.get(common).copied().unwrap_or(u8::MAX);
     let mut key = least[..common].to_vec();
-    key.push(random.u8(low..=high));
-    key.extend((0..8).map(|_| random.u8(..)));
+    key.push(random.byte(low, high));
+    key.extend((0..8).map(|_| random.byte(0, u8::MAX)));
     if key[..] > *greatest { greatest.to_vec() } else { key }
 }
 

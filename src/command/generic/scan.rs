@@ -72,8 +72,6 @@ pub static COMMANDS: &[Spec] = &[
 /// Rows that a SCAN looks at although it is asked for fewer keys: where many were deleted or are
 /// expired and their rows are still there, a page may be empty, but the pages do not get many.
 const ROWS_MIN: usize = 1000;
-/// So many places of a pattern in a key are tried in one step of an allowance.
-const PLACES_OF_STEP: u64 = 1024;
 
 /// How far a SCAN has come. Encoded, it takes the cursor's place among the arguments; the beginning of a
 /// scan is empty there.
@@ -177,8 +175,7 @@ fn scan(view: &View, args: &[Bytes]) -> Outcome {
 
 /// Whether a key matches, at a price: a long pattern can take long.
 fn matches(view: &View, pattern: &[u8], key: &[u8]) -> bool {
-    let steps = (pattern.len() as u64).saturating_mul(key.len() as u64) / PLACES_OF_STEP;
-    view.spend(steps).is_ok() && glob::matches(pattern, key)
+    view.spend(glob::steps(pattern, key)).is_ok() && glob::matches(pattern, key)
 }
 
 struct ScanCall<'a> {

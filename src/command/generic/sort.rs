@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::collection::WRITE_ALLOWANCE;
+use crate::command::collection::source_view;
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer_argument, is};
@@ -326,12 +326,11 @@ fn with_store(args: &[Bytes]) -> Result<(Call<'_>, &Bytes), Reply> {
 }
 
 fn sort_and_store(keyspace: &mut Keyspace, (call, destination): (Call, &Bytes)) -> Outcome {
-    let results = results(&keyspace.view().allowing(WRITE_ALLOWANCE), call)?;
+    let results = results(&source_view(keyspace), call)?;
     let mut list = keyspace.replacement(destination, Type::List)?;
-    for result in &results {
-        // What is not there becomes an empty element.
-        list.insert(list.count(), result.as_deref().unwrap_or_default())?;
-    }
+    // What is not there becomes an empty element.
+    let results: Vec<Bytes> = results.into_iter().map(Option::unwrap_or_default).collect();
+    list.load_list(&results)?;
     list.finish_as("sortstore")?;
     Ok(Reply::Integer(results.len() as i64))
 }

@@ -88,8 +88,13 @@ impl Point {
         bits.map(|bits| char::from(CHARACTERS[bits as usize])).chain(['0']).collect()
     }
 
-    /// In metres, along a great circle of a round earth.
+    /// Returns the distance in metres, along a great circle of a round earth.
     pub fn distance(self, other: Point) -> f64 {
+        defined(self.distance_or_nan(other))
+    }
+
+    /// Like [`Point::distance`], but rounding can make the result NaN for opposite points, as in cluster version 1.
+    pub fn distance_or_nan(self, other: Point) -> f64 {
         let [longitude, other_longitude] = [self.longitude, other.longitude].map(radians);
         let [latitude, other_latitude] = [self.latitude, other.latitude].map(radians);
         let east = libm::sin((other_longitude - longitude) / 2.0);
@@ -239,15 +244,15 @@ pub struct Area {
 
 impl Area {
     /// How far from the centre a point is, in metres; `None`: it is not in the area.
-    pub fn distance(&self, point: Point) -> Option<f64> {
-        let distance = self.centre.distance(point);
+    pub fn distance(&self, point: Point, measure: Measure) -> Option<f64> {
+        let distance = measure(self.centre, point);
         let outside = match self.shape {
             Shape::Circle { radius } => distance > radius,
             Shape::Rectangle { width, height } => {
                 // Degrees of longitude are as wide as they are where the point is.
                 let beside = Point { longitude: self.centre.longitude, ..point };
                 point.distance_north(self.centre) > height / 2.0
-                    || point.distance(beside) > width / 2.0
+                    || measure(point, beside) > width / 2.0
             }
         };
         (!outside).then_some(distance)
@@ -321,6 +326,14 @@ impl Area {
             north: latitude + north,
         }
     }
+}
+
+/// Returns the distance between two points in metres.
+pub type Measure = fn(Point, Point) -> f64;
+
+/// Replaces the NaN of [`Point::distance_or_nan`] by the distance between opposite points.
+pub fn defined(metres: f64) -> f64 {
+    if metres.is_nan() { EARTH_RADIUS_M * std::f64::consts::PI } else { metres }
 }
 
 /// Whether the cells around this one go as far as the bounds.
@@ -453,7 +466,7 @@ mod tests {
         for scores in area.scores() {
             let mut near = members.iter().filter(|(score, _)| scores.contains(score));
             found.extend(near.by_ref().filter_map(|(score, name)| {
-                area.distance(Point::of_score(*score)).map(|_| name.as_str())
+                area.distance(Point::of_score(*score), Point::distance).map(|_| name.as_str())
             }));
         }
         found.join(" ")

@@ -116,7 +116,7 @@ fn geodist(view: &View, args: &[Bytes]) -> Outcome {
     let [Some(one), Some(other)] = points(view, &args[1], &args[2..4])?[..] else {
         return Ok(Reply::Null);
     };
-    Ok(Reply::bulk(double::print_distance(one.distance(other) / metres)))
+    Ok(Reply::bulk(double::print_distance(super::measure(view)(one, other) / metres)))
 }
 
 fn geohash(view: &View, args: &[Bytes]) -> Outcome {

@@ -10,6 +10,7 @@ use resp::Reply;
 use self::geohash::Point;
 use super::double;
 use super::parse::is;
+use crate::keyspace::{V2, View};
 
 fn number(argument: &Bytes, refusal: &'static str) -> Result<f64, Reply> {
     double::parse(argument).ok_or_else(|| Reply::error(refusal))
@@ -38,4 +39,9 @@ fn unit(argument: &Bytes) -> Result<f64, Reply> {
 fn coordinates(point: Point) -> Reply {
     let coordinate = |degrees| Reply::Decimal(double::print_coordinate(degrees));
     Reply::Array(vec![coordinate(point.longitude), coordinate(point.latitude)])
+}
+
+/// Returns the distance function of the view's cluster version.
+fn measure(view: &View) -> geohash::Measure {
+    if view.is_at_least(V2) { Point::distance } else { Point::distance_or_nan }
 }

@@ -5,7 +5,7 @@ use resp::Reply;
 
 use super::geohash::{Area, Point, Shape};
 use super::{coordinates, number, point, unit};
-use crate::command::collection::{WRITE_ALLOWANCE, elements};
+use crate::command::collection::{elements, source_view};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is, shown};
@@ -426,7 +426,7 @@ fn find(
         if score >= scores.end {
             return Ok(false);
         }
-        if let Some(metres) = area.distance(Point::of_score(score)) {
+        if let Some(metres) = area.distance(Point::of_score(score), super::measure(set.view())) {
             set.view().answer(member.len())?;
             found.push(Near { member, score, metres });
         }
@@ -473,8 +473,10 @@ fn geosearch(view: &View, args: &[Bytes]) -> Outcome {
 
 fn search_and_store(keyspace: &mut Keyspace, call: Search) -> Outcome {
     let destination = call.destination.expect("it is parsed");
-    let found = call.run(&keyspace.view().allowing(WRITE_ALLOWANCE))?.into_iter();
-    let score = |it: &Near| if call.stores_distance { it.metres / call.unit } else { it.score };
+    let found = call.run(&source_view(keyspace))?.into_iter();
+    // A NaN score crashed every node of cluster version 1, so replacing it there changes no stored result.
+    let distance = |it: &Near| super::geohash::defined(it.metres) / call.unit;
+    let score = |it: &Near| if call.stores_distance { distance(it) } else { it.score };
     let members: Vec<(Bytes, f64)> = found.map(|it| (it.member.clone(), score(&it))).collect();
     store(keyspace, destination, &members, call.event)
 }

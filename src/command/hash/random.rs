@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::command::collection::random::Wanted;
 use crate::keyspace::tree::Found;
-use crate::keyspace::{Elements, ReadError};
+use crate::keyspace::{Elements, Random, ReadError};
 
 /// Calls `visit` with as many fields of a hash as are wanted.
 pub fn random_fields(
@@ -12,7 +12,7 @@ pub fn random_fields(
     wanted: Wanted,
     visit: &mut dyn FnMut(Found) -> Result<(), ReadError>,
 ) -> Result<(), ReadError> {
-    let mut random = fastrand::Rng::with_seed(hash.view().seed());
+    let mut random = Random::new(hash.view().seed());
     let (count, places) = (hash.count(), hash.places());
     if count == places {
         for rank in wanted.ranks(count, &mut random) {
@@ -40,7 +40,7 @@ pub fn random_fields(
 fn tried_places(
     hash: &Elements,
     wanted: Wanted,
-    random: &mut fastrand::Rng,
+    random: &mut Random,
     visit: &mut dyn FnMut(Found) -> Result<(), ReadError>,
 ) -> Result<(), ReadError> {
     let (mut left, different) = match wanted {
@@ -49,7 +49,7 @@ fn tried_places(
     };
     let mut tried = BTreeSet::new();
     while left > 0 {
-        let place = random.u64(..hash.places());
+        let place = random.below(hash.places());
         if different && !tried.insert(place) {
             continue;
         }

@@ -9,9 +9,10 @@ use resp::Reply;
 use super::trace;
 use crate::command::apply::{HALF_DONE, NOT_COUNTED};
 use crate::command::connection::Connection;
+use crate::command::limits::{in_version_1, is_limit_error};
 use crate::command::outcome::{Failure, Read, run_read};
 use crate::command::parse::{
-    NOT_AN_INTEGER, SYNTAX, command_bytes, integer, parse_db, shown, wrong_arity,
+    NOT_AN_INTEGER, SYNTAX, check_command, command_bytes, integer, parse_db, shown, wrong_arity,
 };
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
@@ -22,7 +23,7 @@ use crate::planted::{Bug, noise, plants};
 use crate::store::StoreError;
 
 /// What a step of a command in the log counts as, in instructions: so many of the slowest take as long.
-const STEP_COST: u64 = 25;
+pub(super) const STEP_COST: u64 = 25;
 /// What a scan counts for each row that the script has deleted, and that it may have to step over. Which rows of earlier
 /// entries it steps over differs between nodes.
 const DELETED_ROW_COST: u64 = 2;
@@ -183,6 +184,19 @@ impl<'k, 'a> FromLog<'k, 'a> {
         self.failure.take()
     }
 
+    /// Runs a command. From cluster version 2 on, a limit error stops the script, so that all of it is undone.
+    fn run_within_limits(&mut self, spec: &Spec, args: &[Bytes]) -> Result<Reply, Failure> {
+        if !self.keyspace.is_at_least(V2) {
+            return self.run(spec, args).map(in_version_1);
+        }
+        if spec.publishes() {
+            check_command(command_bytes(args))?;
+        }
+        let reply = self.run(spec, args)?;
+        self.keyspace.budget().check()?;
+        if is_limit_error(&reply) { Err(reply.into()) } else { Ok(reply) }
+    }
+
     fn run(&mut self, spec: &Spec, args: &[Bytes]) -> Result<Reply, Failure> {
         match spec.kind {
             Kind::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
@@ -242,7 +256,7 @@ impl Host for FromLog<'_, '_> {
         self.commands += 1;
         trace::record(Some(self.keyspace.selected()), &args);
         let (changes, steps) = (self.keyspace.changes(), self.keyspace.steps());
-        let reply = self.run(spec, &args).map_err(|error| {
+        let reply = self.run_within_limits(spec, &args).map_err(|error| {
             self.failure = Some(error);
             Stopped
         })?;
@@ -373,6 +387,9 @@ impl Host for OnView<'_, '_> {
                 };
                 if self.read_only {
                     return Ok(Reply::error(READ_ONLY));
+                }
+                if let Err(reply) = check_command(command_bytes(&args)) {
+                    return Err(self.stop(Why::Failed(reply.into())));
                 }
                 self.writable.take(&args)?;
                 self.view.publish(message);

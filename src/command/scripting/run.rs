@@ -5,9 +5,10 @@ use std::cell::RefCell;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::host::{FromLog, OnView, Why};
+use super::host::{FromLog, OnView, STEP_COST, Why};
+use crate::command::apply::ENTRY_STEPS_MAX;
 use crate::command::outcome::{Failure, Outcome};
-use crate::keyspace::{Allowance, Exceeded, Keyspace, ScriptLimits, View};
+use crate::keyspace::{Allowance, Budget, Exceeded, Keyspace, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
 /// Instructions that a view allows for one step: so many of the quickest take as long.
@@ -18,11 +19,15 @@ pub(super) const MAY_WRITE: &str =
     "ERR Can not execute a script with write flag using *_ro command.";
 
 thread_local! {
-    static ENGINE: RefCell<Option<Engine>> = const { RefCell::new(None) };
+    static ENGINE: RefCell<Option<Box<Engine>>> = const { RefCell::new(None) };
 }
 
 pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
-    ENGINE.with(|engine| run(engine.borrow_mut().get_or_insert_with(Engine::new)))
+    // The engine is out of its cell while it runs, so a panic drops it.
+    let mut engine = ENGINE.take().unwrap_or_default();
+    let result = run(&mut engine);
+    ENGINE.set(Some(engine));
+    result
 }
 
 /// A program with what it is called with.
@@ -37,11 +42,13 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     let limits = keyspace.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
     let seed = keyspace.next_script_seed();
+    let first_step = admit(keyspace.budget(), limits);
     // What it wrote before an error of its own stays, as in Redis.
     let mut attempt = |engine: &mut Engine, of_lua| {
         keyspace.attempt(|keyspace| {
             let mut host = FromLog::new(keyspace, job.read_only, limits, seed);
             let ended = engine.run(job.program, job.keys, job.arguments, of_lua, &mut host);
+            let ended = ended.map(|reply| (reply, engine.instructions_used()));
             ended.map_err(|stop| (stop, host.take_failure())).inspect(|_| host.finish())
         })
     };
@@ -49,8 +56,11 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
         Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
         ended => ended,
     };
+    if keyspace.is_at_least(V2) {
+        charge(keyspace.budget(), first_step, ended.as_ref().ok().map(|(_, used)| *used));
+    }
     match ended {
-        Ok(reply) => Ok(reply),
+        Ok((reply, _)) => Ok(reply),
         Err((stop, None)) => Ok(exceeded(stop, limits)),
         Err((_, Some(Failure::Exceeded(Exceeded::Steps)))) => {
             Ok(exceeded(Stop::Instructions, limits))
@@ -60,6 +70,24 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
         }
         Err((_, Some(failure))) => Err(failure),
     }
+}
+
+/// Makes sure that a single script meets its own configurable limits before those of its item. Returns the steps of
+/// the budget so far.
+fn admit(budget: &Budget, limits: ScriptLimits) -> u64 {
+    let bytes = limits.written_bytes + limits.written_bytes / 2;
+    budget.raise_limits(2 * limits.instructions / STEP_COST, bytes);
+    budget.steps()
+}
+
+/// Charges a script's instructions to its item, which bounds a transaction of many scripts. The instructions include
+/// the steps of the script's commands, which the budget has already counted.
+///
+/// `instructions` is `None` for a script that was stopped. Its count can differ between nodes, so it is charged a
+/// constant that ends the entry.
+fn charge(budget: &Budget, first_step: u64, instructions: Option<u64>) {
+    let steps = instructions.map_or(ENTRY_STEPS_MAX, |instructions| instructions / STEP_COST);
+    budget.spend(steps.saturating_sub(budget.steps() - first_step));
 }
 
 fn exceeded(stop: Stop, limits: ScriptLimits) -> Reply {
@@ -112,5 +140,36 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
 
 /// Runs what is read-only.
 pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
+    if let Some(budget) = view.item_budget() {
+        return run_read_only_from_log(view, budget, job);
+    }
     Ok(run_on_view(view, job)?.expect("the writes of a read-only script are refused"))
+}
+
+/// Runs a read-only script in a transaction that writes. Hitting a limit rolls that transaction back, so the outcome
+/// must not depend on the state of this thread's engine; see [`Limits::cautious`].
+fn run_read_only_from_log(view: &View, budget: &Budget, job: &Job) -> Outcome {
+    let limits = view.script_limits()?;
+    let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
+    let first_step = admit(budget, limits);
+    let (checkpoint, allowance) = (budget.checkpoint(), view.left());
+    let attempt = |engine: &mut Engine, of_lua| {
+        let mut host = OnView::new(view, true, limits.written_bytes);
+        let ended = engine.run(job.program, job.keys, job.arguments, of_lua, &mut host);
+        if ended.is_err() {
+            budget.restore(&checkpoint);
+            view.allow(allowance);
+        }
+        ended.map(|reply| (reply, engine.instructions_used())).map_err(|stop| (stop, host.why()))
+    };
+    let ended = match with_engine(|engine| attempt(engine, whole.cautious())) {
+        Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
+        ended => ended,
+    };
+    charge(budget, first_step, ended.as_ref().ok().map(|(_, used)| *used));
+    match ended {
+        Ok((reply, _)) => Ok(reply),
+        Err((_, Some(Why::Failed(failure)))) => Err(failure),
+        Err((stop, _)) => Ok(exceeded(stop, limits)),
+    }
 }

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::RANDOM_ORDER;
-use crate::command::collection::{WRITE_ALLOWANCE, elements};
+use crate::command::collection::excluded::Excluded;
+use crate::command::collection::{elements, source_view};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::{OVERWRITE, READ};
@@ -163,13 +164,11 @@ fn union(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failure> {
 fn difference(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failure> {
     let mut sets = sets(view, keys)?.into_iter();
     let first = sets.next().expect("there is a key");
-    let others: Vec<_> = sets.flatten().collect();
     let Some(first) = first else { return Ok(()) };
+    let others = Excluded::new(sets.flatten(), first.count())?;
     first.scan(0, false, &mut |found| {
-        for other in &others {
-            if other.get(&found.name)?.is_some() {
-                return Ok(true);
-            }
+        if others.contains(&found.name)? {
+            return Ok(true);
         }
         view.answer(found.name.len())?;
         Ok(take(found.name))
@@ -209,16 +208,14 @@ fn store(
     event: &'static str,
 ) -> Outcome {
     let mut members = Vec::new();
-    let view = keyspace.view().allowing(WRITE_ALLOWANCE);
+    let view = source_view(keyspace);
     combine(&view, &args[2..], &mut |member| {
         members.push(member);
         true
     })?;
     drop(view);
     let mut set = keyspace.replacement(&args[1], Type::Set)?;
-    for member in &members {
-        set.set(member, &[])?;
-    }
+    set.load_set(&members)?;
     set.finish_as(event)?;
     Ok(Reply::Integer(members.len() as i64))
 }

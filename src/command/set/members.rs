@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
 use crate::command::spec::access::{ADD, DROP, LOOK, READ, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::keyspace::{Keyspace, ReadError, Type, View};
+use crate::keyspace::{Keyspace, Random, ReadError, Type, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -237,7 +237,7 @@ fn key_and_count(args: &[Bytes]) -> Result<(&Bytes, Option<u64>), Reply> {
 }
 
 fn spop(keyspace: &mut Keyspace, (key, count): (&Bytes, Option<u64>)) -> Outcome {
-    let mut random = fastrand::Rng::with_seed(keyspace.view().seed());
+    let mut random = Random::new(keyspace.view().seed());
     let mut set = collection(keyspace, key, Type::Set)?;
     let (mut taken, mut work) = (Vec::new(), Work::new());
     if set.count() > 0 {
@@ -263,11 +263,11 @@ fn pops_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
 }
 
 fn srandmember(view: &View, args: &[Bytes]) -> Outcome {
-    let mut random = fastrand::Rng::with_seed(view.seed());
+    let mut random = Random::new(view.seed());
     let wanted = match &args[2..] {
         [] => {
             let Some(set) = elements(view, &args[1], Type::Set)? else { return Ok(Reply::Null) };
-            let member = set.at(random.u64(..set.count()))?;
+            let member = set.at(random.below(set.count()))?;
             return Ok(member.map_or(Reply::Null, |found| Reply::Bulk(found.name)));
         }
         [count] => Wanted::parse(count, false)?,

@@ -8,14 +8,15 @@ use resp::Reply;
 
 use super::answer;
 use super::ranges::store;
-use crate::command::collection::WRITE_ALLOWANCE;
+use crate::command::collection::excluded::Excluded;
+use crate::command::collection::source_view;
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer_argument, is};
 use crate::command::set::algebra::limit_of;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
+use crate::keyspace::{Elements, Keyspace, ReadError, Type, V2, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -219,7 +220,9 @@ impl Input<'_, '_> {
             Type::Set => self.elements.get(member)?.map(|_| 1.0),
             _ => self.elements.score(member)?,
         };
-        Ok(score.map(|score| self.weigh(score)))
+        // Redis passes the NaN of infinity times zero on to the aggregate, except for the first input.
+        let keeps_nan = self.elements.view().is_at_least(V2);
+        Ok(score.map(|score| if keeps_nan { score * self.weight } else { self.weigh(score) }))
     }
 
     fn scan(
@@ -266,6 +269,11 @@ fn combine(
     for (input, weight) in inputs.iter_mut().zip(&options.weights) {
         input.iter_mut().for_each(|input| input.weight = *weight);
     }
+    let follows_redis = view.is_at_least(V2);
+    if follows_redis && operation != Operation::Difference {
+        // Floating-point sums depend on their order. Redis adds from the smallest input to the largest.
+        inputs.sort_by_key(|input| input.as_ref().map_or(0, |input| input.elements.count()));
+    }
     let mut members: Vec<(Bytes, f64)> = Vec::new();
     match operation {
         Operation::Union => {
@@ -296,13 +304,12 @@ fn combine(
         Operation::Difference => {
             let mut inputs = inputs.into_iter();
             let first = inputs.next().flatten();
-            let others: Vec<_> = inputs.flatten().collect();
             if let Some(first) = first {
+                let others = inputs.flatten().map(|input| input.elements);
+                let others = Excluded::new(others, first.elements.count())?;
                 first.scan(&mut |member, score| {
-                    for other in &others {
-                        if other.score(&member)?.is_some() {
-                            return Ok(true);
-                        }
+                    if others.contains(&member)? {
+                        return Ok(true);
                     }
                     view.answer(member.len())?;
                     members.push((member, score));
@@ -312,7 +319,9 @@ fn combine(
         }
     }
     members.sort_by(|(one, score), (other, other_score)| {
-        score.total_cmp(other_score).then_with(|| one.cmp(other))
+        // Adding zero makes -0 equal to 0.
+        let zero = if follows_redis { 0.0 } else { -0.0 };
+        (score + zero).total_cmp(&(other_score + zero)).then_with(|| one.cmp(other))
     });
     Ok((members, options.with_scores))
 }
@@ -367,7 +376,7 @@ fn write(
     operation: Operation,
     event: &'static str,
 ) -> Outcome {
-    let view = keyspace.view().allowing(WRITE_ALLOWANCE);
+    let view = source_view(keyspace);
     let (members, _) = combine(&view, &args[2..], operation, true, &args[0])?;
     drop(view);
     store(keyspace, &args[1], &members, event)

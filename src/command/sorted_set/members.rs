@@ -12,7 +12,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
 use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::keyspace::{Keyspace, ReadError, Type, View, score_of};
+use crate::keyspace::{Keyspace, Random, ReadError, Type, View, score_of};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -328,13 +328,13 @@ fn zrevrank(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn zrandmember(view: &View, args: &[Bytes]) -> Outcome {
-    let mut random = fastrand::Rng::with_seed(view.seed());
+    let mut random = Random::new(view.seed());
     let set = elements(view, &args[1], Type::SortedSet)?;
     let with_scores = match &args[2..] {
         [] => {
             let Some(set) = set else { return Ok(Reply::Null) };
             let mut member = Reply::Null;
-            set.scan_scored(random.u64(..set.count()), false, &mut |found, _| {
+            set.scan_scored(random.below(set.count()), false, &mut |found, _| {
                 member = Reply::Bulk(found);
                 Ok(false)
             })?;

@@ -10,7 +10,7 @@ use resp::Reply;
 
 use super::answer;
 use super::members::removes_nothing;
-use crate::command::collection::{WRITE_ALLOWANCE, Work, collection, elements, ranks};
+use crate::command::collection::{Work, collection, elements, ranks, source_view};
 use crate::command::double;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
@@ -458,7 +458,7 @@ fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
 
 fn zrangestore(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let query = Query::parse(&args[3..], None, None)?;
-    let view = keyspace.view().allowing(WRITE_ALLOWANCE);
+    let view = source_view(keyspace);
     let members = match elements(&view, &args[2], Type::SortedSet)? {
         Some(set) => query.members(&set)?,
         None => Vec::new(),

@@ -65,6 +65,8 @@ pub enum Behaviour {
     LoadsFunctions,
     /// It compiles its last argument.
     LoadsScript,
+    /// It only deletes data, although its key specs do not say so.
+    Deletes,
     /// It forgets all scripts.
     ForgetsScripts,
     /// Nodes of the first version do not know it, unlike others of its group.

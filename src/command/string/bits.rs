@@ -271,12 +271,26 @@ impl<'a> BitopCall<'a> {
 }
 
 fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
-    let mut sources = Vec::with_capacity(call.sources.len());
-    for key in call.sources {
+    // One source is in memory at a time, and each costs only its own length.
+    let (mut result, mut shortest) = (Vec::new(), usize::MAX);
+    for (position, key) in call.sources.iter().enumerate() {
         let stored = keyspace.find(key)?;
-        sources.push(stored.as_ref().map(string_of).transpose()?.unwrap_or_default());
+        let source = stored.as_ref().map(string_of).transpose()?.unwrap_or_default();
+        // Shorter strings count as padded with zeros.
+        result.resize(result.len().max(source.len()), 0);
+        shortest = shortest.min(source.len());
+        let pairs = result.iter_mut().zip(source.iter());
+        match call.operation {
+            Operation::Not => pairs.for_each(|(byte, other)| *byte = !other),
+            Operation::And if position > 0 => pairs.for_each(|(byte, other)| *byte &= other),
+            Operation::And | Operation::Or => pairs.for_each(|(byte, other)| *byte |= other),
+            Operation::Xor => pairs.for_each(|(byte, other)| *byte ^= other),
+        }
     }
-    let longest = sources.iter().map(Bytes::len).max().unwrap_or(0);
+    if call.operation == Operation::And {
+        result[shortest..].fill(0);
+    }
+    let longest = result.len();
     check_pair(call.destination, longest)?;
     let old = keyspace.find(call.destination)?.map(|stored| stored.header);
     if longest == 0 {
@@ -284,22 +298,6 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
             keyspace.delete(call.destination, &old)?;
         }
         return Ok(Reply::Integer(0));
-    }
-    // Shorter strings count as followed by zeros.
-    let mut result = sources[0].to_vec();
-    result.resize(longest, 0);
-    for source in &sources[1..] {
-        for (place, byte) in result.iter_mut().enumerate() {
-            let other = source.get(place).copied().unwrap_or(0);
-            *byte = match call.operation {
-                Operation::And => *byte & other,
-                Operation::Or => *byte | other,
-                Operation::Xor | Operation::Not => *byte ^ other,
-            };
-        }
-    }
-    if call.operation == Operation::Not {
-        result.iter_mut().for_each(|byte| *byte = !*byte);
     }
     keyspace.put_string(call.destination, &result, 0, old.as_ref())?;
     keyspace.notify(EventClass::String, "set", call.destination);

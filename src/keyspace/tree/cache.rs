@@ -107,19 +107,32 @@ pub struct Cache {
     pub(super) truncates_separators: bool,
     /// `None`: deleted.
     nodes: BTreeMap<u64, Option<Data>>,
+    /// The total length of `nodes`.
+    bytes: usize,
 }
 
 impl Cache {
     /// `next_node`: no node has this number or a higher one.
     pub fn new(place: Place, next_node: u64, truncates_separators: bool) -> Cache {
         let nodes = BTreeMap::new();
-        Cache { place, next_node, first_new: next_node, truncates_separators, nodes }
+        Cache { place, next_node, first_new: next_node, truncates_separators, nodes, bytes: 0 }
     }
 
     /// Writes what was changed and starts again without cached nodes.
     pub fn flush(&mut self, rows: &mut dyn RowsMut) {
         let empty = Cache::new(self.place, self.next_node, self.truncates_separators);
         std::mem::replace(self, empty).write(rows);
+    }
+
+    /// Returns the bytes of the nodes that are held in memory.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Accounts for a node that has left `nodes`, and returns it.
+    fn release(&mut self, old: Option<Option<Data>>) -> Option<Option<Data>> {
+        self.bytes -= old.iter().flatten().map(|data| data.len()).sum::<usize>();
+        old
     }
 
     /// Where the nodes are.
@@ -133,14 +146,17 @@ impl Cache {
     }
 
     pub(super) fn take(&mut self, rows: &dyn Rows, node: u64) -> Result<Data, StoreError> {
-        match self.nodes.remove(&node) {
+        let old = self.nodes.remove(&node);
+        match self.release(old) {
             Some(found) => found.ok_or_else(|| damaged("branch: it has a node that was deleted")),
             None => read(rows, self.place, node).map(Data::Shared),
         }
     }
 
     pub(super) fn put(&mut self, node: u64, data: Data) {
-        self.nodes.insert(node, Some(data));
+        self.bytes += data.len();
+        let old = self.nodes.insert(node, Some(data));
+        self.release(old);
     }
 
     pub(super) fn add(&mut self, data: Data) -> u64 {
@@ -156,10 +172,11 @@ impl Cache {
     }
 
     pub(super) fn delete(&mut self, node: u64) {
-        match node < self.first_new {
-            true => drop(self.nodes.insert(node, None)),
-            false => drop(self.nodes.remove(&node)),
-        }
+        let old = match node < self.first_new {
+            true => self.nodes.insert(node, None),
+            false => self.nodes.remove(&node),
+        };
+        self.release(old);
     }
 
     /// Writes what was changed.

@@ -218,6 +218,8 @@ static int call(lua_State *L) {
     if (lua_istable(L, 1)) {
         lua_pushvalue(L, 1);
         lua_setfenv(L, 2);
+        /* A cached chunk must look like one that was just compiled. */
+        gcvalue(L->base + 1)->gch.ordinal = 0;
     }
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_replace(L, 1);

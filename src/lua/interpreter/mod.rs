@@ -4,6 +4,7 @@
 //! Every cost here and there decides where a script of the log is stopped: all nodes must have the same.
 
 use std::cell::{Cell, RefCell};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -123,7 +124,11 @@ impl Interpreter {
         let given =
             (instructions, bytes, !limits.is_cautious, is_killable, keys, arguments, command);
         self.begin.call::<()>(given).expect("the meter can be started");
-        let result = run();
+        // The meter belongs to the thread, so it must be stopped after a panic too.
+        let result = catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
+            let _ = self.end.call::<()>(());
+            resume_unwind(panic)
+        });
         let is_full = matches!(result, Err(Error::MemoryError(_)));
         // The reading tells whether that was too much.
         let _ = self.settle(is_full.then_some(Stop::Memory));

@@ -19,7 +19,7 @@ impl Driver {
         {
             let bytes: usize = self.dispatched_bytes.iter().map(|(_, bytes)| bytes).sum();
             let full = bytes > APPLY_BYTES_MAX || environment.over_bound();
-            if full || self.catch_up.installing() {
+            if full || self.catch_up.installing() || self.awaits_replacement() {
                 return;
             }
             let from = self.dispatched.next();

@@ -13,9 +13,10 @@ use crate::planted::{Bug, plants};
 
 impl Driver {
     pub(super) fn established(&self) -> bool {
-        self.lead.is_some_and(|lead| {
-            self.applied.index >= lead.establish || plants(Bug::AnswersBeforeEstablished)
-        })
+        self.applied.skipped.is_none()
+            && self.lead.is_some_and(|lead| {
+                self.applied.index >= lead.establish || plants(Bug::AnswersBeforeEstablished)
+            })
     }
 
     pub(in crate::node) fn serves(&self) -> bool {
@@ -26,6 +27,7 @@ impl Driver {
     pub(super) fn refusal(&self) -> Refusal {
         if self.replica.is_leader() {
             return match self.established() {
+                false if self.applied.skipped.is_some() => Refusal::UNCONFIRMED,
                 true => Refusal::ClusterDown("the master has lost contact with a quorum"),
                 false => Refusal::TryAgain("the new master is not ready yet"),
             };
@@ -96,7 +98,7 @@ impl Driver {
             }));
         }
         self.disk_nearly_full.then_some(Refusal::Misconf(
-            "the disk is nearly full; updates are refused until it is not",
+            "the disk is nearly full; only commands that delete data are accepted, until the log is full too",
         ))
     }
 

@@ -40,8 +40,21 @@ impl Driver {
         self.version_gate.observe(highest, leads_empty_cluster, self.now_us);
     }
 
+    /// Whether the cluster has this version. If not, the leader raises it as soon as all members support it.
+    pub(super) fn require_version(
+        &mut self,
+        version: u16,
+        environment: &mut dyn Environment,
+    ) -> bool {
+        if self.cluster_version() < version {
+            self.version_gate.request(version);
+            self.propose_raise(environment);
+        }
+        self.cluster_version() >= version
+    }
+
     /// Proposes the entry that raises the cluster version, if one is due. The first such entry also gives the cluster
-    /// its identity. The caller has checked that this node is the master.
+    /// its identity. The caller has checked that this node leads.
     pub(super) fn propose_raise(&mut self, environment: &mut dyn Environment) {
         let due = self.version_gate.due(self.cluster_version());
         let Some(version) = due.filter(|_| self.now_us >= self.cluster_proposed_until_us) else {

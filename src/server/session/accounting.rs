@@ -324,9 +324,7 @@ impl Session {
             let calls = match item {
                 Item::Command(call) => vec![call],
                 Item::Transaction { calls, .. } => calls,
-                Item::Clock { .. } | Item::Head | Item::Cluster(_) | Item::RealTime { .. } => {
-                    continue;
-                }
+                _ => continue,
             };
             for call in calls.into_iter().take(left) {
                 left -= 1;

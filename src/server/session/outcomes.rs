@@ -96,7 +96,7 @@ impl Session {
             let call = match &item {
                 Item::Command(call) => Some(call),
                 Item::Transaction { calls, .. } => calls.iter().find(|call| has_key(&call.args)),
-                Item::Clock { .. } | Item::Head | Item::Cluster(_) | Item::RealTime { .. } => None,
+                _ => None,
             };
             let key = call.and_then(|call| first_key(&call.args));
             let db = call.map_or(self.db, |call| call.db);

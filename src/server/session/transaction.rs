@@ -13,10 +13,12 @@ use resp::Reply;
 
 pub(super) use self::layout::Layout;
 use super::accounting::Fate;
+use super::write::unless_deleting;
 use super::{Gathered, Session, Taken, discovery};
 use crate::command::batch;
-use crate::command::charge::{TRANSACTION_CHARGE_MAX, of_many};
+use crate::command::charge::of_many;
 use crate::command::connection::Connection;
+use crate::command::deleting::adds_nothing;
 use crate::command::parse::{check_command, command_bytes, parse_db};
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::keyspace::View;
@@ -119,7 +121,7 @@ impl Session {
     ) -> Taken {
         let permitted = match spec.kind {
             Kind::Write { .. } if spec.runs_lua() && self.is_worth_a_try(args, backend) => Ok(()),
-            Kind::Write { .. } => backend.may_write(),
+            Kind::Write { .. } => unless_deleting(backend.may_write(), || adds_nothing(spec)),
             Kind::Read(_) if !self.read_only => backend.lease(u64::MAX),
             Kind::Connection(_) if spec.publishes() => backend.lease(u64::MAX),
             Kind::Read(_) | Kind::Connection(_) => Ok(()),
@@ -138,7 +140,6 @@ impl Session {
         transaction.charge += charge;
         transaction.largest = transaction.largest.max(charge).max(command_bytes(args));
         let permitted = permitted.and_then(|()| check_command(transaction.bytes));
-        let permitted = permitted.and_then(|()| check_charge(transaction.charge));
         match permitted.and_then(|()| spec.check_assertion(args)) {
             Ok(()) => {
                 // Copies, so that the requests' whole buffers are not kept.
@@ -211,7 +212,8 @@ impl Session {
             backend.put_in_order();
         }
         let Some(transaction) = self.transaction.take() else { return Taken::Done };
-        if let Err(refusal) = self.may_write(backend) {
+        let only_deletes = || transaction.queue.iter().all(|queued| adds_nothing(queued.spec));
+        if let Err(refusal) = unless_deleting(self.may_write(backend), only_deletes) {
             self.watches.clear();
             return self.refuse_transaction(&refusal, &transaction, out);
         }
@@ -263,16 +265,6 @@ impl Session {
         let key = transaction.queue.iter().find_map(Queued::first_key);
         let reply = self.refuse(refusal, key);
         self.emit(reply, out)
-    }
-}
-
-fn check_charge(bytes: usize) -> Result<(), Reply> {
-    match bytes <= TRANSACTION_CHARGE_MAX {
-        true => Ok(()),
-        false => Err(Reply::error(format!(
-            "ERR the results of the transaction could be {bytes} bytes, the limit is \
-             {TRANSACTION_CHARGE_MAX}"
-        ))),
     }
 }
 

@@ -6,11 +6,23 @@ use super::read::BRIEF;
 use super::{Gathered, Session, Taken};
 use crate::command::batch;
 use crate::command::charge;
+use crate::command::deleting::adds_nothing;
 use crate::command::outcome::Check;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::View;
-use crate::server::Backend;
+use crate::server::{Backend, Refusal};
+
+/// Lets commands that only delete pass a nearly full disk. The driver still refuses them if the log is full too.
+pub(super) fn unless_deleting(
+    permitted: Result<(), Refusal>,
+    only_deletes: impl FnOnce() -> bool,
+) -> Result<(), Refusal> {
+    match permitted {
+        Err(Refusal::Misconf(_)) if only_deletes() => Ok(()),
+        permitted => permitted,
+    }
+}
 
 impl Session {
     pub(super) fn write(
@@ -21,7 +33,7 @@ impl Session {
         out: &mut BytesMut,
         backend: &dyn Backend,
     ) -> Taken {
-        if let Err(refusal) = self.may_write(backend) {
+        if let Err(refusal) = unless_deleting(self.may_write(backend), || adds_nothing(spec)) {
             let key = spec.keys_of(args).next();
             return self.emit(self.refuse(&refusal, key.map(|key| &key[..])), out);
         }

@@ -11,7 +11,10 @@ pub struct MapRows {
     rows: BTreeMap<Bytes, Bytes>,
     /// The entry they were left by.
     pub index: Option<u64>,
-    before_parts: Vec<BTreeMap<Bytes, Bytes>>,
+    /// What the running parts have replaced, in order.
+    replaced: Vec<(Bytes, Option<Bytes>)>,
+    /// Where each running part begins in `replaced`.
+    parts: Vec<usize>,
 }
 
 impl Rows for MapRows {
@@ -41,28 +44,49 @@ impl Rows for MapRows {
     }
 }
 
+impl MapRows {
+    fn note_replaced(&mut self, row: Bytes, old: Option<Bytes>) {
+        if !self.parts.is_empty() {
+            self.replaced.push((row, old));
+        }
+    }
+}
+
 impl RowsMut for MapRows {
     fn put(&mut self, row: &[u8], value: Bytes) {
-        self.rows.insert(Bytes::copy_from_slice(row), value);
+        let row = Bytes::copy_from_slice(row);
+        let old = self.rows.insert(row.clone(), value);
+        self.note_replaced(row, old);
     }
 
     fn delete(&mut self, row: &[u8]) {
-        self.rows.remove(row);
+        let old = self.rows.remove(row);
+        self.note_replaced(Bytes::copy_from_slice(row), old);
     }
 
     fn retire_space(&mut self, space: u32) {
-        self.rows.retain(|row, _| row[..4] != space.to_be_bytes());
+        let rows = self.rows.keys().filter(|row| row[..4] == space.to_be_bytes());
+        rows.cloned().collect::<Vec<_>>().iter().for_each(|row| self.delete(row));
     }
 
     fn begin_part(&mut self) {
-        self.before_parts.push(self.rows.clone());
+        self.parts.push(self.replaced.len());
     }
 
     fn keep_part(&mut self) {
-        assert!(self.before_parts.pop().is_some(), "no part to keep");
+        assert!(self.parts.pop().is_some(), "no part to keep");
+        if self.parts.is_empty() {
+            self.replaced.clear();
+        }
     }
 
     fn undo_part(&mut self) {
-        self.rows = self.before_parts.pop().expect("a part was begun");
+        let begin = self.parts.pop().expect("a part was begun");
+        for (row, old) in self.replaced.drain(begin..).rev() {
+            match old {
+                Some(old) => self.rows.insert(row, old),
+                None => self.rows.remove(&row),
+            };
+        }
     }
 }

@@ -214,8 +214,21 @@ impl OneNode {
         let _ = self.propose(submission);
     }
 
-    /// Applies a submission at once, as an entry of its own.
+    /// Applies a submission at once, in as many entries as its budget needs.
     pub fn propose(&self, submission: Submission) -> Result<Answers, Refusal> {
+        let mut answers = self.apply_entry(submission.clone())?;
+        while answers.replies.len() < submission.count as usize {
+            let done = answers.replies.len() as u32;
+            let items = batch::Items::new(submission.items.clone(), submission.count).skip(done);
+            let (items, count) = (items.expect("a session encoded them"), submission.count - done);
+            answers.replies.extend(
+                self.apply_entry(Submission { items, count, ..submission.clone() })?.replies,
+            );
+        }
+        Ok(answers)
+    }
+
+    fn apply_entry(&self, submission: Submission) -> Result<Answers, Refusal> {
         let mut node = self.0.lock();
         node.submissions += 1;
         if let Some(refusal) = &node.outcome {

@@ -250,6 +250,7 @@ fn list(view: &View, args: &[Bytes]) -> Outcome {
     let functions = view.functions()?;
     let mut libraries = Vec::new();
     for (name, code) in view.libraries()? {
+        view.spend_from_v2(pattern.map_or(0, |pattern| glob::steps(pattern, &name)))?;
         if pattern.is_some_and(|pattern| !glob::matches(pattern, &name)) {
             continue;
         }

@@ -21,7 +21,7 @@ use crate::command::parse::{check_pair, is, shown};
 use crate::command::spec::KeyFlag::{Access, Insert, ReadWrite};
 use crate::command::spec::access::{ADD, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::keyspace::{EventClass, Keyspace, Stored, View};
+use crate::keyspace::{EventClass, Keyspace, Random, Stored, View};
 use crate::store::StoreError;
 
 /// The rows of this file.
@@ -164,6 +164,7 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
     for key in sources {
         let Some(source) = keyspace.find(key)? else { continue };
         let source = sketch_of(&source)?;
+        keyspace.view().spend_from_v2(STEPS_OF_VALUE)?;
         dense |= source.is_dense();
         let registers = source.registers()?;
         union.iter_mut().zip(registers.iter()).for_each(|(all, rank)| *all = *rank.max(all));
@@ -177,9 +178,17 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
     Ok(Reply::OK)
 }
 
+/// `size_of::<Reply>()` in cluster version 1, whose limits depend on it.
+const REPLY_BYTES: usize = 40;
+
+#[test]
+fn tmp_size() {
+    assert_eq!(size_of::<Reply>(), REPLY_BYTES);
+}
+
 /// About what a list of all registers takes in memory.
 fn bytes_of_pfdebug(_: &[Bytes]) -> usize {
-    REGISTERS * size_of::<Reply>()
+    REGISTERS * REPLY_BYTES
 }
 
 fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
@@ -232,23 +241,23 @@ fn decoded(sketch: &Sketch) -> String {
     texts.join(" ")
 }
 
-/// More than a transaction in the log may take: entries behind it would wait.
-const STEPS_OF_SELFTEST: u64 = 2 * crate::command::charge::TRANSACTION_STEPS_MAX;
+/// The self-test takes about a fifth of a second.
+const STEPS_OF_SELFTEST: u64 = 200_000;
 
 fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
     view.spend(STEPS_OF_SELFTEST)?;
     let failed = |text: String| Err(Reply::error(format!("ERR TESTFAILED {text}")).into());
     let (mut dense, mut sparse) = (Sketch::new(), Sketch::new());
     dense.make_dense()?;
-    let mut random = fastrand::Rng::with_seed(view.seed());
-    let ranks: Vec<u8> = (0..REGISTERS).map(|_| random.u8(..64)).collect();
+    let mut random = Random::new(view.seed());
+    let ranks: Vec<u8> = (0..REGISTERS).map(|_| random.byte(0, 63)).collect();
     let mut filled = Sketch::new();
     filled.make_dense()?;
     filled.raise(ranks.iter().copied().enumerate())?;
     if filled.registers()?[..] != ranks[..] {
         return failed("registers are not what they were set to".to_owned());
     }
-    let (standard_error, seed) = (1.04 / (REGISTERS as f64).sqrt(), random.u64(..));
+    let (standard_error, seed) = (1.04 / (REGISTERS as f64).sqrt(), random.bits());
     let mut added = 0i64;
     for elements in [1i64, 10, 100, 1_000, 10_000, 100_000, 1_000_000] {
         // The reader may be told to stop meanwhile.

@@ -1,0 +1,136 @@
+//! Applies a client's command or transaction from cluster version 2 on: completely, or not at all.
+//!
+//! Each item runs in a part that can be undone, under a budget of its own. It is rolled back if it hits a limit, if an
+//! assertion in it fails, or if a command breaks the rule that an error changes nothing. Reads inside a transaction can
+//! hit a limit, so every node runs them, also when no client waits for their replies.
+
+use resp::Reply;
+
+use super::{ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, spec_of, unknown};
+use crate::command::batch::{Call, Watch};
+use crate::command::limits::{is_limit_error, over_budget, rolled_back};
+use crate::command::scripting::LuaCall;
+use crate::command::spec::{Kind, Spec};
+use crate::keyspace::{ITEM_BYTES_MAX, Limit};
+use crate::planted::{Bug, panic_if_planted, plants};
+use crate::store::StoreError;
+
+/// The reply of an item that is kept, or the error of one that must be rolled back.
+type Verdict = Result<Reply, Reply>;
+
+impl Applying<'_> {
+    pub(super) fn command(
+        &mut self,
+        call: &Call,
+        spec: Option<&'static Spec>,
+    ) -> Result<Reply, ApplyError> {
+        let spec = spec.ok_or_else(|| unknown(call))?;
+        self.part = 0;
+        self.atomically(|applying| applying.run(call, spec))
+    }
+
+    /// An ordinary error of one command, such as WRONGTYPE, does not stop the others, as in Redis.
+    pub(super) fn transaction(
+        &mut self,
+        watches: &[Watch],
+        calls: &[Call],
+    ) -> Result<Reply, ApplyError> {
+        self.atomically(|applying| {
+            match applying.watches_hold(watches) {
+                Ok(true) => {}
+                Ok(false) => return Ok(Ok(Reply::NullArray)),
+                Err(error) => return applying.judge(Err(error)),
+            }
+            let mut replies = Vec::with_capacity(calls.len());
+            for (position, call) in calls.iter().enumerate() {
+                let spec = spec_of(call).ok_or_else(|| unknown(call))?;
+                applying.part = position;
+                if position > 0 {
+                    // After SWAPDB, a key must not get the version that its namesake in the other database has.
+                    applying.keyspace.next_item();
+                }
+                match applying.run(call, spec)? {
+                    Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
+                    Ok(reply) => replies.push(reply),
+                    Err(error) => return Ok(Err(rolled_back(position, spec, &error))),
+                }
+            }
+            Ok(Ok(Reply::Array(replies)))
+        })
+    }
+
+    fn atomically(
+        &mut self,
+        run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
+    ) -> Result<Reply, ApplyError> {
+        let counted_later = self.counted_later.len();
+        self.keyspace.begin_item();
+        let verdict = run(self)?;
+        let keep = verdict.is_ok() || plants(Bug::LimitKeepsWrites);
+        self.held_bytes += self.keyspace.end_item(keep);
+        if !keep {
+            self.counted_later.truncate(counted_later);
+        }
+        Ok(verdict.unwrap_or_else(|error| error))
+    }
+
+    fn run(&mut self, call: &Call, spec: &'static Spec) -> Result<Verdict, ApplyError> {
+        if let Err(reply) = spec.check_arity(&call.args) {
+            return Ok(Ok(reply));
+        }
+        let keyspace = &mut self.keyspace;
+        keyspace.select(call.db);
+        let (changes, script) = (keyspace.changes(), LuaCall::of(spec, &call.args));
+        let is_script = script.is_some();
+        if is_script {
+            (self.on_script)(script);
+        }
+        let result = match spec.kind {
+            Kind::Write { apply, .. } => apply(keyspace, &call.args),
+            Kind::Read(read) => {
+                keyspace.note_read(spec.keys_of(&call.args));
+                read(&keyspace.view(), &call.args)
+            }
+            Kind::Connection(command) => {
+                keyspace.publish(command.message(&call.args).ok_or_else(|| unknown(call))?);
+                Ok(NOT_COUNTED)
+            }
+        };
+        if is_script {
+            (self.on_script)(None);
+        }
+        panic_if_planted(&call.args);
+        if let Some(removal) = keyspace.take_replies_later() {
+            // The caller fills in the item.
+            self.counted_later.push(CountedLater { item: 0, part: self.part, removal });
+        }
+        // A script keeps what it wrote before its own error, as in Redis.
+        let must_not_fail = keyspace.changes() != changes && !is_script;
+        Ok(match self.judge(result)? {
+            Ok(Reply::Error(text)) if must_not_fail => {
+                tracing::error!(command = spec.name, error = %text, "command failed after a change and was rolled back; please report this bug");
+                Err(Reply::error(HALF_DONE))
+            }
+            Ok(reply) if spec.is_assertion() => Ok(reply),
+            verdict => verdict.map(|reply| self.if_wanted(reply)),
+        })
+    }
+
+    /// Charges a reply to the budget, and turns any limit that the command hit into a rollback.
+    fn judge(&self, result: Result<Reply, StoreError>) -> Result<Verdict, ApplyError> {
+        let budget = self.keyspace.budget();
+        let reply = match result {
+            Ok(reply) => reply,
+            Err(StoreError::OverBudget) => {
+                let limit = budget.exceeded().unwrap_or(Limit::Bytes(ITEM_BYTES_MAX));
+                return Ok(Err(over_budget(limit)));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if is_limit_error(&reply) {
+            return Ok(Err(reply));
+        }
+        budget.hold(reply.memory_bytes() as u64);
+        Ok(budget.exceeded().map_or(Ok(reply), |limit| Err(over_budget(limit))))
+    }
+}

@@ -1,0 +1,65 @@
+//! The members that SDIFF and ZDIFF remove from their first input.
+
+use bytes::Bytes;
+
+use crate::keyspace::{Elements, ReadError, Type, V2};
+
+/// The memory for inputs that are loaded into a hash table.
+const LOADED_BYTES_MAX: u64 = 64 << 20;
+/// The memory of a loaded member, in addition to its bytes.
+const MEMBER_BYTES: u64 = 64;
+
+/// The union of several sets or sorted sets, for membership tests.
+///
+/// An input that is no larger than the first is loaded once, so that many small inputs cost the sum of their sizes. A
+/// larger one is searched for each member of the first.
+pub struct Excluded<'v, 'a> {
+    loaded: std::collections::HashSet<Bytes>,
+    searched: Vec<Elements<'v, 'a>>,
+}
+
+impl<'v, 'a> Excluded<'v, 'a> {
+    /// Prepares to test `tests` members against the inputs.
+    pub fn new(
+        inputs: impl IntoIterator<Item = Elements<'v, 'a>>,
+        tests: u64,
+    ) -> Result<Excluded<'v, 'a>, ReadError> {
+        let mut excluded = Excluded { loaded: Default::default(), searched: Vec::new() };
+        let mut loaded_bytes = 0;
+        for input in inputs {
+            let bytes = input.bytes() + input.count() * MEMBER_BYTES;
+            let is_small = input.count() <= tests && loaded_bytes + bytes <= LOADED_BYTES_MAX;
+            if !is_small || !input.view().is_at_least(V2) {
+                excluded.searched.push(input);
+                continue;
+            }
+            loaded_bytes += bytes;
+            let mut load = |member| {
+                excluded.loaded.insert(member);
+                Ok(true)
+            };
+            match input.kind() {
+                Type::Set => input.scan(0, false, &mut |found| load(found.name))?,
+                _ => input.scan_scored(0, false, &mut |member, _| load(member))?,
+            }
+        }
+        Ok(excluded)
+    }
+
+    /// Whether any input has the member.
+    pub fn contains(&self, member: &[u8]) -> Result<bool, ReadError> {
+        if self.loaded.contains(member) {
+            return Ok(true);
+        }
+        for input in &self.searched {
+            let is_found = match input.kind() {
+                Type::Set => input.get(member)?.is_some(),
+                _ => input.score(member)?.is_some(),
+            };
+            if is_found {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

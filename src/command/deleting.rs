@@ -1,0 +1,28 @@
+//! Which writes only delete data. A nearly full disk still accepts them, because they are the way to free it.
+
+use bytes::Bytes;
+
+use super::batch::{Call, Item, Items};
+use super::spec::{Behaviour, Flag, KeyFlag, KeySpec, Spec};
+use super::table;
+
+/// Whether a command adds no data: it is no write, or it deletes from each of its keys and nothing else.
+pub fn adds_nothing(spec: &Spec) -> bool {
+    let deletes = |keys: &KeySpec| keys.flags.contains(&KeyFlag::Delete);
+    let deletes_from_keys = !spec.keys.is_empty() && spec.keys.iter().all(deletes);
+    !spec.is_write()
+        || spec.does(Behaviour::Deletes)
+        || (deletes_from_keys && !spec.has(Flag::DenyOom) && !spec.runs_lua())
+}
+
+/// Whether all of these encoded items add no data.
+pub fn only_deletes(items: Bytes, count: u32) -> bool {
+    let passes = |call: &Call| table::find_call(&call.args).is_some_and(adds_nothing);
+    let mut items = Items::new(items, count);
+    (0..count).all(|_| match items.next_item() {
+        Ok(Some(Item::Command(call))) => passes(&call),
+        Ok(Some(Item::Transaction { calls, .. })) => calls.iter().all(passes),
+        Ok(Some(Item::Clock { .. })) => true,
+        _ => false,
+    })
+}

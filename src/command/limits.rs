@@ -1,0 +1,86 @@
+//! The errors of commands that hit one of this server's limits; `docs/limits.md` lists them.
+//!
+//! Such a command would have succeeded on Redis, so the client's other commands may rely on it. From cluster version 2
+//! on, a limit error therefore rolls back the whole transaction or script, unlike an error such as WRONGTYPE.
+
+use resp::Reply;
+
+use super::spec::Spec;
+use crate::keyspace::{Exceeded, Limit, ROW_BYTES_MAX};
+
+/// How the limit errors begin. Scripts can store these texts, so they cannot change within a cluster version.
+const BEGINNINGS: &[&str] = &[
+    "ERR limit exceeded: ",
+    "ERR key and value are ",
+    "ERR command of ",
+    "ERR an element of ",
+    "ERR a collection of ",
+    "ERR the range is large",
+    "ERR too much for one command",
+    "ERR the script took more than ",
+    "ERR the script's commands wrote more than ",
+    "TRYAGAIN 64 large ranges",
+];
+
+/// Whether a reply reports one of this server's limits.
+pub fn is_limit_error(reply: &Reply) -> bool {
+    matches!(reply, Reply::Error(text) if BEGINNINGS.iter().any(|it| text.starts_with(it)))
+}
+
+/// Returns a limit error that names its cause.
+pub fn limit_error(cause: impl std::fmt::Display) -> Reply {
+    Reply::error(format!("ERR limit exceeded: {cause}; nothing was changed"))
+}
+
+/// Returns the error for an item that exceeded its budget.
+pub fn over_budget(limit: Limit) -> Reply {
+    limit_error(match limit {
+        Limit::Steps(steps) => format!(
+            "one command or transaction may take {steps} steps (a step is one row or 8 KiB of data)"
+        ),
+        Limit::Bytes(bytes) => format!(
+            "one command or transaction may hold {} MiB of written data and replies",
+            bytes >> 20
+        ),
+        Limit::RowSize(bytes) => format!(
+            "a key, element or stream entry would be stored as {bytes} bytes, and the limit is {ROW_BYTES_MAX}"
+        ),
+    })
+}
+
+const TOO_MANY_STEPS: &str =
+    "ERR limit exceeded: the command would examine too much data; nothing was changed";
+const RESULT_TOO_LARGE: &str = "ERR limit exceeded: the result is too large (the limit is 512 MiB, counting 64 \
+     bytes for each element); nothing was changed";
+
+/// Returns the error for a read that exceeded the allowance of its view.
+pub fn read_exceeded(what: Exceeded) -> Reply {
+    Reply::error(match what {
+        Exceeded::Steps => TOO_MANY_STEPS,
+        Exceeded::ReplyBytes => RESULT_TOO_LARGE,
+    })
+}
+
+/// Translates [`read_exceeded`] into the texts of cluster version 1, which has lower limits.
+pub fn in_version_1(reply: Reply) -> Reply {
+    match &reply {
+        Reply::Error(text) if text == TOO_MANY_STEPS => Reply::error(
+            "ERR too much to look at; a transaction that writes may look at about 100000 keys",
+        ),
+        Reply::Error(text) if text == RESULT_TOO_LARGE => Reply::error(
+            "ERR the reply is too large; the limit is 512 MiB, and 64 MiB for all replies of a \
+             transaction that writes",
+        ),
+        _ => reply,
+    }
+}
+
+/// Returns the reply to EXEC when the transaction's command at `position`, counted from 0, failed with `error`.
+pub fn rolled_back(position: usize, spec: &Spec, error: &Reply) -> Reply {
+    let Reply::Error(text) = error else { return error.clone() };
+    let (code, cause) = text.split_once(' ').unwrap_or(("ERR", text));
+    let (number, name) = (position + 1, spec.name.to_ascii_uppercase());
+    Reply::error(format!(
+        "{code} the transaction was rolled back at its command {number} ({name}): {cause}"
+    ))
+}

@@ -1,0 +1,234 @@
+//! The work and memory that one command or transaction may use while it is applied.
+//!
+//! Every row that an item reads or writes passes through [`Budget`], so no command has to meter itself to be bounded.
+//! The counts depend only on the item and on the rows, never on other items of the entry or on a cache. All nodes
+//! therefore stop an item at the same point. The constants are part of cluster version 2.
+//!
+//! Exceeding a limit is sticky: every later read fails with [`StoreError::OverBudget`], which unwinds the command, and
+//! the caller rolls the item back.
+
+use std::cell::Cell;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::store::StoreError;
+
+/// Steps of one item. A step is one row or 8 KiB of a value, which takes about a microsecond.
+pub const ITEM_STEPS_MAX: u64 = 20_000_000;
+/// Bytes that one item may hold in written rows, replies and published messages.
+pub const ITEM_BYTES_MAX: u64 = 512 << 20;
+/// Bytes of one row with its value: 16 MiB of key and value, and ample space for headers.
+pub const ROW_BYTES_MAX: usize = 20 << 20;
+
+/// Memory that the entry needs for a changed row, in addition to its bytes.
+const ROW_OVERHEAD_BYTES: u64 = 64;
+/// Up to this total, a row that is written twice counts twice. That spares small items a hash table.
+const UNTRACKED_BYTES_MAX: u64 = 1 << 20;
+
+/// The limit that an item exceeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// The item needs more than this many steps.
+    Steps(u64),
+    /// The item holds more than this many bytes.
+    Bytes(u64),
+    /// The item wrote a row of this many bytes, which is above [`ROW_BYTES_MAX`].
+    RowSize(usize),
+}
+
+/// The limits of the running item and what it has used.
+#[derive(Clone, Copy, Debug)]
+struct Usage {
+    /// The value of `Budget::steps` when the item began.
+    first_step: u64,
+    steps_max: u64,
+    bytes: u64,
+    bytes_max: u64,
+}
+
+/// Counts the steps of an entry, and enforces the limits of its running item.
+#[derive(Default)]
+pub struct Budget {
+    /// Since the entry began. Scripts are charged the difference around each command, in every cluster version.
+    steps: Cell<u64>,
+    /// `None` enforces nothing: below cluster version 2, and in the master's own items.
+    usage: Cell<Option<Usage>>,
+    exceeded: Cell<Option<Limit>>,
+    /// The size of the latest write to each row, by the row's hash. The entry keeps only that write in memory.
+    row_bytes: foldhash::HashMap<u64, u64>,
+}
+
+/// The state of a budget before work whose amount may differ between nodes.
+pub struct Checkpoint {
+    steps: u64,
+    usage: Option<Usage>,
+}
+
+impl Budget {
+    /// Starts to enforce the limits for a new item.
+    pub(super) fn begin_item(&mut self) {
+        let (first_step, steps_max, bytes_max) = (self.steps(), ITEM_STEPS_MAX, ITEM_BYTES_MAX);
+        self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max }));
+    }
+
+    /// Stops enforcing limits, and returns the bytes that the item held.
+    pub(super) fn end_item(&mut self) -> u64 {
+        self.exceeded.set(None);
+        if !self.row_bytes.is_empty() {
+            self.row_bytes = foldhash::HashMap::default();
+        }
+        self.usage.take().map_or(0, |usage| usage.bytes)
+    }
+
+    /// Raises the limits of the running item to at least these values.
+    pub fn raise_limits(&self, steps_max: u64, bytes_max: u64) {
+        self.usage.set(self.usage.get().map(|usage| Usage {
+            steps_max: usage.steps_max.max(steps_max),
+            bytes_max: usage.bytes_max.max(bytes_max),
+            ..usage
+        }));
+    }
+
+    /// Returns the steps since the entry began.
+    pub fn steps(&self) -> u64 {
+        self.steps.get()
+    }
+
+    /// Returns how many more bytes the item may hold.
+    pub fn bytes_left(&self) -> u64 {
+        self.usage.get().map_or(u64::MAX, |usage| usage.bytes_max.saturating_sub(usage.bytes))
+    }
+
+    /// Returns the first limit that the running item exceeded.
+    pub fn exceeded(&self) -> Option<Limit> {
+        self.exceeded.get()
+    }
+
+    /// Fails if the running item has exceeded a limit.
+    pub fn check(&self) -> Result<(), StoreError> {
+        self.exceeded().map_or(Ok(()), |_| Err(StoreError::OverBudget))
+    }
+
+    fn exceed(&self, limit: Limit) {
+        self.exceeded.set(self.exceeded().or(Some(limit)));
+    }
+
+    /// Counts steps.
+    pub fn spend(&self, steps: u64) {
+        self.steps.set(self.steps().saturating_add(steps));
+        if let Some(usage) = self.usage.get()
+            && self.steps() - usage.first_step > usage.steps_max
+        {
+            self.exceed(Limit::Steps(usage.steps_max));
+        }
+    }
+
+    /// Counts bytes that stay in memory until the entry ends.
+    pub fn hold(&self, bytes: u64) {
+        self.replace(0, bytes);
+    }
+
+    /// Checks that the item can hold this many more bytes, without counting them.
+    pub fn reserve(&self, bytes: u64) {
+        if let Some(usage) = self.usage.get()
+            && bytes > self.bytes_left()
+        {
+            self.exceed(Limit::Bytes(usage.bytes_max));
+        }
+    }
+
+    fn replace(&self, old_bytes: u64, new_bytes: u64) {
+        let Some(usage) = self.usage.get() else { return };
+        let bytes = usage.bytes.saturating_sub(old_bytes).saturating_add(new_bytes);
+        self.usage.set(Some(Usage { bytes, ..usage }));
+        if bytes > usage.bytes_max {
+            self.exceed(Limit::Bytes(usage.bytes_max));
+        }
+    }
+
+    /// Counts a row that is set to a value of `value_bytes`, or deleted. This is the one guard on the size of rows.
+    /// A deletion always passes it, because earlier cluster versions could write larger rows.
+    pub(super) fn write_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
+        let Some(usage) = self.usage.get() else { return };
+        let size = row.len() + value_bytes.unwrap_or(0);
+        if value_bytes.is_some() && size > ROW_BYTES_MAX {
+            self.exceed(Limit::RowSize(size));
+        }
+        let bytes = size as u64 + ROW_OVERHEAD_BYTES;
+        let is_tracked = usage.bytes + bytes > UNTRACKED_BYTES_MAX;
+        let old = if is_tracked { self.row_bytes.insert(xxh3_64(row), bytes) } else { None };
+        self.replace(old.unwrap_or(0), bytes);
+    }
+
+    /// Returns the state that [`Budget::restore`] goes back to.
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint { steps: self.steps(), usage: self.usage.get() }
+    }
+
+    /// Forgets the steps and bytes since the checkpoint. A limit that was exceeded stays exceeded.
+    pub fn restore(&self, checkpoint: &Checkpoint) {
+        self.steps.set(checkpoint.steps);
+        self.usage.set(checkpoint.usage);
+    }
+
+    /// Starts a separate record of written rows for work that may be undone without a trace. Returns the record so far.
+    pub(super) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
+        std::mem::take(&mut self.row_bytes)
+    }
+
+    /// Continues with the record from [`Budget::suspend_rows`], and adds the rows written meanwhile if they were `kept`.
+    pub(super) fn resume_rows(&mut self, earlier: foldhash::HashMap<u64, u64>, kept: bool) {
+        let later = std::mem::replace(&mut self.row_bytes, earlier);
+        if kept {
+            // Only the sum is used, so the order of the table does not matter.
+            let replaced =
+                later.into_iter().filter_map(|(row, bytes)| self.row_bytes.insert(row, bytes));
+            let replaced_bytes = replaced.sum();
+            self.replace(replaced_bytes, 0);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn running() -> Budget {
+        let mut budget = Budget::default();
+        budget.spend(12_345);
+        budget.begin_item();
+        budget
+    }
+
+    #[test]
+    fn each_item_has_the_same_steps_whatever_ran_before_it() {
+        let mut budget = running();
+        for _ in 0..2 {
+            budget.spend(ITEM_STEPS_MAX);
+            assert!(budget.check().is_ok());
+            budget.spend(1);
+            assert_eq!(budget.exceeded(), Some(Limit::Steps(ITEM_STEPS_MAX)));
+            budget.end_item();
+            budget.begin_item();
+        }
+    }
+
+    #[test]
+    fn a_row_counts_once_however_often_it_is_written() {
+        let mut budget = running();
+        (0..1000).for_each(|_| budget.write_row(b"row", Some(16 << 20)));
+        assert_eq!(budget.exceeded(), None);
+        (0..31u8).for_each(|row| budget.write_row(&[row], Some(16 << 20)));
+        assert_eq!(budget.exceeded(), Some(Limit::Bytes(ITEM_BYTES_MAX)));
+    }
+
+    #[test]
+    fn an_oversized_row_can_be_deleted_but_not_written() {
+        let (mut budget, row) = (running(), vec![0; ROW_BYTES_MAX + 1]);
+        budget.write_row(&row, None);
+        budget.write_row(b"row", Some(ROW_BYTES_MAX - 3));
+        assert_eq!(budget.exceeded(), None);
+        budget.write_row(b"row", Some(ROW_BYTES_MAX - 2));
+        assert_eq!(budget.exceeded(), Some(Limit::RowSize(ROW_BYTES_MAX + 1)));
+    }
+}

@@ -1,0 +1,67 @@
+//! The random numbers of commands.
+//!
+//! SPOP, and any random read in a script, decide what every node stores. The number stream is therefore part of the
+//! log's format, and must not come from a library that may change it. The generator is Wang Yi's wyrand (constants of
+//! wyhash 4.2), and ranges use Lemire's multiply-and-reject method.
+
+/// A seeded generator whose output never changes.
+pub struct Random {
+    state: u64,
+}
+
+impl Random {
+    /// Returns a generator whose whole stream is determined by `seed`.
+    pub fn new(seed: u64) -> Random {
+        Random { state: seed }
+    }
+
+    /// Returns the next 64 bits.
+    pub fn bits(&mut self) -> u64 {
+        self.state = self.state.wrapping_add(0x2d35_8dcc_aa6c_78a5);
+        let product = u128::from(self.state) * u128::from(self.state ^ 0x8bb8_4b93_962e_acc9);
+        (product >> 64) as u64 ^ product as u64
+    }
+
+    /// Returns a uniform number below `bound`, or 0 if `bound` is 0.
+    pub fn below(&mut self, bound: u64) -> u64 {
+        self.below_from_bits(bound, 64)
+    }
+
+    /// Returns a uniform byte in `low..=high`. It uses the lower 32 bits of each draw.
+    pub fn byte(&mut self, low: u8, high: u8) -> u8 {
+        match high.saturating_sub(low).checked_add(1) {
+            Some(bound) => low + self.below_from_bits(u64::from(bound), 32) as u8,
+            None => self.bits() as u8,
+        }
+    }
+
+    fn below_from_bits(&mut self, bound: u64, width: u32) -> u64 {
+        let (bound, modulus) = (u128::from(bound.max(1)), 1u128 << width);
+        loop {
+            let product = u128::from(self.bits()) % modulus * bound;
+            let fraction = product % modulus;
+            if fraction >= bound || fraction >= modulus % bound {
+                return (product >> width) as u64;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn same_as_fastrand() {
+        for seed in 0..2000u64 {
+            let (mut a, mut b) = (Random::new(seed), fastrand::Rng::with_seed(seed));
+            for bound in [1, 2, 3, 1000, 1 << 40, u64::MAX / 3 * 2] {
+                assert_eq!(a.below(bound), b.u64(..bound));
+                assert_eq!(a.byte(3, 200), b.u8(3..=200));
+                assert_eq!(a.byte(0, 255), b.u8(..));
+                assert_eq!(a.byte(7, 7), b.u8(7..=7));
+                assert_eq!(a.bits(), b.u64(..));
+            }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The record of commands that panicked on this node and were skipped, until the cluster has ruled on them.
+//!
+//! The row is part of the state so that it survives exactly as long as the state that lacks those commands.
+//! `node/driver/skipping.rs` describes the protocol.
+//!
+//! ```text
+//! row:    space 0, tag `P`; absent while the state is confirmed
+//! value:  first index u64, digest u64, big-endian
+//! ```
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::Keyspace;
+use crate::store::{Rows, RowsMut, StoreError};
+
+const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
+
+/// Identifies the unconfirmed skips of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Skipped {
+    /// The entry of the first skipped command. It is 0 if the cluster has confirmed other skips than this node's.
+    pub first_index: u64,
+    /// Equal on nodes that skipped the same commands.
+    pub digest: u64,
+}
+
+impl Skipped {
+    /// Returns `None` if the state is confirmed.
+    pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<Skipped>, StoreError> {
+        let Some(row) = rows.get(&ROW)? else { return Ok(None) };
+        let ([first_index, digest], []) = row.as_chunks::<8>() else {
+            return Err(StoreError::Damaged(format!("the record of skipped commands {row:?}")));
+        };
+        let [first_index, digest] = [first_index, digest].map(|it| u64::from_be_bytes(*it));
+        Ok(Some(Skipped { first_index, digest }))
+    }
+
+    /// Returns the record after one more event, which two numbers identify.
+    fn extended(before: Option<Skipped>, first_index: u64, event: [u64; 2]) -> Skipped {
+        let numbers = [before.map_or(0, |it| it.digest), event[0], event[1]];
+        Skipped { first_index, digest: xxh3_64(&numbers.map(u64::to_be_bytes).concat()) }
+    }
+}
+
+impl Keyspace<'_> {
+    /// Records that the entry's item at this position was skipped.
+    pub fn skip_item(&mut self, position: usize) -> Result<(), StoreError> {
+        let (before, index) = (Skipped::read(&self.rows)?, self.version.index);
+        let first_index = before.map_or(index, |it| it.first_index);
+        self.put_skipped(Skipped::extended(before, first_index, [index, position as u64]));
+        Ok(())
+    }
+
+    /// Applies the cluster's decision that the skips with this digest stand. A node that skipped other commands, or
+    /// none, has a state that differs from the cluster's, and is marked accordingly.
+    pub fn confirm_skips(&mut self, digest: u64) -> Result<(), StoreError> {
+        match Skipped::read(&self.rows)? {
+            Some(own) if own.digest == digest => self.rows.delete(&ROW),
+            own => self.put_skipped(Skipped::extended(own, 0, [self.version.index, digest])),
+        }
+        Ok(())
+    }
+
+    fn put_skipped(&mut self, Skipped { first_index, digest }: Skipped) {
+        self.rows.put(&ROW, [first_index, digest].map(u64::to_be_bytes).concat().into());
+    }
+}

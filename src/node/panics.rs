@@ -1,0 +1,21 @@
+//! Contains a panic in a command, so that a bug in one command does not end the process.
+
+use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+thread_local! {
+    static IS_CONTAINED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether a panic on this thread is about to be caught. The panic hook runs first, and must then not end the process.
+pub fn panic_is_contained() -> bool {
+    IS_CONTAINED.get()
+}
+
+/// Runs commands and catches their panic. The caller must discard everything that `run` may have left half changed.
+pub fn contain<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
+    let outer = IS_CONTAINED.replace(true);
+    let result = catch_unwind(AssertUnwindSafe(run));
+    IS_CONTAINED.set(outer);
+    result
+}

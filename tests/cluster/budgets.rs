@@ -1,0 +1,81 @@
+//! Heavy commands of many clients at once, and data that cluster version 1 wrote without a guard.
+
+use arakoon::cli::client::Client;
+use resp::Reply;
+
+use crate::formats::open;
+use crate::harness::{Cluster, EVENTUALLY, eventually};
+
+fn connect(cluster: &Cluster) -> Client {
+    Client::connect(cluster.address(cluster.master()), EVENTUALLY).expect("it listens")
+}
+
+fn call(client: &mut Client, line: &str) -> Reply {
+    client.call(&line.split(' ').collect::<Vec<_>>()).expect("an answer")
+}
+
+/// Together the transactions need many times the budget of one entry, so most are deferred at least once.
+#[test]
+fn concurrent_transactions_get_the_results_that_each_gets_alone() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let mut first = connect(&cluster);
+    call(&mut first, "SETRANGE large 1000000 x");
+    let exists = format!("EXISTS{}", " large".repeat(2000));
+    let mut clients: Vec<Client> = (0..60).map(|_| connect(&cluster)).collect();
+    for client in &mut clients {
+        for line in ["MULTI", &exists, "INCR views"] {
+            call(client, line);
+        }
+    }
+    clients.iter_mut().for_each(|client| client.send(&["EXEC"]).expect("it is sent"));
+    let view_number = |client: &mut Client| match client.receive().expect("an answer") {
+        Reply::Array(both) => match both[..] {
+            [Reply::Integer(2000), Reply::Integer(views)] => views,
+            _ => panic!("{both:?}"),
+        },
+        other => panic!("{other:?}"),
+    };
+    let mut views: Vec<i64> = clients.iter_mut().map(view_number).collect();
+    views.sort_unstable();
+    assert_eq!(views, (1..=60).collect::<Vec<_>>());
+}
+
+#[test]
+fn large_writes_of_many_clients_wait_instead_of_failing() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let value = vec![b'v'; 8 << 20];
+    std::thread::scope(|scope| {
+        for number in 0..24 {
+            let (mut client, value) = (connect(&cluster), &value[..]);
+            scope.spawn(move || {
+                let reply = client.call(&[b"SET", format!("k{number}").as_bytes(), value]);
+                assert_eq!(reply.expect("an answer"), Reply::OK);
+            });
+        }
+    });
+}
+
+/// The release of cluster version 1 wrote this log and crashed on it at every start. It holds an XADD of 21 MiB, which
+/// no snapshot could hold, and a GEOSEARCHSTORE that computes a NaN score.
+#[test]
+fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
+    let mut cluster = open("crash-loop-1-sled", "sled");
+    for _ in 0..2 {
+        let mut client = connect(&cluster);
+        assert_eq!(
+            call(&mut client, "MGET before between"),
+            Reply::Array(["1", "2"].map(Reply::bulk).to_vec())
+        );
+        assert_eq!(
+            [call(&mut client, "XLEN uploads"), call(&mut client, "ZCARD near")],
+            [1, 1].map(Reply::Integer)
+        );
+        eventually("a snapshot is written", || {
+            (call(&mut client, "SAVE") == Reply::OK).then_some(())
+        });
+        cluster.kill(0);
+        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it has a store");
+        cluster.start_node(0);
+    }
+    assert_eq!(call(&mut connect(&cluster), "DEL uploads"), Reply::Integer(1));
+}

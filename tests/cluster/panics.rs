@@ -1,0 +1,102 @@
+//! A command that panics while it is applied costs no other data, and the nodes stay identical.
+#![cfg(feature = "planted-bugs")]
+
+use resp::Reply;
+
+use crate::harness::{Cluster, eventually};
+
+const POISON: [(&str, &str); 1] = [("ARAKOON_PLANTED_PANIC", "poison")];
+
+/// Returns a cluster in which commands with the argument `poison` panic on these nodes.
+fn cluster_that_panics_on(seats: &[usize]) -> Cluster {
+    let mut cluster = Cluster::start();
+    write(&cluster, "before");
+    cluster.set_environment(&POISON);
+    for &seat in seats {
+        cluster.stop(seat);
+        cluster.start_node(seat);
+        cluster.wait_until_whole();
+    }
+    cluster
+}
+
+fn write(cluster: &Cluster, key: &str) {
+    eventually("a write is acknowledged", || {
+        (cluster.call(cluster.master_now()?, &["SET", key, "1"]).ok()? == Reply::OK).then_some(())
+    });
+}
+
+fn make_master(cluster: &Cluster, seat: usize) {
+    eventually("the node is master", || {
+        cluster.call(seat, &["CLUSTER", "FAILOVER"]).ok()?;
+        (cluster.master() == seat).then_some(())
+    });
+}
+
+/// Checks that the other data is there, and that all nodes write a snapshot with the same hash.
+fn assert_recovered(cluster: &Cluster, is_applied: bool) {
+    write(cluster, "after");
+    let master = cluster.master();
+    let keys = cluster.redis_cli(master, &["EXISTS", "before", "after", "poison"]);
+    assert_eq!(keys, if is_applied { "3" } else { "2" });
+    eventually("all nodes have the same snapshot", || {
+        (cluster.call(cluster.master_now()?, &["SAVE"]).ok()? == Reply::OK).then_some(())?;
+        cluster.wait_until_whole();
+        let hash = |seat| Some(cluster.report(seat)?.text("head_hash").to_owned());
+        (hash(0)? == hash(1)? && hash(1)? == hash(2)?).then_some(())
+    });
+    assert!((0..3).all(|seat| !cluster.log(seat).contains("STORES DIFFER")));
+}
+
+fn send_poison(cluster: &Cluster, seat: usize) -> String {
+    cluster.redis_cli(seat, &["MSET", "before", "2", "poison", "1"])
+}
+
+#[test]
+fn a_panic_on_all_nodes_skips_the_command() {
+    let mut cluster = cluster_that_panics_on(&[0, 1, 2]);
+    let reply = send_poison(&cluster, cluster.master());
+    assert!(reply.contains("UNCERTAIN"), "{reply}");
+    assert_recovered(&cluster, false);
+    assert_eq!(cluster.redis_cli(cluster.master(), &["GET", "before"]), "1");
+    cluster.kill_all();
+    cluster.start_all();
+    assert_recovered(&cluster, false);
+}
+
+#[test]
+fn a_replica_that_panics_alone_replaces_its_state() {
+    let cluster = cluster_that_panics_on(&[2]);
+    make_master(&cluster, 0);
+    assert_eq!(send_poison(&cluster, 0), "OK");
+    assert_recovered(&cluster, true);
+    assert!(cluster.log(2).contains("replacing it by a snapshot"));
+}
+
+#[test]
+fn a_master_that_panics_alone_gives_way() {
+    let cluster = cluster_that_panics_on(&[2]);
+    make_master(&cluster, 2);
+    let reply = send_poison(&cluster, 2);
+    assert!(reply.contains("UNCERTAIN"), "{reply}");
+    assert_recovered(&cluster, true);
+}
+
+/// The command was acknowledged, and panics only when all nodes replay it, as after an upgrade to a faulty version.
+#[test]
+fn an_acknowledged_command_is_skipped_only_at_the_operators_request() {
+    let mut cluster = cluster_that_panics_on(&[]);
+    assert_eq!(send_poison(&cluster, cluster.master()), "OK");
+    cluster.kill_all();
+    for seat in 0..3 {
+        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("it has a store");
+    }
+    cluster.start_all();
+    eventually("a node asks for the flag", || {
+        assert_eq!(cluster.master_now(), None);
+        (0..3).find(|seat| cluster.log(*seat).contains("--skip-failed-commands"))
+    });
+    cluster.stop(1);
+    cluster.start_node_with_flag(1, "--skip-failed-commands");
+    assert_recovered(&cluster, false);
+}

@@ -1,0 +1,201 @@
+//! A command, transaction or script that hits a limit changes nothing, and work below the limits is done.
+
+use arakoon::keyspace::{V1, V2};
+use resp::Reply;
+
+use crate::support::client::{Client, is_error, request};
+
+const MIB: usize = 1 << 20;
+
+/// Runs the commands as one transaction, and returns the reply to EXEC.
+fn exec(client: &mut Client, lines: impl IntoIterator<Item = impl AsRef<str>>) -> Reply {
+    let mut requests = vec![request("MULTI")];
+    requests.extend(lines.into_iter().map(|line| request(line.as_ref())));
+    requests.push(request("EXEC"));
+    client.send(requests).1.pop().expect("EXEC has a reply")
+}
+
+#[track_caller]
+fn assert_error(reply: &Reply, parts: &[&str]) {
+    assert!(parts.iter().all(|part| is_error(reply, part)), "{parts:?} not in {reply:.200?}");
+}
+
+fn numbers(range: std::ops::Range<usize>) -> Vec<String> {
+    range.map(|number| format!("user:{number}")).collect()
+}
+
+#[test]
+fn a_transaction_whose_reads_are_too_large_applies_none_of_its_writes() {
+    let mut client = Client::new();
+    client.run_with("RPUSH buffer", &[vec![b'x'; 8 * MIB]]);
+    let reads = std::iter::repeat_n("LRANGE buffer 0 -1", 70);
+    let reply = exec(&mut client, ["SET before 1"].into_iter().chain(reads).chain(["DEL buffer"]));
+    assert_error(&reply, &["ERR the transaction was rolled back", "(LRANGE)", "512 MiB"]);
+    assert_eq!([client.run("LLEN buffer"), client.run("DBSIZE")], [1, 1].map(Reply::Integer));
+}
+
+#[test]
+fn a_transaction_can_return_and_delete_more_than_64_mib() {
+    let mut client = Client::new();
+    for _ in 0..7 {
+        client.run_with("RPUSH buffer", &[vec![b'x'; 10 * MIB]]);
+    }
+    let Reply::Array(replies) = exec(&mut client, ["LRANGE buffer 0 -1", "DEL buffer"]) else {
+        panic!("the transaction failed");
+    };
+    assert!(matches!(&replies[..], [Reply::Array(all), Reply::Integer(1)] if all.len() == 7));
+}
+
+#[test]
+fn the_replies_of_writes_count_towards_the_budget() {
+    let mut client = Client::new();
+    client.run_with("RPUSH ring", &[vec![b'x'; 4 * MIB]]);
+    let reply = exec(&mut client, ["RPOPLPUSH ring ring"; 1000]);
+    assert_error(&reply, &["(RPOPLPUSH)", "may hold 512 MiB"]);
+    client.verify();
+}
+
+#[test]
+fn rewriting_one_value_counts_once() {
+    let mut client = Client::new();
+    client.run("SETBIT bitmap 8000000 1");
+    let reply = exec(&mut client, (0..700).map(|bit| format!("SETBIT bitmap {bit} 1")));
+    assert!(matches!(reply, Reply::Array(_)), "{reply:?}");
+    assert_eq!(client.run("BITCOUNT bitmap"), Reply::Integer(701));
+}
+
+#[test]
+fn a_transaction_that_examines_too_much_is_rolled_back() {
+    let mut client = Client::new();
+    client.run("SETRANGE large 16000000 x");
+    let reply = exec(&mut client, ["SET before 1", &format!("EXISTS{}", " large".repeat(11_000))]);
+    assert_error(&reply, &["command 2 (EXISTS)", "20000000 steps"]);
+    assert_eq!(client.run("EXISTS before"), Reply::Integer(0));
+}
+
+#[test]
+fn a_value_that_would_grow_too_large_undoes_its_transaction_or_script() {
+    let mut client = Client::new();
+    client.run("RPUSH jobs job");
+    client.run("SETRANGE log 16777210 x");
+    let reply = exec(&mut client, ["LPOP jobs", "APPEND log job"]);
+    assert_error(&reply, &["command 2 (APPEND)", "key and value are"]);
+    let script = "redis.pcall('APPEND', 'log', redis.call('LPOP', 'jobs'))";
+    assert_error(&client.run_with("EVAL", &[script, "0"]), &["key and value are"]);
+    assert_eq!(client.run("LLEN jobs"), Reply::Integer(1));
+    let ordinary = exec(&mut client, ["LPOP jobs", "LPUSH log job"]);
+    assert!(matches!(&ordinary, Reply::Array(both) if is_error(&both[1], "WRONGTYPE")));
+    assert_eq!(client.run("LLEN jobs"), Reply::Integer(0), "as in Redis");
+}
+
+#[test]
+fn a_script_that_hits_its_limit_undoes_its_transaction() {
+    let mut client = Client::new();
+    assert_eq!(client.run("CONFIG SET script-max-instructions 10000000"), Reply::OK);
+    for command in ["EVAL", "EVAL_RO"] {
+        let endless = format!("{command} while(1)do\tend 0");
+        let reply = exec(&mut client, ["SET before 1", &endless]);
+        assert_error(&reply, &["rolled back at its command 2", "script-max-instructions"]);
+        assert_eq!(client.run("DBSIZE"), Reply::Integer(0));
+    }
+}
+
+#[test]
+fn no_command_writes_a_row_above_the_limit() {
+    let mut client = Client::new();
+    let fields: Vec<Vec<u8>> = (0..21).flat_map(|_| [b"part".to_vec(), vec![b'x'; MIB]]).collect();
+    assert_error(&client.run_with("XADD uploads *", &fields), &["limit"]);
+    for call in ["'SADD', key, 'a'", "'LPUSH', key, 'a'", "'RENAME', 'small', key"] {
+        let script = format!(
+            "redis.call('SET', 'small', 1) local key = string.rep('k', 21 * 2^20) redis.call({call})"
+        );
+        assert_error(&client.run_with("EVAL", &[&script[..], "0"]), &["limit"]);
+    }
+    assert_eq!(client.run("DBSIZE"), Reply::Integer(0));
+}
+
+#[test]
+fn a_script_cannot_publish_more_than_a_client() {
+    let mut client = Client::new();
+    for before in ["", "redis.call('SET', 'k', 1)"] {
+        let script = format!("{before} redis.call('PUBLISH', 'news', string.rep('x', 33 * 2^20))");
+        assert_error(
+            &client.run_with("EVAL", &[&script[..], "0"]),
+            &["the limit is below 33554432"],
+        );
+    }
+    assert_eq!(client.run("DBSIZE"), Reply::Integer(0));
+}
+
+#[test]
+fn items_beyond_the_budget_of_an_entry_run_in_the_next_one() {
+    let mut client = Client::new();
+    client.run("SETRANGE large 1000000 x");
+    let before = client.node.0.lock().index;
+    let script =
+        format!("EVAL redis.call('INCR','n')for\ti=1,9000\tdo\tredis.call('EXISTS','large')end 0");
+    client.run(&script);
+    let replies = client.send([&script[..], "INCR n", &script, "INCR n"].map(request).to_vec()).1;
+    assert_eq!(replies, [Reply::Null, Reply::Integer(3), Reply::Null, Reply::Integer(5)]);
+    assert!(client.node.0.lock().index - before >= 4, "each script ends its entry");
+}
+
+#[test]
+fn set_algebra_stores_large_results() {
+    let mut client = Client::new();
+    client.run_with("SADD monday", &numbers(0..200_000));
+    client.run_with("SADD tuesday", &numbers(199_000..399_000));
+    for (line, count) in [
+        ("SINTERSTORE out monday tuesday", 1000),
+        ("SDIFFSTORE out monday tuesday", 199_000),
+        ("SUNIONSTORE out monday tuesday", 399_000),
+        ("ZINTERSTORE out 2 monday tuesday", 1000),
+        ("ZUNIONSTORE out 2 monday tuesday", 399_000),
+        ("SORT monday ALPHA STORE out", 200_000),
+    ] {
+        assert_eq!(client.run(line), Reply::Integer(count), "{line}");
+    }
+    client.verify();
+}
+
+/// One lookup in each small input for each member would take 60 million steps.
+#[test]
+fn a_difference_with_many_small_inputs_costs_their_sum() {
+    let mut client = Client::new();
+    client.run_with("SADD users", &numbers(0..30_000));
+    let lists: Vec<String> = (0..2000).map(|list| format!("list:{list}")).collect();
+    for (number, list) in lists.iter().enumerate() {
+        client.run_with(&format!("SADD {list}"), &numbers(2 * number..2 * number + 2));
+    }
+    for line in ["SDIFFSTORE out users", "ZDIFFSTORE out 2001 users"] {
+        assert_eq!(client.run_with(line, &lists), Reply::Integer(26_000), "{line}");
+    }
+}
+
+/// A pass over the longest value for each source would touch 800 GB.
+#[test]
+fn bitop_does_not_pad_each_source() {
+    let mut client = Client::new();
+    client.run(&format!("SETBIT users {} 1", 64 * MIB - 1));
+    for (operation, bits) in [("OR", 1), ("XOR", 1), ("AND", 0)] {
+        let reply = client.run_with(&format!("BITOP {operation} out users"), &numbers(0..100_000));
+        assert_eq!(reply, Reply::Integer(8 * MIB as i64));
+        assert_eq!(client.run("BITCOUNT out"), Reply::Integer(bits), "{operation}");
+    }
+}
+
+#[test]
+fn the_distance_to_the_antipode_is_a_number() {
+    // Version 1 finds the member although it is outside the radius.
+    for (version, radius_km) in [(V1, 20_000), (V2, 20_100)] {
+        let mut client = Client::new();
+        client.node.set_version(version);
+        client.run("GEOADD places 10 57.297431373 jutland");
+        let search = "GEOSEARCHSTORE near places FROMLONLAT -169.9999979 -57.297431324";
+        assert_eq!(
+            client.run(&format!("{search} BYRADIUS {radius_km} km STOREDIST")),
+            Reply::Integer(1)
+        );
+        assert_eq!(client.run("ZCOUNT near 20020 20021"), Reply::Integer(1));
+    }
+}

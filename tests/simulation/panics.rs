@@ -1,0 +1,66 @@
+//! Commands that panic while they are applied, on all nodes or on one. This needs the feature `planted-bugs`.
+
+use arakoon::node::Input;
+use arakoon::paxos::Index;
+
+use crate::world::World;
+
+/// One entry in so many panics, until the faults end.
+const ENTRIES_PER_PANIC: u64 = 211;
+
+/// Where commands panic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Panics {
+    Nowhere,
+    Everywhere,
+    OnFirstNode,
+}
+
+impl Panics {
+    pub fn of_seed(seed: u64) -> Panics {
+        match seed % 11 {
+            _ if !cfg!(feature = "planted-bugs") => Panics::Nowhere,
+            4 => Panics::Everywhere,
+            8 => Panics::OnFirstNode,
+            _ => Panics::Nowhere,
+        }
+    }
+}
+
+impl World {
+    /// Decides whether the commands of the entry that this node applies next will panic. A replay gets the same answer.
+    pub fn plant_panics(&mut self, node: usize, index: Index) {
+        let is_new = index.0 as usize > self.applied.len();
+        if is_new && !self.healed {
+            self.panics_until = index;
+        }
+        let is_everywhere = match self.plan.panics {
+            Panics::Nowhere => return,
+            Panics::Everywhere => true,
+            Panics::OnFirstNode => self.plan.seats == 1,
+        };
+        let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
+        set_panics(is_poisoned && (is_everywhere || node == 0));
+        if is_poisoned && is_everywhere {
+            // The operator's part, for when the master that proposed the entry is gone.
+            self.operator_skips = true;
+        }
+    }
+
+    /// Passes `--skip-failed-commands` to a node whose state is unconfirmed, once the faults have ended.
+    pub fn permit_skips(&mut self, node: usize) {
+        let is_due = self.operator_skips && self.healed;
+        if let Some(process) = self.process(node).filter(|_| is_due)
+            && process.applier.applied().skipped.is_some()
+        {
+            process.inbox.push_back(Input::SkipFailedCommands);
+        }
+    }
+}
+
+pub fn set_panics(panics: bool) {
+    #[cfg(feature = "planted-bugs")]
+    arakoon::planted::plant_panics(panics);
+    #[cfg(not(feature = "planted-bugs"))]
+    assert!(!panics, "panics need the feature planted-bugs");
+}
