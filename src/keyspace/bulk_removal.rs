@@ -59,7 +59,11 @@ impl Collection<'_, '_> {
         keep: &mut Keep,
     ) -> Result<u64, StoreError> {
         let rows = &self.keyspace.rows;
-        let changed = self.trees[tree].retain(form, ranks, keep, rows, &mut self.cache)?;
+        let bytes_max = rows.budget.bytes_left();
+        let changed = self.trees[tree].retain(form, ranks, keep, rows, &mut self.cache, bytes_max);
+        // This records the limit in the budget if the pass has stopped at it.
+        self.reserve(0)?;
+        let changed = changed?;
         let removed = changed.elements.unsigned_abs();
         self.bytes = self.bytes.saturating_add_signed(changed.bytes);
         if tree == 0 {

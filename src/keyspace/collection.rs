@@ -93,6 +93,14 @@ impl Collection<'_, '_> {
         self.keyspace.is_at_least(version)
     }
 
+    /// Fails unless the command's budget can hold this many more bytes, in addition to the changed nodes. Those stay in
+    /// the cache until `finish`, where the budget cannot see them.
+    pub fn reserve(&self, bytes: u64) -> Result<(), StoreError> {
+        let budget = &self.keyspace.rows.budget;
+        budget.reserve(self.cache.bytes() as u64 + bytes);
+        budget.check()
+    }
+
     /// The key counts as changed, whatever becomes of its elements.
     pub fn touch(&mut self) {
         self.changed = true;
@@ -108,10 +116,8 @@ impl Collection<'_, '_> {
         let rows = &self.keyspace.rows;
         let changed = self.trees[tree].change(form, seek, action, rows, &mut self.cache)?;
         if self.keyspace.is_at_least(super::V2) {
-            // Changed nodes stay in the cache until `finish`, where the budget cannot see them.
             rows.budget.spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
-            rows.budget.reserve(self.cache.bytes() as u64);
-            rows.budget.check()?;
+            self.reserve(0)?;
         }
         self.changed |= changed.any();
         self.bytes = self.bytes.saturating_add_signed(changed.bytes);

@@ -129,3 +129,17 @@ fn members_that_differ_only_after_11_mb_stay_within_the_row_limit() {
     arakoon::store::Rows::scan(&client.node.0.lock().rows, &[], None, false, &mut measure).unwrap();
     assert!(largest < 12 << 20, "a row of {largest} bytes");
 }
+
+#[test]
+fn pops_can_return_more_than_64_mib() {
+    let mut client = Client::new();
+    for first in 0..20 {
+        let element = vec![first; 4 << 20];
+        client.run_with("RPUSH list", &[&element]);
+        client.run_with("ZADD set 0", &[&element]);
+    }
+    for (command, length) in [("LPOP list 18", 18), ("ZPOPMIN set 18", 36)] {
+        assert!(matches!(client.run(command), Reply::Array(popped) if popped.len() == length));
+    }
+    client.verify();
+}

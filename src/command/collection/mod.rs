@@ -59,6 +59,9 @@ pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     if keyspace.is_at_least(V2) { view } else { view.allowing(WRITE_ALLOWANCE) }
 }
 
+/// What an element of a reply takes in addition to its bytes.
+const ELEMENT_BYTES: u64 = 64;
+
 /// Takes what a command from the log does off what it may do. A command that is refused has changed nothing, as long
 /// as it has not finished the collection.
 pub struct Work(Allowance);
@@ -77,8 +80,6 @@ impl Work {
 
     /// An element of so many bytes is changed or answered.
     pub fn change(&mut self, bytes: usize) -> Result<(), Reply> {
-        // What it takes beside its bytes.
-        const ELEMENT_BYTES: u64 = 64;
         let left = self.0.reply_bytes.checked_sub(bytes as u64 + ELEMENT_BYTES);
         self.0.reply_bytes = left.ok_or_else(|| {
             Reply::error(
@@ -86,6 +87,24 @@ impl Work {
             )
         })?;
         Ok(())
+    }
+}
+
+/// The size of the elements that a pop has collected for its reply.
+#[derive(Default)]
+pub struct Popped {
+    bytes: u64,
+    in_version_1: Work,
+}
+
+impl Popped {
+    /// Counts an element, and fails once the reply exceeds the command's budget, or 64 MiB in cluster version 1.
+    pub fn add(&mut self, collection: &Collection, bytes: usize) -> Result<(), Failure> {
+        if !collection.is_at_least(V2) {
+            return Ok(self.in_version_1.change(bytes)?);
+        }
+        self.bytes += bytes as u64 + ELEMENT_BYTES;
+        Ok(collection.reserve(self.bytes)?)
     }
 }
 

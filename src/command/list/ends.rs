@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::End;
-use crate::command::collection::{Work, all_absent, check_elements, collection, elements};
+use crate::command::collection::{Popped, all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{integer, wrong_arity};
 use crate::command::spec::access::{ADD, TAKE};
@@ -192,12 +192,12 @@ fn pop(keyspace: &mut Keyspace, call: Pop) -> Outcome {
 
 /// Takes so many elements, or all.
 pub(super) fn take(list: &mut Collection, end: End, count: u64) -> Result<Vec<Reply>, Failure> {
-    let (mut taken, mut work) = (Vec::new(), Work::new());
+    let (mut taken, mut popped) = (Vec::new(), Popped::default());
     let count = count.min(list.count());
     if list.removes_in_bulk(count) {
         let mut refused = Ok(());
         list.scan(0, end == End::Tail, &mut |element| {
-            refused = work.change(element.name.len());
+            refused = popped.add(list, element.name.len());
             taken.push(Reply::Bulk(element.name));
             Ok(refused.is_ok() && (taken.len() as u64) < count)
         })?;
@@ -207,7 +207,7 @@ pub(super) fn take(list: &mut Collection, end: End, count: u64) -> Result<Vec<Re
     }
     for _ in 0..count {
         let element = list.remove_at(end.removal(list.count()))?.name;
-        work.change(element.len())?;
+        popped.add(list, element.len())?;
         taken.push(Reply::Bulk(element));
     }
     Ok(taken)

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::answer;
-use crate::command::collection::{Work, all_absent, check_timeout, collection, elements};
+use crate::command::collection::{Popped, all_absent, check_timeout, collection, elements};
 use crate::command::list::moving::{
     count_option, counted_keys, keys_and_timeout, timeout_and_keys,
 };
@@ -115,16 +115,15 @@ pub(super) fn take(
     set: &mut Collection,
     places: Range<u64>,
     reverse: bool,
-    work: &mut Work,
 ) -> Result<Vec<(Bytes, f64)>, Failure> {
-    let (mut taken, mut refused) = (Vec::new(), Ok(()));
+    let (mut taken, mut popped, mut refused) = (Vec::new(), Popped::default(), Ok(()));
     let wanted = (places.end - places.start) as usize;
     if wanted == 0 {
         return Ok(taken);
     }
     let skip = if reverse { set.count() - places.end } else { places.start };
     set.scan_scored(skip, reverse, &mut |member, score| {
-        refused = work.change(member.len());
+        refused = popped.add(set, member.len());
         taken.push((member, score));
         Ok(taken.len() < wanted && refused.is_ok())
     })?;
@@ -147,7 +146,7 @@ fn take_from_end(
 ) -> Result<Vec<(Bytes, f64)>, Failure> {
     let (all, count) = (set.count(), count.min(set.count()));
     let places = if highest { all - count..all } else { 0..count };
-    take(set, places, highest, &mut Work::new())
+    take(set, places, highest)
 }
 
 struct Pop<'a> {

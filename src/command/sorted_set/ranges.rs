@@ -10,7 +10,7 @@ use resp::Reply;
 
 use super::answer;
 use super::members::removes_nothing;
-use crate::command::collection::{Work, collection, elements, ranks, source_view};
+use crate::command::collection::{collection, elements, ranks, source_view};
 use crate::command::double;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
@@ -517,7 +517,7 @@ fn remove_range(keyspace: &mut Keyspace, (key, bounds): (&Bytes, Bounds)) -> Out
             set.remove_member(&member)?;
         }
     } else {
-        super::pops::take(&mut set, range, false, &mut Work::new())?;
+        super::pops::take(&mut set, range, false)?;
     }
     set.finish_as(event)?;
     Ok(Reply::Integer(removed as i64))

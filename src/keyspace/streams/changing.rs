@@ -199,6 +199,7 @@ impl Collection<'_, '_> {
                 let changed = self.trees[GROUPS].merge(&batch, rows, &mut self.cache)?;
                 self.bytes = self.bytes.saturating_add_signed(changed.bytes);
                 self.touch();
+                self.reserve(0)?;
                 batch.clear();
                 bytes = 0;
             }

@@ -15,7 +15,8 @@ use crate::store::{Rows, StoreError};
 pub type Keep<'f> = dyn FnMut(&[u8], &[u8]) -> bool + 'f;
 
 impl Root {
-    /// Offers the elements at these ranks to `keep`, in order, and removes those that it rejects.
+    /// Offers the elements at these ranks to `keep`, in order, and removes those that it rejects. Fails with
+    /// [`StoreError::OverBudget`] once the cache holds more than `cached_bytes_max`.
     pub fn retain(
         &mut self,
         form: Form,
@@ -23,8 +24,10 @@ impl Root {
         keep: &mut Keep,
         rows: &dyn Rows,
         cache: &mut Cache,
+        cached_bytes_max: u64,
     ) -> Result<Changed, StoreError> {
-        let mut pass = Pass { form, keep, rows, cache, changed: Changed::default() };
+        let mut pass =
+            Pass { form, keep, rows, cache, cached_bytes_max, changed: Changed::default() };
         self.node = pass.node(self.level, std::mem::take(&mut self.node), ranks)?;
         let changed = pass.changed;
         self.sink(cache, rows)?;
@@ -37,6 +40,7 @@ struct Pass<'p, 'f> {
     keep: &'p mut Keep<'f>,
     rows: &'p dyn Rows,
     cache: &'p mut Cache,
+    cached_bytes_max: u64,
     changed: Changed,
 }
 
@@ -81,6 +85,9 @@ impl Pass<'_, '_> {
             if within.is_empty() {
                 kept.push(child);
                 continue;
+            }
+            if self.cache.bytes() as u64 > self.cached_bytes_max {
+                return Err(StoreError::OverBudget);
             }
             let (node, before) = (self.cache.take(self.rows, child.node)?, self.changed.elements);
             let node = self.node(level - 1, node, within.start - start..within.end - start)?;

@@ -47,7 +47,7 @@ impl Tree {
 
     fn retain(&mut self, ranks: std::ops::Range<u64>, keep: &mut Keep) {
         let mut cache = self.cache();
-        let changed = self.root.retain(self.form, ranks, keep, &self.rows, &mut cache);
+        let changed = self.root.retain(self.form, ranks, keep, &self.rows, &mut cache, u64::MAX);
         self.count(changed.expect("the tree is right"));
         self.write(cache);
     }
