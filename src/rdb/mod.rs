@@ -97,8 +97,11 @@ pub enum DecodeError {
     #[error("{0}")]
     Invalid(&'static str),
     /// The value has more elements than this limit.
-    #[error("the payload has more than {0} elements; write the value in parts instead")]
+    #[error("the payload has more than {0} elements")]
     TooMany(u64),
+    /// A compressed string is longer than any value may be.
+    #[error("the payload has a string of more than 16 MiB")]
+    TooLong,
     /// No supported server writes this type.
     #[error("type {0} is unknown")]
     UnknownType(u8),

@@ -17,7 +17,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::DecodeError;
-use super::DecodeError::{Format, Invalid, TooLarge, TooMany};
+use super::DecodeError::{Format, TooLarge, TooLong, TooMany};
 
 /// Longer compressed strings are refused. All nodes must have the same number.
 const TEXT_BYTES_MAX: usize = 16 << 20;
@@ -184,7 +184,7 @@ impl Reader {
                     return Err(Format);
                 }
                 if length > inflated_max {
-                    return Err(Invalid("a string is longer than the limit of 16 MiB"));
+                    return Err(TooLong);
                 }
                 self.inflatable = self.inflatable.checked_sub(length).ok_or(TooLarge)?;
                 let bytes = lzf::decompress(&stored, length).map_err(|_| Format)?;

@@ -37,7 +37,7 @@ fn a_small_payload_of_30_million_elements_is_refused_at_every_version() {
     let mut client = Client::new();
     assert_eq!(restore(&mut client, &zeros(3961 * 20)), Reply::OK);
     let refusal = restore(&mut client, &zeros(30_000_000));
-    assert!(is_error(&refusal, "ERR Bad data format: the payload has more than 10000000 elements"));
+    assert!(is_error(&refusal, "ERR limit exceeded: RESTORE accepts at most 10000000 elements"));
     client.node.set_version(1);
     assert_eq!(restore(&mut client, &zeros(30_000_000)), Reply::error("ERR Bad data format"));
     assert_eq!(client.run("LLEN copy"), Reply::Integer(3961 * 20));
@@ -57,14 +57,22 @@ fn a_refusal_names_its_reason_and_changes_nothing() {
     let groups = vec![rdb::Group { name: name(), last: 0, read: None, consumers }];
     let mut client = Client::new();
     for (value, reason) in [
-        (Value::SortedSet(vec![(name(), f64::NAN)]), "a score is not a number"),
-        (Value::Set(vec![name(), name()]), "occurs twice"),
-        (Value::List(Vec::new()), "the collection is empty"),
-        (Value::Stream(stream([2, 1].map(|id| (id, vec![name(); 2])).to_vec())), "out of order"),
-        (Value::Stream(rdb::Stream { groups, ..stream(Vec::new()) }), "more than 128 MiB"),
+        (Value::SortedSet(vec![(name(), f64::NAN)]), "Bad data format: a score is not a number"),
+        (
+            Value::Set(vec![name(), name()]),
+            "Bad data format: a member, field, group or consumer occurs",
+        ),
+        (Value::List(Vec::new()), "Bad data format: the collection is empty"),
+        (
+            Value::Stream(stream([2, 1].map(|id| (id, vec![name(); 2])).to_vec())),
+            "Bad data format: the stream's ids are out of order",
+        ),
+        (
+            Value::Stream(rdb::Stream { groups, ..stream(Vec::new()) }),
+            "limit exceeded: RESTORE accepts at most 128 MiB",
+        ),
     ] {
         let refusal = restore(&mut client, &rdb::encode(&value));
-        assert!(is_error(&refusal, "ERR Bad data format: "), "{refusal:?}");
         assert!(is_error(&refusal, reason), "{refusal:?}");
     }
     assert_eq!(client.run("DBSIZE"), Reply::Integer(0));
@@ -119,6 +127,12 @@ fn dump_refuses_what_restore_could_not_receive() {
     client.run_with("RPUSH list", &[vec![b'z'; 64 << 10]]);
     let limit = resp::RequestLimits::default().argument_bytes_max;
     assert!(is_error(&client.run("DUMP list"), &format!("RESTORE accepts at most {limit} bytes")));
+    // A client that moves the key must not lose it.
+    for line in ["MULTI", "DUMP list", "DEL list"] {
+        client.run(line);
+    }
+    assert!(is_error(&client.run("EXEC"), "rolled back"));
+    assert_eq!(client.run("LLEN list"), Reply::Integer(3));
 }
 
 #[test]

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::check_elements;
+use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
     NOT_AN_INTEGER, PAIR_BYTES_LIMIT, SYNTAX, check_pair, integer, integer_argument, is,
@@ -89,9 +90,14 @@ impl Payload {
 
 /// Returns DUMP's error for a value above this limit of RESTORE.
 pub(in crate::command) fn too_large_to_dump(limit: &str) -> Reply {
-    Reply::error(format!(
-        "ERR the value is too large for DUMP: RESTORE accepts at most {limit}; read the value in parts instead"
+    limit_error(format!(
+        "RESTORE accepts at most {limit}, so DUMP refuses this value (read it in parts)"
     ))
+}
+
+/// Returns RESTORE's error for a payload above this limit.
+pub(in crate::command) fn too_large_to_restore(limit: &str) -> Reply {
+    limit_error(format!("RESTORE accepts at most {limit} (write the value in parts)"))
 }
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
@@ -179,11 +185,13 @@ fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply>
     }
 }
 
-/// Returns Redis' error for a payload that cannot be read, followed by the reason.
+/// Returns a limit error, or Redis' error for a payload that cannot be read, followed by the reason.
 fn refusal(error: DecodeError) -> Reply {
     let reason = match error {
         DecodeError::Format => "the payload is truncated or malformed".to_owned(),
-        DecodeError::TooLarge => "the payload decompresses to more than 64 MiB".to_owned(),
+        DecodeError::TooLarge => return too_large_to_restore("64 MiB of decompressed data"),
+        DecodeError::TooLong => return too_large_to_restore("16 MiB in one string"),
+        DecodeError::TooMany(limit) => return too_large_to_restore(&format!("{limit} elements")),
         DecodeError::Unsupported(kind) => format!("values of type {kind} are not supported"),
         other => other.to_string(),
     };

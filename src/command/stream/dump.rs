@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::{Work, check_elements};
-use crate::command::generic::dump::{Payload, too_large_to_dump};
+use crate::command::generic::dump::{Payload, too_large_to_dump, too_large_to_restore};
 use crate::command::outcome::Failure;
 use crate::keyspace::{
     COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Pending, ReadError, ReadStream,
@@ -100,9 +100,7 @@ pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(
     // Cluster version 1 has a lower limit, which it checks record by record.
     let mut work = (!keyspace.is_at_least(V2)).then(Work::new);
     if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
-        let text =
-            format!("ERR Bad data format: the payload expands to more than {EXPANDED_LIMIT}");
-        return Err(Reply::error(text).into());
+        return Err(too_large_to_restore(EXPANDED_LIMIT).into());
     }
     let mut charge = |bytes| work.as_mut().map_or(Ok(()), |work| work.change(bytes));
     let mut stream = keyspace.replacement(key, Type::Stream)?;
