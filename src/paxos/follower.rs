@@ -6,7 +6,7 @@
 
 use super::election::contiguous;
 use super::log::Holds;
-use super::message::{Message, is_plausible_index};
+use super::message::{Message, is_plausible_position};
 use super::replica::{Deferred, Event, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
@@ -277,8 +277,7 @@ impl Replica {
         }
         if self.state.members.is_empty() {
             // A cluster will be founded on it.
-            let is_new =
-                position.index > self.log.base().index && is_plausible_index(position.index);
+            let is_new = position.index > self.log.base().index && is_plausible_position(position);
             if is_new {
                 self.reset_log(position);
                 self.advance_chosen(position.index);
@@ -292,7 +291,7 @@ impl Replica {
         if !follows || position.index <= self.chosen || !fits {
             return false;
         }
-        if !is_plausible_index(position.index) {
+        if !is_plausible_position(position) {
             return false;
         }
         if self.log.holds(position) == Holds::No {

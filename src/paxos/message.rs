@@ -176,8 +176,12 @@ const TIME_MS_MAX: u64 = 1 << 48;
 /// No honest index or round comes near it, and sums with it do not overflow.
 const COUNT_MAX: u64 = 1 << 62;
 
-pub(super) fn is_plausible_index(index: Index) -> bool {
+fn is_plausible_index(index: Index) -> bool {
     index.0 <= COUNT_MAX
+}
+
+pub(super) fn is_plausible_position(position: Position) -> bool {
+    is_plausible_index(position.index) && position.ballot.round <= COUNT_MAX
 }
 
 impl Message {
