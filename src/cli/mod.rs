@@ -129,6 +129,9 @@ pub struct RecoverArgs {
     /// The node whose data is left.
     #[arg(long, value_name = "NAME")]
     pub node: String,
+    /// Nodes to leave out of the comparison, because they are lost or their writes are given up.
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub without: Vec<String>,
     /// Do it; without this, only say what would be lost.
     #[arg(long)]
     pub yes: bool,

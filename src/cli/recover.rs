@@ -1,61 +1,66 @@
-//! `arakoon recover`: a new cluster from what one node has left, for the day when a majority is lost for
-//! good.
+//! `arakoon recover`: starts a new cluster from one survivor after a majority is lost for good.
 //!
-//! The old directory is not changed. Beside it a new one is made, with the whole state as a head and a log
-//! that begins behind it, under another identity; then the two change names. The new cluster is founded
-//! like any other, when all its nodes run: those that are empty fetch the head first. Nodes of the old
-//! cluster are refused by their identity.
+//! This file talks to the operator; `survivors.rs` compares the nodes, and `node::disaster` does the work.
 
-use std::path::{Path, PathBuf};
+mod survivors;
+
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 
-use super::info::Report;
+use self::survivors::Others;
 use super::serve::{self, Belonging, ServeOptions};
 use super::{RecoverArgs, print};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
-use crate::node::applier::forget_members;
-use crate::node::environment::ApplyJob;
-use crate::node::heads::HeadDirectory;
-use crate::node::recovery::OpenedNode;
-use crate::node::{Frozen, clock};
-use crate::paxos::{Ballot, DurableState, Incarnation, Index, Position, Save};
-use crate::transaction_log::{self, Identity as LogIdentity, TransactionLog};
+use crate::keyspace::Identity;
+use crate::node::clock;
+use crate::node::disaster::{self, NewCluster, Progress, Survivor};
+use crate::paxos::{Incarnation, Index};
+use crate::transaction_log;
 
-/// What another node may take to say whether the cluster lives.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// Bytes of entries read at a time.
-const READ_BYTES: usize = 8 << 20;
+/// How often progress is logged.
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+/// The last second that RFC 3339 can express.
+const TIME_MS_MAX: u64 = 253_402_300_799_000;
 
-/// Says what would be lost, and with `--yes` does it.
+/// Compares the survivors, and with `--yes` recovers this one unless another has more.
 pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
-    let config = Config::load(&args.config)?;
-    let options = serve::options_of(config, &args.node, &args.config)?;
-    let dir = options.config.node(options.seat).dir.clone();
-    refuse_if_it_lives(&options)?;
-    let lock = serve::lock(&dir)?;
-    let mut opened = serve::open_as_it_was(&options)?;
-    let last = opened.log.last();
-    if last.index == Index(0) {
-        bail!("{}: no data is here to go on with", dir.display());
+    let options = serve::options_of(Config::load(&args.config)?, &args.node, &args.config)?;
+    let (config, name) = (&options.config, &args.node);
+    let members: Vec<String> = config.nodes.iter().map(|node| node.name.clone()).collect();
+    let names = members.join(", ");
+    if let Some(unknown) = args.without.iter().find(|it| *it == name || !members.contains(it)) {
+        bail!("--without {unknown}: name nodes of {} other than {name}", args.config.display());
     }
-    apply_all(&mut opened, last.index)?;
-    let applied = opened.applier.applied();
-    let written = humantime::format_rfc3339_seconds(
-        std::time::UNIX_EPOCH + Duration::from_millis(applied.stamp_ms),
+    let reports = survivors::ask(config)?;
+    let dir = &config.node(options.seat).dir;
+    let no_data = || format!("{}: no data is here to go on with", dir.display());
+    if !dir.is_dir() {
+        bail!(no_data());
+    }
+    let _lock = serve::lock(dir)?;
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    let own = disaster::survey(&disk, dir, &config.cluster.id, name)?.with_context(no_data)?;
+    let belonging = Belonging::read(dir)?;
+    let next = format!(
+        "Now start {name}, and the others with empty directories: they fetch all from it, and the cluster \
+         serves once all of them run.\n"
     );
-    let names: Vec<&str> = options.config.nodes.iter().map(|node| &*node.name).collect();
-    let (names, name) = (names.join(", "), &args.node);
+    if own.seats == 0 && belonging.as_ref().is_some_and(|it| it.members == members) {
+        print(&format!("{name} is the start of a new cluster of {names} already.\n{next}"))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let others = Others::find(&options, reports, &own, belonging.as_ref(), &args.without);
+    print(&format!("{}{}", describe(name, &own), others.describe()))?;
+    if let Some(objection) = others.objection(name) {
+        bail!("{objection}. Nothing was changed");
+    }
     print(&format!(
-        "{name} has {last} entries of the log; the last update is of {written}.\n\
-         Lost is whatever the nodes that are gone have acknowledged and {name} had not got: nothing, if \
-         {name} was up to date. If another node is left, recover the one with the higher number.\n",
-        last = last.index,
+        "Lost is whatever the other nodes have acknowledged and {name} had not got: nothing, if {name} was \
+         up to date.\n"
     ))?;
     if !args.yes {
         print(&format!(
@@ -64,120 +69,59 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         ))?;
         return Ok(ExitCode::FAILURE);
     }
-    let fresh = sibling(&dir, "recovered");
-    let kept = sibling(&dir, "before-recovery");
-    if kept.exists() {
-        bail!("{} is there from an earlier recovery; move it away first", kept.display());
-    }
-    if fresh.exists() {
-        std::fs::remove_dir_all(&fresh)
-            .with_context(|| format!("cannot remove {}", fresh.display()))?;
-    }
-    write_new(&options, &opened, last, &fresh)?;
-    drop(opened);
-    change_names(&dir, &fresh, &kept)?;
-    drop(lock);
+    let opened = serve::open_as_it_was(&options)?;
+    let cluster = new_cluster(&options, members);
+    let kept = disaster::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
+        .context(
+        "the recovery did not finish and lost nothing; remove the cause and run it again",
+    )?;
+    // Only empty directories are left there, and they do no harm.
+    let _ = std::fs::remove_dir_all(dir.join(disaster::STAGING));
     print(&format!(
-        "{name} is the start of a new cluster of {names}. The old data is kept in {}.\n\
-         Now start {name}, and the others with empty directories: they fetch all from it, and the cluster \
-         serves once all of them run.\n",
+        "{name} is the start of a new cluster of {names}. The old data is kept in {}.\n{next}",
         kept.display()
     ))?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// A cluster that has a master needs no recovery, and would go on beside the new one.
-fn refuse_if_it_lives(options: &ServeOptions) -> anyhow::Result<()> {
-    for node in &options.config.nodes {
-        if let Ok(report) = Report::ask(node.advertised(), ANSWER_WITHIN)
-            && report.is_master()
+fn describe(name: &str, own: &Survivor) -> String {
+    let updated = own.updated_ms.map_or(String::new(), |ms| {
+        let time = UNIX_EPOCH + Duration::from_millis(ms.min(TIME_MS_MAX));
+        format!("; the last update is of {}", humantime::format_rfc3339_seconds(time))
+    });
+    format!(
+        "{name} has {} entries that it knows to be committed and {} more{updated}.\n{name}: {}\n",
+        own.chosen,
+        own.rank.index.0 - own.chosen.0,
+        survivors::rank_text(own.rank),
+    )
+}
+
+fn new_cluster(options: &ServeOptions, members: Vec<String>) -> NewCluster {
+    let identity = Identity(fastrand::u128(..));
+    NewCluster {
+        identity,
+        cluster_file: Belonging { identity, members: members.clone() }.encode(),
+        members,
+        seat: options.seat,
+        incarnation: Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20)),
+        log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
+    }
+}
+
+/// Logs the start of each phase, and its progress every [`PROGRESS_EVERY`].
+fn log_progress(last: Index) -> impl FnMut(Progress) {
+    let mut logged = None;
+    move |progress| {
+        let phase = std::mem::discriminant(&progress);
+        if logged.is_some_and(|(of, at): (_, Instant)| of == phase && at.elapsed() < PROGRESS_EVERY)
         {
-            bail!(
-                "{} is the master of a cluster that lives: there is nothing to recover",
-                node.name
-            );
+            return;
+        }
+        logged = Some((phase, Instant::now()));
+        match progress {
+            Progress::Replayed(index) => tracing::info!(%index, %last, "replaying the log"),
+            Progress::Written(bytes) => tracing::info!(bytes, "writing the snapshot"),
         }
     }
-    Ok(())
-}
-
-/// Also what is not known to be chosen: the nodes that are gone may have acknowledged it.
-fn apply_all(opened: &mut OpenedNode, last: Index) -> anyhow::Result<()> {
-    let reader = opened.log.reader();
-    while opened.applier.applied().index < last {
-        let from = opened.applier.applied().index.next();
-        let entries = reader.read(from, last, READ_BYTES)?;
-        let entries = entries.into_iter().map(|entry| (entry, Vec::new())).collect();
-        // The states that heads were asked of are passed by.
-        drop(opened.applier.apply(ApplyJob { entries })?);
-    }
-    Ok(())
-}
-
-fn write_new(
-    options: &ServeOptions,
-    opened: &OpenedNode,
-    last: Position,
-    directory: &Path,
-) -> anyhow::Result<()> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    let (config, node) = (&options.config, options.config.node(options.seat));
-    let mut random = fastrand::Rng::new();
-    let life = Incarnation(clock::wall_ms() << 20 | random.u64(..1 << 20));
-    let record = ClusterRecord {
-        version: CLUSTER_VERSION,
-        identity: Identity(random.u128(..)),
-        members: config.nodes.iter().map(|node| node.name.clone()).collect(),
-    };
-    // Above all that was promised: rounds count on from here.
-    let round = opened.log.state().promised.round.max(last.ballot.round) + 1;
-    let ballot = Ballot { round, node: options.seat, incarnation: life };
-    let position = Position { index: last.index.next(), ballot };
-
-    let mut rows = opened.store.entry();
-    record.write(&mut rows);
-    forget_members(&mut rows);
-    rows.commit(position.index.0);
-    let applied = opened.applier.applied();
-    let frozen = Frozen {
-        position,
-        stamp_ms: applied.stamp_ms,
-        changes: applied.changes,
-        view: opened.store.freeze(),
-    };
-    disk.create_directory(directory)
-        .with_context(|| format!("cannot create {}", directory.display()))?;
-    let heads = HeadDirectory::open(disk.clone(), &directory.join("heads"), &config.cluster.id)?;
-    heads.write(&frozen, |_| Ok(()))?;
-    let identity = LogIdentity {
-        cluster_id: config.cluster.id.clone(),
-        node_name: node.name.clone(),
-        incarnation: life,
-    };
-    let sizes = transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes);
-    let mut log = TransactionLog::create(disk, &directory.join("log"), &sizes, identity)?;
-    log.append(&Save {
-        reset_to: Some(position),
-        state: Some(DurableState { promised: ballot, ..DurableState::default() }),
-        chosen: position.index,
-        ..Save::default()
-    })?;
-    log.sync()?;
-    Belonging::from(&record).write(directory)?;
-    Ok(())
-}
-
-fn sibling(directory: &Path, suffix: &str) -> PathBuf {
-    let mut name = directory.file_name().unwrap_or_default().to_os_string();
-    name.push(format!(".{suffix}"));
-    directory.with_file_name(name)
-}
-
-fn change_names(directory: &Path, fresh: &Path, kept: &Path) -> anyhow::Result<()> {
-    for (from, to) in [(directory, kept), (fresh, directory)] {
-        std::fs::rename(from, to)
-            .with_context(|| format!("cannot rename {} to {}", from.display(), to.display()))?;
-    }
-    let parent = directory.parent().filter(|parent| !parent.as_os_str().is_empty());
-    RealDisk.sync_directory(parent.unwrap_or(Path::new("."))).context("cannot sync the new names")
 }

@@ -35,7 +35,7 @@ use crate::disk::{Disk, RealDisk};
 use crate::keyspace::Identity;
 use crate::node::recovery::{self, NodeSettings, OpenedNode, StartError};
 use crate::node::runtime::Fatal;
-use crate::node::{EarlyStop, Ended, Node, PeerOutbox, Surroundings, clock};
+use crate::node::{EarlyStop, Ended, Node, PeerOutbox, Surroundings, clock, disaster};
 use crate::paxos::{Incarnation, NodeId, Settings};
 use crate::peers::Greeting;
 use crate::server::Backend;
@@ -140,6 +140,7 @@ async fn serve(
     let node = config.node(seat);
     data_directory::create(&RealDisk, &node.dir)?;
     let _lock = lock(&node.dir)?;
+    disaster::finish_switch(&RealDisk, &node.dir)?;
     let belonging = Belonging::read(&node.dir)?;
     let options = &arranged(options, belonging.as_ref())?;
     let (config, seat) = (&options.config, options.seat);

@@ -78,5 +78,6 @@ fn wait_for_memory(common: &Common) {
 fn install(applier: &mut Applier, name: HeadName, common: &Common) -> Result<(), String> {
     let installed = applier.install(&common.heads, name).map_err(|error| error.to_string())?;
     common.inbox.push(Input::HeadInstalled(installed));
+    common.inbox.push(Input::Applied(applier.applied()));
     Ok(())
 }

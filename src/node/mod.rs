@@ -7,6 +7,7 @@ mod chores;
 pub mod clock;
 mod clock_entries;
 mod deferred;
+pub mod disaster;
 mod disk_watch;
 mod drain;
 mod driver;

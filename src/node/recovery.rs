@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::applier::{Applier, members};
+use super::disaster::finish_switch;
 use super::driver::Start;
 use super::early_stop::EarlyStop;
 use super::environment::Applied;
@@ -138,6 +139,7 @@ pub fn open(
     seed: u64,
     now_us: u64,
 ) -> Result<OpenedNode, StartError> {
+    finish_switch(&**disk, directory)?;
     let log_directory = directory.join("log");
     disk.create_directory(&log_directory)
         .map_err(|error| StartError::Io { path: log_directory.clone(), error })?;

@@ -293,6 +293,22 @@ fn a_head_installed_between_reigns_is_told_to_nobody() {
 }
 
 /// Small numbers, which fit together now and then, and the edges of the range.
+/// The previous release let a recovered node save the old cluster's members, which kept it from founding the new one.
+#[test]
+fn a_recovered_node_leaves_the_old_cluster_and_does_not_join_it_again() {
+    let (life, members) = (Incarnation(3), vec![Incarnation(2); SEATS]);
+    let base = Position { index: Index(9), ballot: Ballot { incarnation: life, ..ballot(4, 2) } };
+    let state =
+        DurableState { members: members.clone(), promised: base.ballot, ..Default::default() };
+    let recovered = Recovered { state, base, last: base.index, ..Recovered::default() };
+    let mut replica = Replica::new(Settings { incarnation: life, ..settings(2) }, recovered, 1, 0);
+    assert!(replica.state().members.is_empty());
+    replica.receive(1, NodeId(0), Incarnation(2), Message::Found { members });
+    assert!(replica.state().members.is_empty());
+    replica.receive(2, NodeId(0), life, Message::Found { members: vec![life; SEATS] });
+    assert!(replica.state().voting, "the new cluster");
+}
+
 fn number() -> impl Strategy<Value = u64> {
     prop_oneof![8 => 0..6u64, 1 => Just(u64::MAX), 1 => Just(u64::MAX - 1), 1 => Just(1 << 62)]
 }

@@ -1,7 +1,9 @@
 //! `redis_cluster = false`, for those who use several databases: the nodes answer as Redis does without a
 //! cluster.
 
-use crate::harness::Cluster;
+use std::process::{Child, Command, Stdio};
+
+use crate::harness::{Cluster, eventually, free_ports, program, redis_cli, take_turn};
 
 #[test]
 fn without_a_redis_cluster_every_client_sees_all_databases() {
@@ -20,4 +22,33 @@ fn without_a_redis_cluster_every_client_sees_all_databases() {
     let refused = cluster.redis_cli(replica, &["-n", "3", "get", "a"]);
     assert!(refused.starts_with("READONLY "), "{refused}");
     assert_eq!(cluster.redis_cli(replica, &["sentinel", "failover", "mymaster"]), "OK");
+}
+
+#[test]
+fn a_flag_of_serve_and_dev_switches_the_redis_cluster_off() {
+    let _turn = take_turn();
+    for command in ["serve", "dev"] {
+        let (dir, port) = (tempfile::tempdir().expect("a directory"), free_ports(3).to_string());
+        let process = Command::new(program())
+            .args([command, "--no-redis-cluster", "--port", &port, "--dir"])
+            .arg(dir.path())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+        let _process = Killed(process.expect("the program starts"));
+        eventually("it has loaded", || {
+            redis_cli(&port, &["info", "arakoon"]).contains("log_rank").then_some(())
+        });
+        assert!(redis_cli(&port, &["info", "cluster"]).ends_with("cluster_enabled:0"), "{command}");
+    }
+}
+
+/// Kills its process when dropped.
+struct Killed(Child);
+
+impl Drop for Killed {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }

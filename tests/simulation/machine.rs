@@ -224,14 +224,14 @@ impl Machine {
         self.headless = false;
     }
 
-    /// Starts a process on what is there.
-    pub fn start(
+    /// Opens what is there.
+    pub fn open(
         &mut self,
         plan: &Plan,
         fresh: Incarnation,
         seed: u64,
         now_us: u64,
-    ) -> Result<(), StartError> {
+    ) -> Result<OpenedNode, StartError> {
         let ingests = plan.ingests && (self.node as u64 + plan.seed) % 2 == 1;
         self.engine.set_ingests(ingests.then_some(60_000));
         let place = StorePlace {
@@ -246,8 +246,18 @@ impl Machine {
         settings.versions.highest = self.version;
         settings.store.spill_directory.clone_from(&self.spill_directory);
         let now_us = self.clock.now_us(now_us);
-        let opened =
-            recovery::open(&disk, &directory(), place, settings, fresh, self.above, seed, now_us)?;
+        recovery::open(&disk, &directory(), place, settings, fresh, self.above, seed, now_us)
+    }
+
+    /// Starts a process on what is there.
+    pub fn start(
+        &mut self,
+        plan: &Plan,
+        fresh: Incarnation,
+        seed: u64,
+        now_us: u64,
+    ) -> Result<(), StartError> {
+        let opened = self.open(plan, fresh, seed, now_us)?;
         let OpenedNode { log, heads, store, mut applier, start, .. } = opened;
         // Opening a log makes all that it holds durable.
         self.durable = log.state().clone();

@@ -6,6 +6,7 @@ mod blocked_clients;
 mod checker;
 mod clients;
 mod connections;
+mod disaster;
 mod faults;
 mod final_state;
 mod machine;

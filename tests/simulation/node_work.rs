@@ -266,7 +266,7 @@ impl World {
     }
 
     /// Every node applies the same at one index.
-    fn check_applied(&mut self, node: usize, entry: &Entry) {
+    pub fn check_applied(&mut self, node: usize, entry: &Entry) {
         let mut hasher = DefaultHasher::new();
         postcard::to_stdvec(&entry.value).expect("writing to memory cannot fail").hash(&mut hasher);
         let mine = (entry.ballot, hasher.finish());

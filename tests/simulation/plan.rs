@@ -152,6 +152,8 @@ pub struct Plan {
     /// How long the nodes must agree on a higher cluster version before it is taken.
     pub raise_after_us: u64,
     pub panics: Panics,
+    /// A majority is lost for good, and `recover` starts a new cluster.
+    pub disaster: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -214,6 +216,7 @@ impl Plan {
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
             // The old program does not survive a panic.
             panics: if seed % 7 == 6 { Panics::Nowhere } else { Panics::of_seed(seed) },
+            disaster: seed % 7 == 3,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

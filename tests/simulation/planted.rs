@@ -20,6 +20,9 @@ const BUGS: &[Bug] = &[
     Bug::GateTrustsClosedLink,
     Bug::ScriptPassesGate,
     Bug::OldNodeTakesNewHead,
+    Bug::RecoveredNodeJoinsOldCluster,
+    Bug::RecoveryPrefersLongestLog,
+    Bug::RecoveryDropsTail,
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
     Bug::AnswersBeforeEstablished,
@@ -90,6 +93,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan.seats = 3;
     plan.window_messages = 256;
     plan.pace_us_max = 0;
+    plan.disaster = false;
     // Where saves wait, what is in the log and not on disk is rare.
     plan.saves_wait = false;
     // The rarest is found in the runs that it was found in.
@@ -265,7 +269,12 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ScriptRoundingOfNode => plan,
         Bug::RecoveredNodeJoinsOldCluster
         | Bug::RecoveryPrefersLongestLog
-        | Bug::RecoveryDropsTail => plan,
+        | Bug::RecoveryDropsTail => {
+            plan.disaster = true;
+            plan.clients = 11;
+            plan.think_us = 3_000;
+            plan.only(&[(Fault::Partition, 1.0)])
+        }
         // `tests/protocol` searches for these: they need more lives than a simulator of whole nodes has.
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk
@@ -299,13 +308,14 @@ fn first_seed(bug: Bug) -> u64 {
 }
 
 /// The first seed that finds a bug, and how. Not serving is a symptom of many things: a wrong
-/// answer or a broken promise must be found, but for the one bug that does nothing else.
+/// answer or a broken promise must be found, except for the bugs that do nothing else.
 fn search(bug: Bug) -> Option<(u64, Violation)> {
     let seeds = std::env::var("ARAKOON_BUG_SEEDS").ok().and_then(|text| text.parse().ok());
     let first = first_seed(bug);
     (first..first + seeds.unwrap_or(SEEDS_MAX)).find_map(|seed| {
-        let wanted =
-            |found: &Violation| found.check != "liveness" || bug == Bug::UnansweredNotResent;
+        let only_stalls =
+            matches!(bug, Bug::UnansweredNotResent | Bug::RecoveredNodeJoinsOldCluster);
+        let wanted = |found: &Violation| found.check != "liveness" || only_stalls;
         let found = run(plan(seed, bug)).failure.filter(wanted)?;
         // It is the bug that was found, not the circumstances.
         let without = run(Plan { planted: None, ..plan(seed, bug) });

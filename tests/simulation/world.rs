@@ -149,9 +149,11 @@ pub struct World {
     pub rng: Rng,
     pub now_us: u64,
     queue: BinaryHeap<Reverse<Scheduled>>,
-    sequence: u64,
+    pub sequence: u64,
     /// The sequence number of the event that happens now.
-    current: u64,
+    pub current: u64,
+    /// The last sequence number before the disaster; 0 without one.
+    pub disaster_at: u64,
     pub machines: Vec<Machine>,
     /// Until when messages from one node to another are lost, by connection.
     pub blocked_until_us: Vec<Vec<[u64; CHANNELS]>>,
@@ -218,6 +220,7 @@ impl World {
             queue: BinaryHeap::new(),
             sequence: 0,
             current: 0,
+            disaster_at: 0,
             blocked_until_us: vec![vec![[0; CHANNELS]; plan.seats]; plan.seats],
             durable: vec![Default::default(); plan.seats],
             machines,
@@ -292,6 +295,9 @@ impl World {
     /// Runs all of it: faults, healing, the way back to service and equality, the checks.
     pub fn run(&mut self) {
         let faults_us = self.plan.faults_us;
+        if self.plan.disaster {
+            self.run_with_disaster();
+        }
         self.run_until(faults_us);
         if self.violation.is_some() {
             return;
@@ -415,6 +421,8 @@ impl World {
             }
         }
         match event {
+            Event::Deliver { to, from, .. }
+                if self.disaster_at > 0 && self.is_cut_off(from, to) => {}
             Event::Deliver { to, from, incarnation, message } => {
                 if !self.connects(from, to) {
                     return;

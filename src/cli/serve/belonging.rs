@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::ServeOptions;
 use crate::keyspace::{ClusterRecord, Identity};
+use crate::node::disaster::CLUSTER_FILE;
 use crate::store::{RealFile, SmallFile};
 
-const FILE: &str = "cluster";
 const HEADING: &str =
     "# The cluster that this directory belongs to. Written by the node; not to be changed.\n";
 
@@ -38,7 +38,7 @@ impl From<&ClusterRecord> for Belonging {
 }
 
 fn path(directory: &Path) -> PathBuf {
-    directory.join(FILE)
+    directory.join(CLUSTER_FILE)
 }
 
 impl Belonging {
@@ -59,10 +59,15 @@ impl Belonging {
 
     /// Writes it down, durably.
     pub fn write(&self, directory: &Path) -> std::io::Result<()> {
+        RealFile::new(path(directory)).replace(&self.encode())
+    }
+
+    /// The contents of the file.
+    pub fn encode(&self) -> Vec<u8> {
         let Belonging { identity, members } = self.clone();
         let written = Written { identity: identity.to_string(), members };
         let text = toml::to_string(&written).expect("strings are plain data");
-        RealFile::new(path(directory)).replace(format!("{HEADING}{text}").as_bytes())
+        format!("{HEADING}{text}").into_bytes()
     }
 
     /// The options with the nodes in the order of the cluster's seats, whatever their order in the config.

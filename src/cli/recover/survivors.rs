@@ -1,0 +1,230 @@
+//! Finds the other survivors and decides whether the node to be recovered is the right one.
+//!
+//! A running node reports the rank of its log in INFO. The directory of a stopped node is read if it is on this
+//! machine. A silent node on another machine may be a survivor, too, unless the cluster is too small for that.
+
+use std::sync::Arc;
+
+use anyhow::bail;
+
+use crate::cli::info::Report;
+use crate::cli::serve::{self, Belonging, ServeOptions};
+use crate::cli::status;
+use crate::config::{Config, NodeConfig};
+use crate::disk::{Disk, RealDisk};
+use crate::node::disaster::{self, Survivor};
+use crate::node::recovery::StartError;
+use crate::paxos::{Index, Rank};
+use crate::transaction_log::{LogError, TransactionLog};
+
+/// What is known about another node of the old cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Found {
+    /// Its log has this rank.
+    Log(Rank),
+    /// It has nothing to recover, for this reason.
+    Nothing(String),
+    /// It is on another machine and does not reply.
+    Silent,
+    /// It has data that cannot be compared, for this reason.
+    Unclear(String),
+}
+
+/// The other nodes of the old cluster.
+pub(super) struct Others {
+    own: Rank,
+    /// The nodes of the old cluster.
+    seats: usize,
+    nodes: Vec<(String, Found)>,
+}
+
+/// Asks every node of the config. Fails if one is a master: its cluster would go on beside the new one.
+pub(super) fn ask(config: &Config) -> anyhow::Result<Vec<Option<Report>>> {
+    let reports = status::ask_all(&status::config_members(config));
+    for (node, report) in config.nodes.iter().zip(&reports) {
+        if report.as_ref().is_ok_and(Report::is_master) {
+            bail!(
+                "{} is the master of a cluster that lives: there is nothing to recover",
+                node.name
+            );
+        }
+    }
+    Ok(reports.into_iter().map(Result::ok).collect())
+}
+
+/// A rank as the operator compares it: by the numbers from left to right.
+pub(super) fn rank_text(rank: Rank) -> String {
+    format!("rank {}.{}/{}", rank.ballot.round, rank.ballot.node.0, rank.index)
+}
+
+impl Others {
+    /// Looks at every node of the config that was a member. `reports` are those of [`ask`].
+    pub fn find(
+        options: &ServeOptions,
+        reports: Vec<Option<Report>>,
+        own: &Survivor,
+        belonging: Option<&Belonging>,
+        without: &[String],
+    ) -> Others {
+        let (config, here) = (&options.config, options.config.node(options.seat));
+        let identity = belonging.map(|belonging| belonging.identity.to_string());
+        let mut nodes = Vec::new();
+        for (node, report) in config.nodes.iter().zip(reports) {
+            let was_member = belonging.is_none_or(|it| it.members.contains(&node.name));
+            if node.name == here.name || !was_member {
+                continue;
+            }
+            let (found, theirs) = match report {
+                _ if without.contains(&node.name) => (nothing("left out by --without"), None),
+                Some(report) => read_report(&report),
+                None => read_directory(node, here, &config.cluster.id),
+            };
+            let is_foreign = identity.is_some() && theirs.is_some() && theirs != identity;
+            let found = match found {
+                Found::Log(_) if is_foreign => Found::Unclear(
+                    "its data belongs to another cluster, perhaps one that was recovered earlier"
+                        .to_owned(),
+                ),
+                found => found,
+            };
+            nodes.push((node.name.clone(), found));
+        }
+        let members = belonging.iter().flat_map(|belonging| &belonging.members);
+        let removed = members.filter(|name| config.seat(name).is_none());
+        nodes.extend(removed.map(|name| (name.clone(), nothing("no longer in the config"))));
+        Others { own: own.rank, seats: own.seats, nodes }
+    }
+
+    /// One line for each node.
+    pub fn describe(&self) -> String {
+        let line = |(name, found): &(String, Found)| match found {
+            Found::Log(rank) => format!("{name}: {}\n", rank_text(*rank)),
+            Found::Nothing(reason) | Found::Unclear(reason) => format!("{name}: {reason}\n"),
+            Found::Silent => format!("{name}: does not reply\n"),
+        };
+        self.nodes.iter().map(line).collect()
+    }
+
+    /// Why the node `name` must not be recovered, and what to do instead.
+    pub fn objection(&self, name: &str) -> Option<String> {
+        let logs = self.nodes.iter().filter_map(|(other, found)| match found {
+            Found::Log(rank) => Some((*rank, other)),
+            _ => None,
+        });
+        let survivors = 1 + logs.clone().count();
+        if let Some((_, best)) = logs.filter(|(rank, _)| disaster::outranks(*rank, self.own)).max()
+        {
+            return Some(format!(
+                "{best} may hold acknowledged writes that {name} lacks: recover {best} instead, or give those \
+                 writes up with --without {best}"
+            ));
+        }
+        // With a majority lost, at most half of the nodes are left.
+        let may_be_more = survivors < self.seats / 2;
+        let unknown = self.nodes.iter().filter(|(_, found)| match found {
+            Found::Silent => may_be_more,
+            found => matches!(found, Found::Unclear(_)),
+        });
+        let unknown: Vec<&str> = unknown.map(|(other, _)| other.as_str()).collect();
+        (!unknown.is_empty()).then(|| {
+            format!(
+                "cannot tell whether {} may hold acknowledged writes that {name} lacks: start each node that \
+                 still has its data so that it can be asked, and name those that are lost as in --without {}",
+                unknown.join(" or "),
+                unknown.join(","),
+            )
+        })
+    }
+}
+
+fn nothing(reason: &str) -> Found {
+    Found::Nothing(reason.to_owned())
+}
+
+/// What a running node holds, and the identity of its cluster.
+fn read_report(report: &Report) -> (Found, Option<String>) {
+    let found = match Rank::decode(report.text("log_rank")) {
+        Some(rank) if rank.index > Index(0) => Found::Log(rank),
+        _ if report.text("part") == "joining" && report.number("last_index") == Some(0) => {
+            nothing("runs without data")
+        }
+        Some(_) => nothing("runs without data"),
+        None => Found::Unclear("is still loading, or runs an older release".to_owned()),
+    };
+    (found, Some(report.text("cluster_identity").to_owned()).filter(|text| !text.is_empty()))
+}
+
+/// What a stopped node holds, and the identity of its cluster.
+fn read_directory(
+    node: &NodeConfig,
+    here: &NodeConfig,
+    cluster_id: &str,
+) -> (Found, Option<String>) {
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    // Nodes on different machines often have the same path, so only the log says whose directory this is.
+    let is_here = match TransactionLog::read_identity(&*disk, &node.dir.join("log")) {
+        Ok(Some(identity)) => identity.node_name == node.name,
+        _ => node.dir != here.dir && node.dir.join("heads").is_dir(),
+    };
+    if !is_here {
+        let same_machine = machine(node) == machine(here);
+        return (if same_machine { nothing("no data") } else { Found::Silent }, None);
+    }
+    let _lock = match serve::lock(&node.dir) {
+        Ok(lock) => lock,
+        Err(error) => return (Found::Unclear(format!("{error:#}")), None),
+    };
+    let found = match disaster::survey(&disk, &node.dir, cluster_id, &node.name) {
+        Ok(Some(survivor)) => Found::Log(survivor.rank),
+        Ok(None) => nothing("no data"),
+        Err(StartError::Log(LogError::Damaged { file, .. })) => {
+            Found::Nothing(format!("its log is damaged in {}", file.display()))
+        }
+        Err(error) => Found::Unclear(error.to_string()),
+    };
+    let belonging = Belonging::read(&node.dir).ok().flatten();
+    (found, belonging.map(|belonging| belonging.identity.to_string()))
+}
+
+/// The host of a node's peer address; the same for all loopback addresses.
+fn machine(node: &NodeConfig) -> &str {
+    match node.peer.parse::<std::net::SocketAddr>() {
+        Ok(address) if address.ip().is_loopback() => "localhost",
+        _ => node.peer.rsplit_once(':').map_or("", |(host, _)| host),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::paxos::Ballot;
+
+    fn log(round: u64, index: u64) -> Found {
+        Found::Log(Rank { ballot: Ballot { round, ..Ballot::ZERO }, index: Index(index) })
+    }
+
+    /// The objection to recovering n1, which has 10 entries under round 2.
+    fn objection(others: &[Found]) -> Option<String> {
+        let Found::Log(own) = log(2, 10) else { unreachable!("it is a log") };
+        let nodes = (2..).zip(others).map(|(number, found)| (format!("n{number}"), found.clone()));
+        Others { own, seats: others.len() + 1, nodes: nodes.collect() }.objection("n1")
+    }
+
+    #[test]
+    fn only_the_best_survivor_is_recovered() {
+        assert_eq!(objection(&[log(1, 60), log(2, 10)]), None);
+        let refusal = objection(&[log(2, 11), log(3, 9)]).expect("both have more");
+        assert!(refusal.contains("recover n3 instead"), "{refusal}");
+    }
+
+    #[test]
+    fn silent_nodes_must_be_named_if_one_of_them_may_have_survived() {
+        use Found::Silent;
+        assert_eq!(objection(&[Silent, Silent]), None, "a lost majority of three leaves one");
+        assert_eq!(objection(&[log(1, 5), Silent, Silent, Silent]), None, "and of five two");
+        let refusal =
+            objection(&[nothing(""), Silent, nothing(""), Silent]).expect("one may be left");
+        assert!(refusal.ends_with("--without n3,n5"), "{refusal}");
+        assert!(objection(&[Found::Unclear(String::new()), Silent]).is_some());
+    }
+}

@@ -1,0 +1,79 @@
+//! A healthy cluster logs no warning, and `status` fails for one whose nodes disagree.
+
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use crate::harness::{Cluster, eventually, program, run};
+use crate::recover::set;
+
+#[test]
+fn a_healthy_start_logs_no_warning() {
+    let mut cluster = Cluster::start_with("lease = \"1s\"");
+    cluster.stop_all();
+    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed"));
+    // A new cluster and then a restart, each with nodes that wait long enough to say so.
+    for waits in ["waits for ", "follows no master"] {
+        cluster.start_node(0);
+        eventually("n1 says that it waits", || cluster.log(0).contains(waits).then_some(()));
+        cluster.start_node(1);
+        cluster.start_node(2);
+        cluster.wait_until_whole();
+        // The nodes of a new cluster may greet each other again after ten seconds.
+        let until =
+            Instant::now() + Duration::from_secs(if waits == "waits for " { 11 } else { 0 });
+        eventually("the cluster has run for a while", || {
+            set(&cluster, "a");
+            (Instant::now() >= until).then_some(())
+        });
+        cluster.stop_all();
+    }
+    for log in (0..3).map(|seat| cluster.log(seat)) {
+        // The limit of open files is the machine's.
+        let warns = |line: &&str| {
+            (line.contains("WARN") || line.contains("ERROR")) && !line.contains("ulimit")
+        };
+        assert_eq!(log.lines().find(warns), None);
+    }
+}
+
+#[test]
+fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
+    let mut cluster = Cluster::start();
+    set(&cluster, "a");
+    cluster.wait_until_whole();
+    cluster.stop_all();
+    let copy = cluster.dir(1).with_file_name("copy");
+    assert!(run(Command::new("cp").arg("-a").arg(cluster.dir(1)).arg(&copy)).status.success());
+    cluster.start_node(0);
+    cluster.start_node(1);
+    (0..5).for_each(|_| set(&cluster, "forgotten"));
+    cluster.kill(0);
+    cluster.kill(1);
+    // n2 goes back to an old copy of its directory, which the manual forbids.
+    std::fs::remove_dir_all(cluster.dir(1)).expect("it can be removed");
+    std::fs::rename(&copy, cluster.dir(1)).expect("it can be renamed");
+    cluster.start_node(1);
+    cluster.start_node(2);
+    // The copy has forgotten a ballot, too; a later one keeps n1 from deposing the new master.
+    for seat in [1, 2, 1, 2] {
+        set(&cluster, "b");
+        cluster.stop(seat);
+        cluster.start_node(seat);
+    }
+    set(&cluster, "b");
+    cluster.start_node(0);
+    let status = |cluster: &Cluster| {
+        run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()))
+    };
+    let failed = eventually("status names the conflict", || {
+        let output = status(&cluster);
+        let text = String::from_utf8_lossy(&output.stdout);
+        (text.contains("HISTORY CONFLICT") && text.contains("\nMaster ")).then_some(output.status)
+    });
+    assert!(!failed.success());
+    cluster.kill(0);
+    std::fs::remove_dir_all(cluster.dir(0)).expect("it can be removed");
+    cluster.start_node(0);
+    cluster.wait_until_whole();
+    assert!(status(&cluster).status.success());
+}

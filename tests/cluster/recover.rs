@@ -1,0 +1,145 @@
+//! `arakoon recover` with real nodes.
+
+use std::io::Write;
+use std::net::TcpStream;
+use std::os::unix::fs::MetadataExt;
+use std::process::Command;
+
+use resp::Reply;
+
+use crate::harness::{Cluster, eventually, program, run};
+
+/// Whether `arakoon recover` succeeded, and what it printed.
+fn recover(cluster: &Cluster, seat: usize, arguments: &[&str]) -> (bool, String) {
+    let command = ["recover", "--node", &format!("n{}", seat + 1), "--config"];
+    let output = run(Command::new(program()).args(command).arg(cluster.file()).args(arguments));
+    let told = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8_lossy(&told).into_owned())
+}
+
+fn wipe(cluster: &Cluster, seat: usize) {
+    std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed");
+}
+
+/// Sets a key on whichever node is the master.
+pub fn set(cluster: &Cluster, key: &str) {
+    eventually("the write is acknowledged", || {
+        (cluster.call(cluster.master_now()?, &["SET", key, "yes"]).ok()? == Reply::OK).then_some(())
+    });
+}
+
+fn assert_has(cluster: &Cluster, key: &str) {
+    cluster.wait_until_whole();
+    assert_eq!(cluster.redis_cli(cluster.master(), &["get", key]), "yes");
+}
+
+/// Leaves the master stopped with 20 or more entries that no other node has, and the other two running with a new
+/// master. Returns the deposed master.
+pub fn depose_master_with_a_tail(cluster: &mut Cluster) -> usize {
+    let master = cluster.master();
+    let others = [(master + 1) % 3, (master + 2) % 3];
+    let last = |cluster: &Cluster| cluster.report(master)?.number("last_index");
+    let before = eventually("its last index", || last(cluster));
+    others.iter().for_each(|seat| cluster.kill(*seat));
+    let mut clients = Vec::new();
+    eventually("the master has a tail", || {
+        let mut client = TcpStream::connect(cluster.address(master)).ok()?;
+        client.write_all(b"INCR unanswered\r\n").ok()?;
+        clients.push(client);
+        (last(cluster)? >= before + 20).then_some(())
+    });
+    cluster.kill(master);
+    others.iter().for_each(|seat| cluster.start_node(*seat));
+    cluster.master();
+    master
+}
+
+#[test]
+fn a_deposed_master_with_the_longer_log_is_refused() {
+    let mut cluster = Cluster::start_with("lease = \"2s\"");
+    let deposed = depose_master_with_a_tail(&mut cluster);
+    set(&cluster, "paid");
+    let best = cluster.master();
+    let lost = 3 - best - deposed;
+    cluster.kill(lost);
+    cluster.kill(best);
+    wipe(&cluster, lost);
+    let advice = format!("recover n{} instead", best + 1);
+    let (done, told) = recover(&cluster, deposed, &["--yes"]);
+    assert!(!done && told.contains(&advice), "by its directory: {told}");
+    let (_, told) = recover(&cluster, deposed, &["--without", &format!("n{}", best + 1)]);
+    assert!(told.contains("With --yes"), "{told}");
+
+    cluster.start_node(best);
+    eventually("it has loaded", || {
+        (!cluster.report(best)?.text("log_rank").is_empty()).then_some(())
+    });
+    let (done, told) = recover(&cluster, deposed, &["--yes"]);
+    assert!(!done && told.contains(&advice), "by its reply: {told}");
+    cluster.stop(best);
+
+    let (done, told) = recover(&cluster, best, &["--yes"]);
+    assert!(done && told.contains("writing the snapshot"), "{told}");
+    let (done, told) = recover(&cluster, deposed, &["--yes"]);
+    assert!(!done && told.contains("recovered earlier"), "{told}");
+    wipe(&cluster, deposed);
+    cluster.start_all();
+    assert_has(&cluster, "paid");
+}
+
+/// A cluster of which n1 still has its old data, n2 is empty and n3 is recovered. No node runs.
+fn recovered_n3() -> Cluster {
+    let mut cluster = Cluster::start();
+    set(&cluster, "paid");
+    cluster.wait_until_whole();
+    cluster.kill_all();
+    wipe(&cluster, 1);
+    let inode = || cluster.dir(2).metadata().expect("it is there").ino();
+    let before = inode();
+    let (done, told) = recover(&cluster, 2, &["--yes", "--without", "n1"]);
+    assert!(done, "{told}");
+    assert_eq!(inode(), before, "the directory may be a mount point, which cannot be renamed");
+    let (done, told) = recover(&cluster, 2, &["--yes"]);
+    assert!(done && told.contains("already"), "{told}");
+    cluster
+}
+
+#[test]
+fn an_empty_node_that_met_the_old_cluster_joins_the_new_one_and_every_node_can_be_wiped() {
+    let mut cluster = recovered_n3();
+    cluster.start_node(0);
+    cluster.start_node(1);
+    eventually("n2 joins the old cluster", || {
+        cluster.log(1).contains("joins without a vote").then_some(())
+    });
+    cluster.start_node(2);
+    eventually("n3 waits for n1 only", || {
+        let report = cluster.report(1)?;
+        (report.text("cluster_identity") == cluster.report(2)?.text("cluster_identity")
+            && report.text("part") == "joining")
+            .then_some(())
+    });
+    cluster.kill(0);
+    wipe(&cluster, 0);
+    cluster.start_node(0);
+    assert_has(&cluster, "paid");
+    for seat in 0..3 {
+        cluster.kill(seat);
+        wipe(&cluster, seat);
+        cluster.start_node(seat);
+        assert_has(&cluster, "paid");
+    }
+}
+
+#[test]
+fn a_damaged_first_snapshot_is_replaced_before_the_cluster_is_founded() {
+    let mut cluster = recovered_n3();
+    wipe(&cluster, 0);
+    cluster.start_node(2);
+    eventually("it has loaded", || (cluster.report(2)?.text("part") == "joining").then_some(()));
+    crate::snapshots::damage_newest_snapshot(&cluster, 2);
+    cluster.start_node(0);
+    cluster.start_node(1);
+    assert_has(&cluster, "paid");
+    assert!(cluster.log(2).contains("a snapshot is damaged"));
+}

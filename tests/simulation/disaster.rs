@@ -1,0 +1,197 @@
+//! A majority is lost for good, and the operator runs `recover`, amid the seed's other faults.
+//!
+//! One survivor holds all that was applied anywhere, so nothing may be lost and the ordinary checks of the history
+//! still apply. The other survivors, often a deposed master among them, return with their old data before the
+//! operator empties them.
+
+use arakoon::disk::Disk;
+use arakoon::keyspace::Identity;
+use arakoon::node::disaster::{self, NewCluster, Survivor};
+use arakoon::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
+use arakoon::transaction_log::Options;
+use std::sync::Arc;
+
+use crate::machine::{Machine, directory};
+use crate::world::{Event, World};
+
+/// How often the survivors' logs are compared while waiting for a deposed master.
+const LOOK_EVERY_US: u64 = 2_000;
+
+impl World {
+    /// Runs the first two thirds of the time of faults, with a disaster in them.
+    pub fn run_with_disaster(&mut self) {
+        let third_us = self.plan.faults_us / 3;
+        self.run_until(third_us / 2);
+        let (holder, companion) = loop {
+            if self.violation.is_some() || self.now_us >= 2 * third_us {
+                return;
+            }
+            if let Some(holder) = self.holder() {
+                let companion = self.deposed_with_longer_log(holder);
+                if companion.is_some() || self.now_us >= 3 * third_us / 2 {
+                    break (holder, companion);
+                }
+            }
+            self.run_until(self.now_us + LOOK_EVERY_US);
+        };
+        let seats = self.plan.seats;
+        let mut survivors = vec![holder];
+        let other = companion.unwrap_or_else(|| self.rng.usize(..seats));
+        if other != holder && self.is_intact(other) {
+            survivors.push(other);
+        }
+        self.note(holder, "DISASTER", (survivors.len() as u64, other as u64 + 1));
+        self.disaster_at = self.sequence;
+        for node in 0..seats {
+            let power = self.rng.bool();
+            self.crash(node, power);
+            self.machines[node].disk.set_capacity(None);
+            if !survivors.contains(&node) {
+                self.machines[node].wipe();
+            }
+        }
+        // A power cut may have cost a survivor entries that no quorum had yet, but none that was applied.
+        let ranks: Vec<(usize, Rank)> =
+            survivors.iter().filter_map(|node| Some((*node, self.survey(*node)?.rank))).collect();
+        let accepted = |own: Rank| !ranks.iter().any(|(_, other)| disaster::outranks(*other, own));
+        let Some((best, _)) = ranks.iter().rev().find(|(_, rank)| accepted(*rank)).copied() else {
+            return self.violate("recovery", "no survivor is accepted".to_owned());
+        };
+        self.recover(best);
+        survivors.retain(|node| *node != best);
+        // The nodes start in any order; the old one is emptied only after the others have met it.
+        for node in 0..seats {
+            self.machines[node].life += 1;
+            let (life, delay_us) = (self.machines[node].life, self.rng.u64(..2_000_000));
+            self.after(delay_us, Event::Start { node, life });
+        }
+        let delay_us = self.rng.u64(..3_000_000);
+        self.run_until(self.now_us + delay_us);
+        for node in survivors {
+            self.crash(node, false);
+            self.machines[node].wipe();
+        }
+    }
+
+    /// Whether a message cannot arrive: its connection ended with the disaster, or the greeting refuses it because
+    /// the two nodes belong to different clusters.
+    pub fn is_cut_off(&self, from: usize, to: usize) -> bool {
+        let identity = |node: usize| {
+            let process = self.machines.get(node)?.process.as_ref()?;
+            process.applier.applied().cluster.map(|(identity, _)| identity)
+        };
+        self.current <= self.disaster_at
+            || identity(from).zip(identity(to)).is_some_and(|(from, to)| from != to)
+    }
+
+    fn is_intact(&self, node: usize) -> bool {
+        !self.machines[node].damaged && !self.machines[node].headless
+    }
+
+    /// Whether a running node's log durably holds the last entry that was applied anywhere.
+    fn holds_all(&self, node: usize) -> bool {
+        let (index, process) = (Index(self.applied.len() as u64), &self.machines[node].process);
+        let (Some(process), Some((ballot, _))) = (process, self.applied.last()) else {
+            return false;
+        };
+        let replica = process.driver.replica();
+        replica.durable() >= index
+            && replica.position_at(index).is_some_and(|it| it.ballot == *ballot)
+    }
+
+    /// A node that holds all that was applied, under the highest ballot that any node has accepted.
+    fn holder(&mut self) -> Option<usize> {
+        let accepted = |machine: &Machine| machine.durable.accepted;
+        let highest = self.machines.iter().map(accepted).max().unwrap_or(Ballot::ZERO);
+        let first = self.rng.usize(..self.plan.seats);
+        (0..self.plan.seats).map(|step| (first + step) % self.plan.seats).find(|node| {
+            accepted(&self.machines[*node]) == highest
+                && self.is_intact(*node)
+                && self.holds_all(*node)
+        })
+    }
+
+    /// A deposed master whose log is longer than the holder's, but lacks the last applied entry.
+    fn deposed_with_longer_log(&self, holder: usize) -> Option<usize> {
+        let last = |node: usize| Some(self.machines[node].process.as_ref()?.log.last().index);
+        let (index, applied) = (Index(self.applied.len() as u64), self.applied.last()?.0);
+        let differs = |node: usize| {
+            let process = self.machines[node].process.as_ref();
+            let held = process.and_then(|process| process.log.reader().position_at(index));
+            held.is_some_and(|position| position.ballot != applied)
+        };
+        (0..self.plan.seats).find(|node| last(*node) > last(holder) && differs(*node))
+    }
+
+    fn survey(&mut self, node: usize) -> Option<Survivor> {
+        let disk: Arc<dyn Disk> = Arc::new(self.machines[node].disk.clone());
+        disaster::survey(&disk, &directory(), "simulated", &format!("n{}", node + 1))
+            .unwrap_or_else(|error| {
+                self.violate("recovery", format!("n{} cannot be surveyed: {error}", node + 1));
+                None
+            })
+    }
+
+    /// Runs `recover` until it is done; the first attempts are interrupted.
+    fn recover(&mut self, node: usize) {
+        let fresh =
+            Incarnation(self.machines[node].wall_ms(self.now_us) * 1000 + self.rng.u64(..1000));
+        let cluster = NewCluster {
+            identity: Identity(self.rng.u128(..)),
+            members: (1..=self.plan.seats).map(|number| format!("n{number}")).collect(),
+            seat: NodeId(node as u8),
+            incarnation: fresh,
+            log: Options::with_segment_bytes(self.plan.segment_bytes),
+            cluster_file: Vec::new(),
+        };
+        let Some(before) = self.survey(node) else { return };
+        let (mut interruptions, mut tail) = (self.rng.u8(..4), Vec::new());
+        while self.survey(node).is_some_and(|survivor| survivor.rank == before.rank) {
+            let (seed, machine) = (self.rng.u64(..), &mut self.machines[node]);
+            let disk: Arc<dyn Disk> = Arc::new(machine.disk.clone());
+            let opened = match machine.open(&self.plan, fresh, seed, self.now_us) {
+                Ok(opened) => opened,
+                Err(error) => return self.violate("recovery", format!("cannot open: {error}")),
+            };
+            let (reader, known) = (opened.log.reader(), Index(self.applied.len() as u64));
+            let held = reader.position_at(known).map(|position| position.ballot);
+            if held != self.applied.last().map(|(ballot, _)| *ballot) {
+                let what =
+                    format!("n{} lacks entry {known}, which another survivor holds", node + 1);
+                return self.violate("recovery", what);
+            }
+            tail.clear();
+            while let from = Index(known.0 + tail.len() as u64).next()
+                && from <= before.rank.index
+            {
+                tail.extend(
+                    reader.read(from, before.rank.index, 1 << 20).expect("the log was just opened"),
+                );
+            }
+            if interruptions > 0 {
+                machine.disk.fail_from_change(machine.disk.changes() + self.rng.u64(..80));
+            }
+            match disaster::recover(&disk, &directory(), opened, &cluster, &mut |_| ()) {
+                Err(error) if interruptions == 0 && !error.to_string().contains("damaged") => {
+                    return self.violate("recovery", error.to_string());
+                }
+                _ => interruptions = interruptions.saturating_sub(1),
+            }
+            let power = self.rng.bool();
+            self.crash(node, power);
+        }
+        // The recovery has applied the survivor's whole log, and the new cluster's origin takes one more index.
+        for entry in &tail {
+            self.check_applied(node, entry);
+            if let Value::Batch(batch) = &entry.value {
+                let stamp_ms =
+                    arakoon::command::batch::Batch::open(batch).map_or(0, |it| it.stamp_ms);
+                self.clock_ms = self.clock_ms.max(stamp_ms);
+            }
+        }
+        let Some(after) = self.survey(node) else { return };
+        self.applied.push((after.rank.ballot, 0));
+        self.machines[node].durable = Default::default();
+        self.note(node, "recovered", (after.rank.index.0, 0));
+    }
+}
