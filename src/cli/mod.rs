@@ -132,6 +132,9 @@ pub struct RecoverArgs {
     /// Nodes to leave out of the comparison, because they are lost or their writes are given up.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub without: Vec<String>,
+    /// Go on without commands that panic while the log is replayed, even though they may have been acknowledged.
+    #[arg(long)]
+    pub skip_failed_commands: bool,
     /// Do it; without this, only say what would be lost.
     #[arg(long)]
     pub yes: bool,

@@ -70,7 +70,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     }
     let opened = serve::open_as_it_was(&options)?;
-    let cluster = new_cluster(&options, members);
+    let cluster = new_cluster(&options, members, args.skip_failed_commands);
     let kept = disaster::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
         .context(
         "the recovery did not finish and lost nothing; remove the cause and run it again",
@@ -97,13 +97,18 @@ fn describe(name: &str, own: &Survivor) -> String {
     )
 }
 
-fn new_cluster(options: &ServeOptions, members: Vec<String>) -> NewCluster {
+fn new_cluster(
+    options: &ServeOptions,
+    members: Vec<String>,
+    skips_failed_commands: bool,
+) -> NewCluster {
     let identity = Identity(fastrand::u128(..));
     NewCluster {
         identity,
         cluster_file: Belonging { identity, members: members.clone() }.encode(),
         members,
         seat: options.seat,
+        skips_failed_commands,
         incarnation: Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20)),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
     }

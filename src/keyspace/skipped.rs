@@ -35,6 +35,11 @@ impl Skipped {
         Ok(Some(Skipped { first_index, digest }))
     }
 
+    /// Declares the state confirmed, for a new cluster that starts from it.
+    pub fn forget(rows: &mut (impl RowsMut + ?Sized)) {
+        rows.delete(&ROW);
+    }
+
     /// Returns the record after one more event, which two numbers identify.
     fn extended(before: Option<Skipped>, first_index: u64, event: [u64; 2]) -> Skipped {
         let numbers = [before.map_or(0, |it| it.digest), event[0], event[1]];

@@ -22,7 +22,7 @@ use super::recovery::{OpenedNode, StartError};
 use crate::command::apply::ApplyError;
 use crate::command::batch::Batch;
 use crate::disk::Disk;
-use crate::keyspace::{ClusterRecord, Identity};
+use crate::keyspace::{ClusterRecord, Identity, Skipped};
 use crate::paxos::{Ballot, DurableState, Incarnation, Index, NodeId, Position, Rank, Save, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{DrainProgress, FrozenView, Store, StoreError};
@@ -52,6 +52,12 @@ pub enum RecoverError {
     /// The store cannot flush.
     #[error("the disk is full: the store has no room for the replayed log")]
     NoRoom,
+    /// The replayed state lacks a command that may have been acknowledged.
+    #[error(
+        "a command of the log panics on this node; recover another survivor, or go on without that command \
+         by passing --skip-failed-commands"
+    )]
+    Skipped,
 }
 
 /// What a node's directory holds.
@@ -78,6 +84,8 @@ pub struct NewCluster {
     pub seat: NodeId,
     /// The survivor's new incarnation; raised if the old cluster has a higher one.
     pub incarnation: Incarnation,
+    /// The operator allows it to start without the commands that panic in the replay.
+    pub skips_failed_commands: bool,
     /// The sizes of the new log.
     pub log: transaction_log::Options,
     /// The contents of the new [`CLUSTER_FILE`].
@@ -166,6 +174,9 @@ pub fn recover(
 ) -> Result<PathBuf, RecoverError> {
     let staging = switch::begin(&**disk, directory)?;
     let at_chosen = replay(&mut opened, progress)?;
+    if opened.applier.applied().skipped.is_some() && !cluster.skips_failed_commands {
+        return Err(RecoverError::Skipped);
+    }
     let origin = origin(&opened, cluster);
     let frozen = state_at(origin, &opened, cluster)?;
     let old = opened.log.identity().clone();
@@ -256,6 +267,7 @@ fn state_at(
     let mut rows = opened.store.entry();
     record.write(&mut rows);
     forget_members(&mut rows);
+    Skipped::forget(&mut rows);
     rows.commit(origin.index.0);
     let applied = opened.applier.applied();
     let view = opened.store.freeze();

@@ -143,3 +143,21 @@ fn a_damaged_first_snapshot_is_replaced_before_the_cluster_is_founded() {
     assert_has(&cluster, "paid");
     assert!(cluster.log(2).contains("a snapshot is damaged"));
 }
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn a_command_that_panics_in_the_replay_is_skipped_only_on_request() {
+    let mut cluster = Cluster::alone();
+    ["poison", "paid"].iter().for_each(|key| set(&cluster, key));
+    cluster.kill(0);
+    std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it can be removed");
+    let mut command = Command::new(program());
+    command.args(["recover", "--node", "n1", "--yes", "--config"]).arg(cluster.file());
+    let refused = run(command.env("ARAKOON_PLANTED_PANIC", "poison"));
+    let told = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && told.contains("--skip-failed-commands"), "{told}");
+    assert!(run(command.arg("--skip-failed-commands")).status.success());
+    cluster.start_node(0);
+    assert_has(&cluster, "paid");
+    assert_eq!(cluster.redis_cli(0, &["exists", "poison"]), "0");
+}

@@ -142,6 +142,7 @@ impl World {
             seat: NodeId(node as u8),
             incarnation: fresh,
             log: Options::with_segment_bytes(self.plan.segment_bytes),
+            skips_failed_commands: false,
             cluster_file: Vec::new(),
         };
         let Some(before) = self.survey(node) else { return };

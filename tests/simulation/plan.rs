@@ -214,8 +214,8 @@ impl Plan {
             spills: rng.u8(..4) == 0,
             upgrades: seed % 7 == 6,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
-            // The old program does not survive a panic.
-            panics: if seed % 7 == 6 { Panics::Nowhere } else { Panics::of_seed(seed) },
+            // The old program does not survive a panic, and `recover` would refuse to go on after one.
+            panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
             #[cfg(feature = "planted-bugs")]
             planted: None,

@@ -109,6 +109,7 @@ impl Machine {
             seat: NodeId(0),
             incarnation: Incarnation(3),
             log: transaction_log::Options::with_segment_bytes(16 << 10),
+            skips_failed_commands: false,
             cluster_file: b"new".to_vec(),
         };
         recover(&self.disk(), directory(), opened, &cluster, progress)
