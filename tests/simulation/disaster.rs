@@ -4,12 +4,13 @@
 //! still apply. The other survivors, often a deposed master among them, return with their old data before the
 //! operator empties them.
 
+use std::sync::Arc;
+
 use arakoon::disk::Disk;
 use arakoon::keyspace::Identity;
 use arakoon::node::disaster::{self, NewCluster, Survivor};
 use arakoon::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
 use arakoon::transaction_log::Options;
-use std::sync::Arc;
 
 use crate::machine::{Machine, directory};
 use crate::world::{Event, World};
@@ -22,6 +23,9 @@ impl World {
     pub fn run_with_disaster(&mut self) {
         let third_us = self.plan.faults_us / 3;
         self.run_until(third_us / 2);
+        if self.rng.bool() {
+            self.isolate_leaders();
+        }
         let (holder, companion) = loop {
             if self.violation.is_some() || self.now_us >= 2 * third_us {
                 return;
@@ -82,6 +86,19 @@ impl World {
         };
         self.current <= self.disaster_at
             || identity(from).zip(identity(to)).is_some_and(|(from, to)| from != to)
+    }
+
+    /// Cuts the master off for long enough to be deposed, while its clients make its log grow.
+    fn isolate_leaders(&mut self) {
+        let until_us = self.now_us + 4 * self.plan.lease_us;
+        for node in 0..self.plan.seats {
+            if self.process(node).is_some_and(|process| process.driver.replica().is_leader()) {
+                for other in 0..self.plan.seats {
+                    self.blocked_until_us[node][other].fill(until_us);
+                    self.blocked_until_us[other][node].fill(until_us);
+                }
+            }
+        }
     }
 
     fn is_intact(&self, node: usize) -> bool {
