@@ -34,7 +34,7 @@ const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 10, 1];
 /// The scripts' limit in each round. An endless script must end soon, but a heavy one must be able to build a string
 /// of 128 MiB.
 const INSTRUCTIONS: [&str; ROUNDS] = ["10000000", "10000000", "60000000"];
-const ROUND: Duration = Duration::from_secs(4);
+const ROUND: Duration = Duration::from_secs(3);
 
 #[test]
 fn no_command_harms_the_cluster() {
@@ -104,7 +104,6 @@ impl Run {
             &scripts::library(scripts::LOADED_FUNCTION),
         ]);
         let master = self.nodes.cluster.master();
-        let until = Instant::now() + ROUND;
         let (ended, results) = mpsc::channel();
         for (number, record) in self.records.iter().enumerate() {
             let values = Values { rng: self.rng.fork(), inputs: self.inputs, is_heavy: false };
@@ -113,7 +112,7 @@ impl Run {
             let ended = ended.clone();
             // After a failure nothing receives the result, and the thread ends at its deadline.
             std::thread::spawn(move || {
-                ended.send((number, sender.run(until, HEAVY_ONE_IN[round])))
+                ended.send((number, sender.run(ROUND, HEAVY_ONE_IN[round])))
             });
         }
         for _ in 0..CONNECTIONS {

@@ -18,9 +18,15 @@ const RECORDING: &str = "local reply
     for i = 1, tonumber(ARGV[1]) do reply = redis.pcall(unpack(ARGV, 2)) end
     redis.call('set', KEYS[1], cmsgpack.pack(reply))
     return reply";
-/// Runs a call with one argument that is longer than the protocol allows.
-const INFLATING: &str = "ARGV[tonumber(ARGV[1])] = string.rep(string.rep('x', 1024), 21 * 1024)
-    return redis.pcall(unpack(ARGV, 2))";
+/// Runs several calls, each with one argument that is longer than the protocol and a row allow. Before each call
+/// ARGV has its length and the position of that argument.
+const INFLATING: &str = "local long, at = string.rep(string.rep('x', 1024), 21 * 1024), 1
+    while ARGV[at] do
+        local call = {unpack(ARGV, at + 2, at + 1 + ARGV[at])}
+        call[tonumber(ARGV[at + 1])] = long
+        redis.pcall(unpack(call))
+        at = at + 2 + ARGV[at]
+    end";
 
 /// `N` stands for a number and `K` for a key.
 const SCRIPTS: &[&str] = &[
@@ -70,11 +76,20 @@ pub fn loaded_sha1() -> Bytes {
 pub fn wrap(values: &mut Values, call: Call) -> Call {
     let name = String::from_utf8_lossy(&call[0]);
     let record = text(format!("reply:{name}:{}", values.rng.usize(..20)));
-    let (script, number) = match call.len() > 1 && values.heavy(3) {
-        true => (INFLATING, values.rng.usize(3..call.len() + 2)),
-        false if values.heavy(2) => (RECORDING, 5000),
-        false if values.extreme(30) => (RECORDING, 30),
-        false => (RECORDING, 1),
+    let times = match () {
+        () if values.heavy(2) => 5000,
+        () if values.extreme(30) => 30,
+        () => 1,
     };
-    [text("eval"), text(script), text(1), record, text(number)].into_iter().chain(call).collect()
+    [text("eval"), text(RECORDING), text(1), record, text(times)].into_iter().chain(call).collect()
+}
+
+/// Returns an EVAL that runs the calls with one oversized argument each, which is often the key.
+pub fn inflate(values: &mut Values, calls: Vec<Call>) -> Call {
+    let mut eval = vec![text("eval"), text(INFLATING), text(0)];
+    for call in calls.into_iter().filter(|call| call.len() > 1) {
+        let position = if values.one_in(2) { 2 } else { values.rng.usize(2..=call.len()) };
+        eval.extend([text(call.len()), text(position)].into_iter().chain(call));
+    }
+    eval
 }

@@ -17,6 +17,8 @@ use crate::values::{Values, text, words};
 /// Generous, because three unoptimized nodes may share one busy processor.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(120);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
+/// A round has at least so many requests on each connection, however slow the machine is.
+const REQUESTS_MIN: usize = 3;
 const REQUESTS_REMEMBERED: usize = 4;
 /// An error that contains one of these reports a bug in the server.
 const INTERNAL_FAULTS: [&str; 3] = ["a fault of this server", "internal error", "panic"];
@@ -53,11 +55,12 @@ impl Sender {
         Sender { values, commands: calls::commands(), addresses, node, client: None, record }
     }
 
-    /// Sends requests until the deadline, one in `heavy_one_in` of them heavy. An error describes a fault of the server.
-    pub fn run(mut self, until: Instant, heavy_one_in: usize) -> Result<(), String> {
+    /// Populates keys, then sends requests for this long, one in `heavy_one_in` of them heavy. An error describes a fault of the server.
+    pub fn run(mut self, duration: Duration, heavy_one_in: usize) -> Result<(), String> {
         let calls: Vec<Call> = (0..20).flat_map(|_| calls::populate(&mut self.values)).collect();
         self.send(&calls)?;
-        while Instant::now() < until {
+        let until = Instant::now() + duration;
+        for _ in (0..).take_while(|sent| *sent < REQUESTS_MIN || Instant::now() < until) {
             self.values.is_heavy = self.values.extreme(heavy_one_in);
             match self.values.is_heavy {
                 true => self.send_heavy()?,
@@ -83,7 +86,13 @@ impl Sender {
     fn send_heavy(&mut self) -> Result<(), String> {
         let calls = match self.values.rng.usize(..10) {
             0 => calls::populate(&mut self.values),
-            1..4 => vec![self.straining_script()],
+            1 | 2 => vec![self.straining_script()],
+            3 | 7 => {
+                // The script makes them large.
+                self.values.is_heavy = false;
+                let calls = (0..8).map(|_| self.data_call()).collect();
+                vec![scripts::inflate(&mut self.values, calls)]
+            }
             4 => vec![self.scripted_call()],
             5 => self.transaction(),
             6 => vec![self.data_call()],
