@@ -186,7 +186,7 @@ pub fn plant_panics(panics: bool) {
     PANICS.set(panics);
 }
 
-/// Panics after a command was applied, as a bug in it would: if `plant_panics` asks for it, or if an argument equals
+/// Panics after a command has run, as a bug in it would: if `plant_panics` asks for it, or if an argument equals
 /// the environment variable `ARAKOON_PLANTED_PANIC`. Does nothing in a release.
 #[inline]
 pub fn panic_if_planted(args: &[bytes::Bytes]) {

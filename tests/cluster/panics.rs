@@ -37,8 +37,8 @@ fn make_master(cluster: &Cluster, seat: usize) {
 fn assert_recovered(cluster: &Cluster, is_applied: bool) {
     write(cluster, "after");
     let master = cluster.master();
-    let keys = cluster.redis_cli(master, &["EXISTS", "before", "after", "poison"]);
-    assert_eq!(keys, if is_applied { "3" } else { "2" });
+    let keys = cluster.redis_cli(master, &["KEYS", "*"]);
+    assert_eq!(keys, if is_applied { "after\nbefore\npoison" } else { "after\nbefore" });
     eventually("all nodes have the same snapshot", || {
         (cluster.call(cluster.master_now()?, &["SAVE"]).ok()? == Reply::OK).then_some(())?;
         cluster.wait_until_whole();
@@ -55,6 +55,8 @@ fn send_poison(cluster: &Cluster, seat: usize) -> String {
 #[test]
 fn a_panic_on_all_nodes_skips_the_command() {
     let mut cluster = cluster_that_panics_on(&[0, 1, 2]);
+    let reply = cluster.redis_cli(cluster.master(), &["GET", "poison"]);
+    assert!(reply.contains("the command panicked and changed nothing"), "{reply}");
     let reply = send_poison(&cluster, cluster.master());
     assert!(reply.contains("UNCERTAIN"), "{reply}");
     assert_recovered(&cluster, false);

@@ -250,14 +250,14 @@ fn a_dump_that_stands_for_too_much_is_refused_and_changes_nothing() {
     let (mut redis, mut ours) = (Redis::start(), Ours::new());
     assert_eq!(redis.ask(&call("config set stream-node-max-bytes 0")), Reply::OK);
     let name = "n".repeat(1 << 20);
-    for id in 1..=64 {
+    for id in 1..=128 {
         redis.ask(&call(&format!("xadd from {id} {name} value")));
     }
     let Reply::Bulk(dump) = redis.ask(&call("dump from")) else { panic!("DUMP answers a string") };
-    assert!(dump.len() < 100_000, "{} bytes", dump.len());
+    assert!(dump.len() < 200_000, "{} bytes", dump.len());
     ours.ask(&call("set to 1"));
     let reply = ours.ask(&[call("restore to 0"), vec![dump], call("replace")].concat());
-    assert!(text::of(&reply).starts_with("-ERR too much"), "{}", text::of(&reply));
+    assert!(text::of(&reply).starts_with("-ERR limit exceeded"), "{}", text::of(&reply));
     assert_eq!(ours.ask(&call("get to")), Reply::bulk("1"));
 }
 

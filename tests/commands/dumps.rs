@@ -33,13 +33,11 @@ fn zeros(elements: u32) -> Vec<u8> {
 }
 
 #[test]
-fn a_small_payload_of_30_million_elements_is_refused_at_every_version() {
+fn a_small_payload_of_30_million_elements_is_refused() {
     let mut client = Client::new();
     assert_eq!(restore(&mut client, &zeros(3961 * 20)), Reply::OK);
     let refusal = restore(&mut client, &zeros(30_000_000));
     assert!(is_error(&refusal, "ERR limit exceeded: RESTORE accepts at most 10000000 elements"));
-    client.node.set_version(1);
-    assert_eq!(restore(&mut client, &zeros(30_000_000)), Reply::error("ERR Bad data format"));
     assert_eq!(client.run("LLEN copy"), Reply::Integer(3961 * 20));
 }
 
@@ -118,21 +116,14 @@ fn large_values_are_the_same_whether_loaded_in_bulk_or_singly() {
     }
 }
 
+/// Redis accepts such a payload, so programs that move keys there rely on it.
 #[test]
-fn dump_refuses_what_restore_could_not_receive() {
+fn dump_returns_values_that_are_too_large_for_restore() {
     let mut client = Client::new();
-    client.run_with("RPUSH list", &[vec![b'x'; 8 << 20], vec![b'y'; 8 << 20]]);
-    let payload = dump(&mut client, "list");
-    assert_eq!(restore(&mut client, &payload), Reply::OK);
-    client.run_with("RPUSH list", &[vec![b'z'; 64 << 10]]);
-    let limit = resp::RequestLimits::default().argument_bytes_max;
-    assert!(is_error(&client.run("DUMP list"), &format!("RESTORE accepts at most {limit} bytes")));
-    // A client that moves the key must not lose it.
-    for line in ["MULTI", "DUMP list", "DEL list"] {
-        client.run(line);
+    for _ in 0..3 {
+        client.run_with("RPUSH list", &[vec![b'x'; 8 << 20]]);
     }
-    assert!(is_error(&client.run("EXEC"), "rolled back"));
-    assert_eq!(client.run("LLEN list"), Reply::Integer(3));
+    assert!(dump(&mut client, "list").len() > resp::RequestLimits::default().argument_bytes_max);
 }
 
 #[test]

@@ -89,6 +89,15 @@ fn a_value_that_would_grow_too_large_undoes_its_transaction_or_script() {
 }
 
 #[test]
+fn a_key_is_not_deleted_behind_a_read_that_was_refused() {
+    let mut client = Client::new();
+    client.run("RPUSH large a b c");
+    let reads = std::iter::repeat_n("COMMAND DOCS", 200);
+    assert_error(&exec(&mut client, reads.chain(["DEL large"])), &["too long"]);
+    assert_eq!(client.run("LLEN large"), Reply::Integer(3));
+}
+
+#[test]
 fn a_script_that_hits_its_limit_undoes_its_transaction() {
     let mut client = Client::new();
     assert_eq!(client.run("CONFIG SET script-max-instructions 10000000"), Reply::OK);

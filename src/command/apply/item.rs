@@ -10,10 +10,13 @@ use super::{ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, spec_of,
 use crate::command::batch::{Call, Watch};
 use crate::command::limits::{is_limit_error, over_budget, rolled_back};
 use crate::command::scripting::LuaCall;
-use crate::command::spec::{Kind, Spec};
+use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::keyspace::{ITEM_BYTES_MAX, Limit};
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::store::StoreError;
+
+/// The charge for loading function libraries, whose code runs before the command sees the keyspace.
+const STEPS_OF_LIBRARY: u64 = 40_000;
 
 /// The reply of an item that is kept, or the error of one that must be rolled back.
 type Verdict = Result<Reply, Reply>;
@@ -84,6 +87,9 @@ impl Applying<'_> {
         let is_script = script.is_some();
         if is_script {
             (self.on_script)(script);
+        }
+        if spec.does(Behaviour::LoadsFunctions) {
+            keyspace.budget().spend(STEPS_OF_LIBRARY);
         }
         let result = match spec.kind {
             Kind::Write { apply, .. } => apply(keyspace, &call.args),

@@ -6,9 +6,7 @@ use resp::Reply;
 use crate::command::collection::check_elements;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{
-    NOT_AN_INTEGER, PAIR_BYTES_LIMIT, SYNTAX, check_pair, integer, integer_argument, is,
-};
+use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, check_pair, integer, integer_argument, is};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
     Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
@@ -53,47 +51,8 @@ pub static COMMANDS: &[Spec] = &[
 /// Up to this one nodes from before an upgrade read dumps.
 const VERSION_MAX_BEFORE: u16 = 12;
 
-/// The rules before cluster version 2. Those versions had no limit on elements, but a payload above this one took
-/// more than 2 GiB of memory on every node and at every restart.
-const RULES_BEFORE_V2: Rules = Rules { elements_max: 20_000_000, reads_new_streams: false };
-
-/// The longest argument that a server accepts, and so the longest payload that RESTORE can get.
-const PAYLOAD_BYTES_MAX: usize = PAIR_BYTES_LIMIT + (64 << 10);
-
-/// From cluster version 2 on, DUMP refuses a value that RESTORE would refuse. This stops it early.
-pub(in crate::command) struct Payload {
-    is_limited: bool,
-    /// A lower bound of the payload's size.
-    bytes: usize,
-}
-
-impl Payload {
-    /// Counts a string that the payload will contain.
-    pub fn add(&mut self, string: &[u8]) {
-        // A short string may be a number, which takes fewer bytes.
-        self.bytes += if string.len() > 11 { string.len() } else { 1 };
-    }
-
-    /// Whether the payload may still fit.
-    pub fn fits(&self) -> bool {
-        !self.is_limited || self.bytes <= PAYLOAD_BYTES_MAX
-    }
-
-    /// Refuses a payload that does not fit.
-    pub fn check(&self) -> Result<(), Reply> {
-        match self.fits() {
-            true => Ok(()),
-            false => Err(too_large_to_dump(&format!("{PAYLOAD_BYTES_MAX} bytes"))),
-        }
-    }
-}
-
-/// Returns DUMP's error for a value above this limit of RESTORE.
-pub(in crate::command) fn too_large_to_dump(limit: &str) -> Reply {
-    limit_error(format!(
-        "RESTORE accepts at most {limit}, so DUMP refuses this value (read it in parts)"
-    ))
-}
+/// The rules before cluster version 2. Those versions had no limit on elements, and their entries must replay alike.
+const RULES_BEFORE_V2: Rules = Rules { elements_max: u64::MAX, reads_new_streams: false };
 
 /// Returns RESTORE's error for a payload above this limit.
 pub(in crate::command) fn too_large_to_restore(limit: &str) -> Reply {
@@ -102,48 +61,33 @@ pub(in crate::command) fn too_large_to_restore(limit: &str) -> Reply {
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
-    let mut payload = Payload { is_limited: view.is_at_least(V2), bytes: 0 };
-    let value = value_of(view, &stored, &mut payload)?;
-    payload.check()?;
-    let dump = rdb::encode(&value);
-    Payload { bytes: dump.len(), ..payload }.check()?;
-    Ok(Reply::Bulk(dump))
+    Ok(Reply::Bulk(rdb::encode(&value_of(view, &stored)?)))
 }
 
-/// Returns the value of a key, or a part of it if `payload` does not fit afterwards.
-fn value_of(view: &View, stored: &Stored, payload: &mut Payload) -> Result<Value, Failure> {
+/// Returns the value of a key.
+fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let kind = stored.header.kind;
     if kind == Type::String {
         return Ok(Value::String(stored.content()));
     }
     let elements = view.elements(stored)?;
-    // Within the limit on bytes, only a list of empty strings can have too many elements.
-    let elements_max = Rules::NEWEST.elements_max;
-    if payload.is_limited && elements.count() > elements_max {
-        return Err(too_large_to_dump(&format!("{elements_max} elements")).into());
-    }
     if kind == Type::Stream {
-        return Ok(Value::Stream(stream::dump::value_of(view, &elements, payload)?));
+        return Ok(Value::Stream(stream::dump::value_of(view, &elements)?));
     }
     if kind == Type::SortedSet {
         let mut members = Vec::new();
         elements.scan_scored(0, false, &mut |member, score| {
             view.answer(member.len())?;
-            payload.add(&member);
             members.push((member, score));
-            Ok(payload.fits())
+            Ok(true)
         })?;
         return Ok(Value::SortedSet(members));
     }
     let mut all = Vec::new();
     elements.scan(0, false, &mut |found| {
         view.answer(found.name.len() + found.value.len())?;
-        payload.add(&found.name);
-        if kind == Type::Hash {
-            payload.add(&found.value);
-        }
         all.push(found);
-        Ok(payload.fits())
+        Ok(true)
     })?;
     let all = all.into_iter();
     Ok(match kind {

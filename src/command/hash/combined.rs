@@ -5,7 +5,7 @@ use resp::Reply;
 
 use super::deadline::FieldTime;
 use super::{INVALID_COUNT, counted_fields};
-use crate::command::collection::{Work, collection, elements};
+use crate::command::collection::{Popped, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{TimeForm, check_pair, integer, is, wrong_arity};
 use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, TAKE};
@@ -64,10 +64,10 @@ fn key_and_fields(args: &[Bytes]) -> Result<(&Bytes, &[Bytes]), Reply> {
 
 fn hgetdel(keyspace: &mut Keyspace, (key, fields): (&Bytes, &[Bytes])) -> Outcome {
     let mut hash = collection(keyspace, key, Type::Hash)?;
-    let (mut values, mut work) = (Vec::with_capacity(fields.len()), Work::new());
+    let (mut values, mut popped) = (Vec::with_capacity(fields.len()), Popped::default());
     for field in fields {
         let value = hash.remove(field)?;
-        work.change(value.as_ref().map_or(0, Bytes::len))?;
+        popped.add(&hash, value.as_ref().map_or(0, Bytes::len))?;
         values.push(value.map_or(Reply::Null, Reply::Bulk));
     }
     hash.finish_as("hdel")?;
@@ -131,10 +131,10 @@ fn hgetex(keyspace: &mut Keyspace, call: GetCall) -> Outcome {
         _ => "hexpire",
     };
     let mut hash = collection(keyspace, call.key, Type::Hash)?;
-    let (mut values, mut work) = (Vec::with_capacity(call.fields.len()), Work::new());
+    let (mut values, mut popped) = (Vec::with_capacity(call.fields.len()), Popped::default());
     for field in call.fields {
         let value = hash.get(field)?;
-        work.change(value.as_ref().map_or(0, Bytes::len))?;
+        popped.add(&hash, value.as_ref().map_or(0, Bytes::len))?;
         if let (Some(_), Some(deadline_ms)) = (&value, deadline_ms) {
             hash.set_deadline(field, deadline_ms)?;
         }

@@ -6,7 +6,7 @@ use resp::Reply;
 use super::RANDOM_ORDER;
 use crate::command::collection::pages::page;
 use crate::command::collection::random::Wanted;
-use crate::command::collection::{Work, all_absent, check_elements, collection, elements};
+use crate::command::collection::{Popped, all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
 use crate::command::spec::access::{ADD, DROP, LOOK, READ, TAKE};
@@ -239,14 +239,14 @@ fn key_and_count(args: &[Bytes]) -> Result<(&Bytes, Option<u64>), Reply> {
 fn spop(keyspace: &mut Keyspace, (key, count): (&Bytes, Option<u64>)) -> Outcome {
     let mut random = Random::new(keyspace.view().seed());
     let mut set = collection(keyspace, key, Type::Set)?;
-    let (mut taken, mut work) = (Vec::new(), Work::new());
+    let (mut taken, mut popped) = (Vec::new(), Popped::default());
     if set.count() > 0 {
         let ranks = Wanted::Different(count.unwrap_or(1)).ranks(set.count(), &mut random);
         let ranks: Vec<u64> = ranks.collect();
         // From the last one, so that the others stay where they are.
         for rank in ranks.into_iter().rev() {
             let member = set.remove_at(rank)?.name;
-            work.change(member.len())?;
+            popped.add(&set, member.len())?;
             taken.push(Reply::Bulk(member));
         }
     }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::{Work, check_elements};
-use crate::command::generic::dump::{Payload, too_large_to_dump, too_large_to_restore};
+use crate::command::generic::dump::too_large_to_restore;
 use crate::command::outcome::Failure;
 use crate::keyspace::{
     COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Pending, ReadError, ReadStream,
@@ -17,19 +17,13 @@ const EXPANDED_BYTES_MAX: usize = 128 << 20;
 const EXPANDED_LIMIT: &str = "128 MiB of stream entries, groups and pending entries";
 
 /// All that there is to know of a stream.
-pub(in crate::command) fn value_of(
-    view: &View,
-    stream: &Elements,
-    payload: &mut Payload,
-) -> Result<rdb::Stream, Failure> {
+pub(in crate::command) fn value_of(view: &View, stream: &Elements) -> Result<rdb::Stream, Failure> {
     let (state, mut entries) = (stream.state()?, Vec::new());
     stream.range(StreamId::MIN..=StreamId::MAX, false, &mut |(id, fields)| {
         view.answer(bytes_of(&fields))?;
-        fields.iter().skip(1).step_by(2).for_each(|value| payload.add(value));
         entries.push((id.number(), fields));
-        Ok(payload.fits())
+        Ok(true)
     })?;
-    payload.check()?;
     let mut groups = Vec::new();
     for (name, group) in stream.groups()? {
         view.answer(name.len())?;
@@ -42,17 +36,13 @@ pub(in crate::command) fn value_of(
             consumers: consumers.collect::<Result<_, ReadError>>()?,
         });
     }
-    let value = rdb::Stream {
+    Ok(rdb::Stream {
         entries,
         last: state.last.number(),
         deleted: state.deleted.number(),
         added: counter(view, state.added),
         groups,
-    };
-    if view.is_at_least(V2) && expanded_bytes(&value) > EXPANDED_BYTES_MAX {
-        return Err(too_large_to_dump(EXPANDED_LIMIT).into());
-    }
-    Ok(value)
+    })
 }
 
 /// Returns a counter as a dump can hold it. Cluster version 1 let counters grow past that.

@@ -10,7 +10,7 @@ use resp::Reply;
 /// Memory that such answers of one EXEC may take.
 const BYTES_MAX: usize = 64 << 20;
 
-const TOO_LONG: Reply =
+pub(super) const TOO_LONG: Reply =
     Reply::Error(Cow::Borrowed("ERR the replies of this transaction are too long; send fewer"));
 
 /// What is left for the others of the same EXEC.

@@ -23,7 +23,8 @@ use crate::command::parse::integer;
 use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Group, Spec};
 use crate::keyspace::{Allowance, Exceeded, ReadError, View};
-use crate::planted::{Bug, plants};
+use crate::node::panics::contain;
+use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::{Backend, Refusal};
 use crate::store::{Rows, StoreError};
 
@@ -71,6 +72,11 @@ pub(super) const BRIEF: Allowance = Allowance { steps: 5000, reply_bytes: REPLY_
 /// and when it holds nobody up: minutes'.
 pub(super) const LONG: Allowance = Allowance { steps: 200_000_000, reply_bytes: REPLY_BYTES_MAX };
 
+/// The reply to a command that panicked before it reached the log.
+pub(super) const PANICKED: Reply = Reply::Error(std::borrow::Cow::Borrowed(
+    "ERR a fault of this server: the command panicked and changed nothing; see the server's log",
+));
+
 /// Why a read has no result yet, or never.
 pub(super) enum NoResult {
     Refused(Refusal),
@@ -81,6 +87,7 @@ pub(super) enum NoResult {
     Failed(StoreError),
     /// CLIENT KILL ended it; nobody is to hear anything.
     Killed,
+    Panicked,
 }
 
 /// Whether a node that refuses an update for this reason may still answer reads.
@@ -143,6 +150,7 @@ impl Session {
             }
             let _listed = scripts::list(shared.as_deref(), spec, args, &view, allowance);
             let reply = read(&view, call)?;
+            panic_if_planted(call);
             script_reads.iter().for_each(|reads| reads.track(&view, allowance));
             looked_up = view.hits_and_misses();
             let met = Met::of(&view);
@@ -185,6 +193,15 @@ impl Session {
     /// Reads under one view and asks for the lease afterwards. `read` gets the rows and the time to
     /// read at, and says what it met. It is called again, and for long, if it looks at much.
     pub(super) fn view<T>(
+        &mut self,
+        backend: &dyn Backend,
+        read: &mut ReadAt<T>,
+    ) -> Result<T, NoResult> {
+        // A read changes nothing, so a bug in one costs only its reply.
+        contain(|| self.view_traced(backend, read)).unwrap_or(Err(NoResult::Panicked))
+    }
+
+    fn view_traced<T>(
         &mut self,
         backend: &dyn Backend,
         read: &mut ReadAt<T>,
@@ -317,6 +334,7 @@ impl Session {
             NoResult::Again => Taken::Later,
             NoResult::Long => Taken::Long,
             NoResult::Killed => Taken::Close,
+            NoResult::Panicked => self.emit(PANICKED, out),
             // A head is taking the store's place.
             NoResult::Failed(StoreError::Replaced) => self.emit(Refusal::Loading.reply(key), out),
             NoResult::Failed(error) => self.store_failed(error, backend),

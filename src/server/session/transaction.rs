@@ -231,6 +231,7 @@ impl Session {
         let many = transaction.queue.iter().map(|queued| of_many(queued.spec, &queued.args)).max();
         self.charge += transaction.charge + many.unwrap_or(0);
         self.track_in_log();
+        let item_start = self.items.len();
         batch::encode_level(&mut self.items, transaction.level());
         if transaction.runs_lua() {
             self.encode_seed();
@@ -248,6 +249,11 @@ impl Session {
             return if later { Taken::Submit } else { Taken::Done };
         }
         let (layout, calls) = self.lay_out(transaction, backend);
+        if layout.is_too_long() {
+            self.items.truncate(item_start);
+            self.unselect(&layout);
+            return self.emit(super::own_replies::TOO_LONG, out);
+        }
         let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
         batch::encode_transaction(&mut self.items, &watches, calls);
         self.count += 1;

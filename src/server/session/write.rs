@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::read::BRIEF;
+use super::read::{BRIEF, PANICKED};
 use super::{Gathered, Session, Taken};
 use crate::command::batch;
 use crate::command::charge;
@@ -11,6 +11,7 @@ use crate::command::outcome::Check;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::View;
+use crate::node::panics::contain;
 use crate::server::{Backend, Refusal};
 
 /// Lets commands that only delete pass a nearly full disk. The driver still refuses them if the log is full too.
@@ -37,7 +38,8 @@ impl Session {
             let key = spec.keys_of(args).next();
             return self.emit(self.refuse(&refusal, key.map(|key| &key[..])), out);
         }
-        if let Err(reply) = check_command(command_bytes(args)).and_then(|()| check(args)) {
+        let check = |()| contain(|| check(args)).unwrap_or(Err(PANICKED));
+        if let Err(reply) = check_command(command_bytes(args)).and_then(check) {
             return self.emit(reply, out);
         }
         // A script has been tried already, if that is worth it.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::super::own_replies::OwnReplies;
+use super::super::own_replies::{OwnReplies, TOO_LONG};
 use super::super::{Session, local, subscribing};
 use super::{Queued, Transaction};
 use crate::command::connection::Connection;
@@ -29,6 +29,13 @@ impl Layout {
     /// See `places`.
     pub(in super::super) fn applied_places(&self) -> impl Iterator<Item = usize> {
         self.places.iter().copied()
+    }
+
+    /// Whether the session refused one of its own replies for their size.
+    pub(super) fn is_too_long(&self) -> bool {
+        self.sources
+            .iter()
+            .any(|source| matches!(source, Source::Known(reply) if *reply == TOO_LONG))
     }
 
     /// Whether the transaction begins or ends subscriptions.
