@@ -105,7 +105,7 @@ pub struct NodeConfig {
     pub engine: EngineKind,
     /// See `server::io_threads`; `None`: as many as the machine is good for.
     pub io_threads: Option<u8>,
-    /// The key `keep_awake` of version 0.1.0 is there, which does nothing any more.
+    /// The key `keep_awake` of cluster version 0 is there, which does nothing any more.
     pub has_keep_awake: bool,
 }
 

@@ -466,7 +466,7 @@ pub fn open_as_it_was(options: &ServeOptions) -> anyhow::Result<OpenedNode> {
         return open(&with_members(&belonging.members)?, Incarnation(0), &EarlyStop::default());
     }
     match open(options, Incarnation(0), &EarlyStop::default()) {
-        // Of version 0.1.0, which knew only how many there are.
+        // Of cluster version 0, which knew only how many there are.
         Err(error) => match error.downcast_ref() {
             Some(StartError::OtherMembers { known, .. }) => {
                 let others = (1..*known).map(|number| format!("{}.{number}", own.name));

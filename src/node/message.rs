@@ -19,7 +19,7 @@ pub enum NodeMessage {
         /// Milliseconds since the epoch.
         stamp_ms: u64,
         /// The master cannot acknowledge updates, because these nodes are silent. `None` from nodes of
-        /// version 0.1.0.
+        /// cluster version 0.
         updates_lack: Option<Vec<paxos::NodeId>>,
     },
     /// A head of this index was written here.

@@ -25,7 +25,7 @@ pub enum Message {
         /// The newest life of the asker's seat that the sender has heard from, admitted or not.
         newest: Incarnation,
         /// A sender without a cluster: where its log begins. Not at the start of all after
-        /// `arakoon recover`. `None` from nodes of version 0.1.0.
+        /// `arakoon recover`. `None` from nodes of cluster version 0.
         base: Option<Position>,
     },
     /// Every configured node was empty: these lives found the cluster.
@@ -66,7 +66,7 @@ pub enum Message {
         chosen: Index,
         /// See [`super::Replica::set_time`].
         time_ms: u64,
-        /// The ballot of the entry at `chosen`; `None` from nodes of version 0.1.0, which end before
+        /// The ballot of the entry at `chosen`; `None` from nodes of cluster version 0, which end before
         /// this field.
         chosen_ballot: Option<Ballot>,
     },
@@ -148,7 +148,7 @@ pub enum Message {
         index: Index,
         /// As in [`Message::Accepted`], which may have been lost.
         vote: bool,
-        /// The sender's disk syncs what it is given; `None` from nodes of version 0.1.0, which end
+        /// The sender's disk syncs what it is given; `None` from nodes of cluster version 0, which end
         /// before this field.
         disk_is_well: Option<bool>,
     },

@@ -36,7 +36,7 @@ pub struct PeersConfig {
     pub node: NodeId,
     /// Every node by seat, our own included.
     pub nodes: Vec<PeerAddress>,
-    /// Names and zones, for nodes of version 0.1.0, which greet without their members.
+    /// Names and zones, for nodes of cluster version 0, which greet without their members.
     pub fingerprint: u64,
     /// What this node understands of the log, see [`super::Greeting`].
     pub version: u16,

@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 /// Decodes what may come from an older node. A field that was added since stands at the end and is an
 /// `Option`: where the bytes end before it, it is `None`. What a newer node adds is not read.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    /// A message has got so many fields at most since version 0.1.0.
+    /// A message has got so many fields at most since cluster version 0.
     const ADDED_MAX: usize = 2;
     let mut longer = bytes.to_vec();
     for _ in 0..=ADDED_MAX {

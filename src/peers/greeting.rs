@@ -14,7 +14,7 @@ use crate::paxos::{Incarnation, NodeId};
 /// they have learned of it.
 const GREETS_ANEW_AFTER: Duration = Duration::from_secs(10);
 
-/// What a node says of its cluster. Nodes of version 0.1.0 say nothing.
+/// What a node says of its cluster. Nodes of cluster version 0 say nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Greeting {
     /// What it understands of the log, `keyspace::CLUSTER_VERSION`.

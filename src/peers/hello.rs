@@ -61,7 +61,7 @@ pub(super) struct Hello {
     pub(super) incarnation: Incarnation,
     pub(super) to: NodeId,
     pub(super) channel: Channel,
-    /// Not from nodes of version 0.1.0.
+    /// Not from nodes of cluster version 0.
     pub(super) greeting: Option<Greeting>,
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Hello {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Reply {
     pub(super) answer: Answer,
-    /// Not from nodes of version 0.1.0.
+    /// Not from nodes of cluster version 0.
     pub(super) greeting: Option<Greeting>,
 }
 

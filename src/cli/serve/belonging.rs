@@ -42,7 +42,7 @@ fn path(directory: &Path) -> PathBuf {
 }
 
 impl Belonging {
-    /// `None`: the directory belongs to no cluster yet, or to one of version 0.1.0.
+    /// `None`: the directory belongs to no cluster yet, or to one of cluster version 0.
     pub fn read(directory: &Path) -> anyhow::Result<Option<Belonging>> {
         let path = path(directory);
         let Some(bytes) = RealFile::new(&path).read()? else { return Ok(None) };
