@@ -17,12 +17,12 @@ const BEGINNINGS: &[&str] = &[
     "ERR a collection of ",
     "ERR the range is large",
     "ERR too much for one command",
-    "ERR the script took more than ",
-    "ERR the script's commands wrote more than ",
+    "ERR Error registering functions: ERR not enough memory",
+    "ERR Error registering functions: ERR FUNCTION LOAD timeout",
     "TRYAGAIN 64 large ranges",
 ];
 
-/// Whether a reply reports one of this server's limits.
+/// Whether the reply of a command other than a script reports one of this server's limits.
 pub fn is_limit_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if BEGINNINGS.iter().any(|it| text.starts_with(it)))
 }

@@ -54,6 +54,7 @@ pub struct Budget {
     /// `None` enforces nothing: below cluster version 2, and in the master's own items.
     usage: Cell<Option<Usage>>,
     exceeded: Cell<Option<Limit>>,
+    has_stopped_script: Cell<bool>,
     /// The size of the latest write to each row, by the row's hash. The entry keeps only that write in memory.
     row_bytes: foldhash::HashMap<u64, u64>,
 }
@@ -74,6 +75,7 @@ impl Budget {
     /// Stops enforcing limits, and returns the bytes that the item held.
     pub(super) fn end_item(&mut self) -> u64 {
         self.exceeded.set(None);
+        self.has_stopped_script.set(false);
         if !self.row_bytes.is_empty() {
             self.row_bytes = foldhash::HashMap::default();
         }
@@ -102,6 +104,17 @@ impl Budget {
     /// Returns the first limit that the running item exceeded.
     pub fn exceeded(&self) -> Option<Limit> {
         self.exceeded.get()
+    }
+
+    /// Records that a script of the running item was stopped at a limit. Its error text cannot show that, because a
+    /// script can return any text.
+    pub fn note_stopped_script(&self) {
+        self.has_stopped_script.set(true);
+    }
+
+    /// See [`Budget::note_stopped_script`].
+    pub fn has_stopped_script(&self) -> bool {
+        self.has_stopped_script.get()
     }
 
     /// Fails if the running item has exceeded a limit.

@@ -98,7 +98,7 @@ impl View<'_> {
         let (first, end) = (row(tag, b""), row(tag + 1, b""));
         let (mut found, mut spent) = (Vec::new(), Ok(()));
         self.rows.scan(&first, Some(&end), false, &mut |row, value| {
-            spent = self.spend(1);
+            spent = self.spend(1).and_then(|()| self.spend_from_v2(value.len() as u64 / 1024));
             found.push((Bytes::copy_from_slice(&row[first.len()..]), value.clone()));
             spent.is_ok()
         })?;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 
-use super::allowance::{Allowance, Exceeded, ReadError, steps_of};
+use super::allowance::{Allowance, Exceeded, ReadError, STEP_BYTES, steps_of};
 use super::budget::Budget;
 use super::changed::ReadBytes;
 use super::header::is_past;
@@ -304,6 +304,10 @@ impl<'a> View<'a> {
     }
 
     fn look_up(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
+        if key.len() >= STEP_BYTES {
+            // A key is copied and hashed, and SORT builds one for each element.
+            self.spend_from_v2(8 * steps_of(key))?;
+        }
         let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;
         self.spend(row.as_ref().map_or(1, |row| steps_of(row)))?;
         let Some(row) = row else { return Ok(None) };

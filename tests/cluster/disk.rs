@@ -107,6 +107,7 @@ fn a_full_disk_is_announced_and_reads_go_on() {
     assert_eq!([call("MULTI"), call("LTRIM list 1 1")], [Reply::OK, Reply::QUEUED]);
     assert_eq!([call("XTRIM stream MAXLEN 0"), call("LLEN list")], [Reply::QUEUED, Reply::QUEUED]);
     assert_eq!(call("EXEC"), Reply::Array(vec![Reply::OK, Reply::Integer(0), Reply::Integer(1)]));
+    assert_eq!(call("BLPOP list 1"), Reply::Array(["list", "b"].map(Reply::bulk).to_vec()));
     assert!(matches!(call("RPUSH list d"), Reply::Error(text) if text.starts_with("MISCONF ")));
     assert_eq!([call("FLUSHALL"), call("DBSIZE")], [Reply::OK, Reply::Integer(0)]);
 

@@ -110,6 +110,27 @@ fn a_script_that_hits_its_limit_undoes_its_transaction() {
 }
 
 #[test]
+fn a_script_keeps_its_writes_whatever_its_own_error_says() {
+    let mut client = Client::new();
+    let script =
+        "redis.call('INCR', 'calls') return redis.error_reply('ERR limit exceeded: 10 a second')";
+    assert_error(&client.run_with("EVAL", &[script, "0"]), &["10 a second"]);
+    assert_eq!(client.run("GET calls"), Reply::bulk("1"));
+}
+
+#[test]
+fn long_sort_patterns_and_long_scripts_cost_steps() {
+    let mut client = Client::new();
+    client.run_with("RPUSH list", &numbers(0..100_000));
+    let pattern = "p".repeat(MIB) + "*";
+    assert_error(&client.run(&format!("SORT list BY {pattern} STORE out")), &["steps"]);
+    let script = format!("redis.call('INCR', 'calls') --{}", "-".repeat(8 * MIB));
+    let Reply::Bulk(name) = client.run_with("SCRIPT LOAD", &[script]) else { panic!("not loaded") };
+    let call = format!("EVALSHA {} 0", name.escape_ascii());
+    assert_error(&exec(&mut client, std::iter::repeat_n(&call, 1300)), &["steps"]);
+}
+
+#[test]
 fn no_command_writes_a_row_above_the_limit() {
     let mut client = Client::new();
     let fields: Vec<Vec<u8>> = (0..21).flat_map(|_| [b"part".to_vec(), vec![b'x'; MIB]]).collect();

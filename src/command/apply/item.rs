@@ -42,7 +42,7 @@ impl Applying<'_> {
             match applying.watches_hold(watches) {
                 Ok(true) => {}
                 Ok(false) => return Ok(Ok(Reply::NullArray)),
-                Err(error) => return applying.judge(Err(error)),
+                Err(error) => return applying.judge(Err(error), false),
             }
             let mut replies = Vec::with_capacity(calls.len());
             for (position, call) in calls.iter().enumerate() {
@@ -112,7 +112,7 @@ impl Applying<'_> {
         }
         // A script keeps what it wrote before its own error, as in Redis.
         let must_not_fail = keyspace.changes() != changes && !is_script;
-        Ok(match self.judge(result)? {
+        Ok(match self.judge(result, is_script)? {
             Ok(Reply::Error(text)) if must_not_fail => {
                 tracing::error!(command = spec.name, error = %text, "command failed after a change and was rolled back; please report this bug");
                 Err(Reply::error(HALF_DONE))
@@ -123,7 +123,11 @@ impl Applying<'_> {
     }
 
     /// Charges a reply to the budget, and turns any limit that the command hit into a rollback.
-    fn judge(&self, result: Result<Reply, StoreError>) -> Result<Verdict, ApplyError> {
+    fn judge(
+        &self,
+        result: Result<Reply, StoreError>,
+        is_script: bool,
+    ) -> Result<Verdict, ApplyError> {
         let budget = self.keyspace.budget();
         let reply = match result {
             Ok(reply) => reply,
@@ -133,7 +137,7 @@ impl Applying<'_> {
             }
             Err(error) => return Err(error.into()),
         };
-        if is_limit_error(&reply) {
+        if budget.has_stopped_script() || (!is_script && is_limit_error(&reply)) {
             return Ok(Err(reply));
         }
         budget.hold(reply.memory_bytes() as u64);

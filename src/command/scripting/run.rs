@@ -42,7 +42,7 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     let limits = keyspace.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
     let seed = keyspace.next_script_seed();
-    let first_step = admit(keyspace.budget(), limits);
+    let first_step = admit(keyspace.budget(), job, limits);
     // What it wrote before an error of its own stays, as in Redis.
     let mut attempt = |engine: &mut Engine, of_lua| {
         keyspace.attempt(|keyspace| {
@@ -72,11 +72,14 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     }
 }
 
-/// Makes sure that a single script meets its own configurable limits before those of its item. Returns the steps of
-/// the budget so far.
-fn admit(budget: &Budget, limits: ScriptLimits) -> u64 {
+/// Makes sure that a single script meets its own configurable limits before those of its item, and charges for
+/// compiling it, whether this node has it cached or not. Returns the steps of the budget so far.
+fn admit(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
+    const TEXT_BYTES_OF_STEP: u64 = 256;
+    let (Program::Script { text, .. } | Program::Function { library: text, .. }) = job.program;
     let bytes = limits.written_bytes + limits.written_bytes / 2;
     budget.raise_limits(2 * limits.instructions / STEP_COST, bytes);
+    budget.spend(text.len() as u64 / TEXT_BYTES_OF_STEP);
     budget.steps()
 }
 
@@ -84,8 +87,11 @@ fn admit(budget: &Budget, limits: ScriptLimits) -> u64 {
 /// the steps of the script's commands, which the budget has already counted.
 ///
 /// `instructions` is `None` for a script that was stopped. Its count can differ between nodes, so it is charged a
-/// constant that ends the entry.
+/// constant that ends the entry, and its item is rolled back.
 fn charge(budget: &Budget, first_step: u64, instructions: Option<u64>) {
+    if instructions.is_none() {
+        budget.note_stopped_script();
+    }
     let steps = instructions.map_or(ENTRY_STEPS_MAX, |instructions| instructions / STEP_COST);
     budget.spend(steps.saturating_sub(budget.steps() - first_step));
 }
@@ -151,7 +157,7 @@ pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
 fn run_read_only_from_log(view: &View, budget: &Budget, job: &Job) -> Outcome {
     let limits = view.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
-    let first_step = admit(budget, limits);
+    let first_step = admit(budget, job, limits);
     let (checkpoint, allowance) = (budget.checkpoint(), view.left());
     let attempt = |engine: &mut Engine, of_lua| {
         let mut host = OnView::new(view, true, limits.written_bytes);

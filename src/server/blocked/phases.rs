@@ -36,7 +36,7 @@ impl Access {
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
         is_awaited: impl Fn(u8, &Bytes) -> bool,
     ) -> Option<Access> {
-        use KeyFlag::{Access as Reads, Delete, Insert, Overwrite, Update};
+        use KeyFlag::{Access as Reads, Insert, Overwrite, Remove, Update};
         let (mut adds, mut removes, mut hasher) = (false, false, DefaultHasher::new());
         for (db, spec, args) in calls.filter(|(_, spec, _)| spec.is_write()) {
             // FLUSHALL, SWAPDB, MOVE and scripts without KEYS reach keys that their arguments do not name.
@@ -47,7 +47,9 @@ impl Access {
                 if keys.positions(args).any(|position| is_awaited(db, &args[position])) {
                     let has = |flags: &[KeyFlag]| flags.iter().any(|it| keys.flags.contains(it));
                     adds |= has(&[Insert, Update]);
-                    removes |= has(&[Reads, Delete, Overwrite]);
+                    // Trimming hands no element to a client. It belongs to no phase, so that a pipeline which pushes
+                    // and trims in turn still needs one entry of the log.
+                    removes |= has(&[Reads, Remove, Overwrite]);
                     touches = true;
                 }
             }
@@ -148,6 +150,7 @@ mod tests {
             assert_eq!(access(&[line]), Some(Access::Removes), "{line}");
         }
         assert_eq!(access(&["rpush l a", "llen jobs", "eval s 1 l"]), None);
+        assert_eq!(access(&["ltrim jobs 0 9", "xtrim jobs maxlen 9", "xack jobs g 1"]), None);
         for lines in [&["rpush jobs a", "lpop jobs"][..], &["eval s 1 jobs"], &["flushall"]] {
             assert!(matches!(access(lines), Some(Access::Mixed(_))), "{lines:?}");
         }

@@ -9,9 +9,11 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::super::read::{Met, NoResult};
+use super::super::write::unless_deleting;
 use super::super::{Session, Taken, for_a_read};
 use super::Parked;
 use crate::command::connection::Connection;
+use crate::command::deleting::adds_nothing;
 use crate::command::outcome::{Failure, Read};
 use crate::command::parse::parse_db;
 use crate::command::spec::{Kind, Spec};
@@ -132,8 +134,7 @@ impl Session {
     ) -> Result<(), Reply> {
         let waits = spec.waits(args).expect("only commands that wait come here");
         if let Kind::Write { check, .. } = spec.kind {
-            backend
-                .may_write()
+            unless_deleting(backend.may_write(), || adds_nothing(spec))
                 .map_err(|refusal| self.refuse(&refusal, waits.keys.first().map(|it| &it[..])))?;
             check(args)?;
         }
