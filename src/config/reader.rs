@@ -301,7 +301,7 @@ impl<'a> Reader<'a> {
             return Ok(Some(UPGRADE_AFTER_DEFAULT));
         }
         let (text, span) = self.required(table, KEY, "10m")?;
-        match humantime::parse_duration(&text) {
+        match humantime::parse_duration(text) {
             _ if text == "never" => Ok(None),
             Ok(after) if after <= YEAR => Ok(Some(after)),
             _ => {
@@ -331,7 +331,7 @@ impl<'a> Reader<'a> {
             return Ok(OutputLimits::default());
         }
         let (text, span) = self.required(table, KEY, EXAMPLE)?;
-        OutputLimits::default().with(&text).map_err(|reason| {
+        OutputLimits::default().with(text).map_err(|reason| {
             self.error(span, format!("{KEY} \"{text}\": {reason} Write it like \"{EXAMPLE}\""))
         })
     }

@@ -162,10 +162,9 @@ fn items_beyond_the_budget_of_an_entry_run_in_the_next_one() {
     let mut client = Client::new();
     client.run("SETRANGE large 1000000 x");
     let before = client.node.0.lock().index;
-    let script =
-        format!("EVAL redis.call('INCR','n')for\ti=1,9000\tdo\tredis.call('EXISTS','large')end 0");
-    client.run(&script);
-    let replies = client.send([&script[..], "INCR n", &script, "INCR n"].map(request).to_vec()).1;
+    let script = "EVAL redis.call('INCR','n')for\ti=1,9000\tdo\tredis.call('EXISTS','large')end 0";
+    client.run(script);
+    let replies = client.send([script, "INCR n", script, "INCR n"].map(request).to_vec()).1;
     assert_eq!(replies, [Reply::Null, Reply::Integer(3), Reply::Null, Reply::Integer(5)]);
     assert!(client.node.0.lock().index - before >= 4, "each script ends its entry");
 }

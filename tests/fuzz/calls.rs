@@ -200,7 +200,7 @@ impl Builder<'_> {
         Some(match self.spec.group {
             Group::SortedSet if is_score && is_open => text(if is_lower { "-inf" } else { "inf" }),
             Group::SortedSet if is_score => {
-                [&values.pick(&["", "("]).as_bytes()[..], &values.float()].concat().into()
+                [values.pick(&["", "("]).as_bytes(), &values.float()].concat().into()
             }
             Group::SortedSet if !self.spec.name.contains("lex") => values.integer(),
             Group::SortedSet | Group::Stream if is_open => text(if is_lower { "-" } else { "+" }),
