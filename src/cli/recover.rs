@@ -35,15 +35,21 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     if let Some(unknown) = args.without.iter().find(|it| *it == name || !members.contains(it)) {
         bail!("--without {unknown}: name nodes of {} other than {name}", args.config.display());
     }
-    let reports = survivors::ask(config)?;
+    let reports = survivors::ask(config);
+    let beside_master = survivors::refuse_master(config, &reports);
     let dir = &config.node(options.seat).dir;
-    let no_data = || format!("{}: no data is here to go on with", dir.display());
-    if !dir.is_dir() {
-        bail!(no_data());
-    }
-    let _lock = serve::lock(dir)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    let own = disaster::survey(&disk, dir, &config.cluster.id, name)?.with_context(no_data)?;
+    let no_data = || format!("{}: no data is here to go on with", dir.display());
+    let surveyed = dir.is_dir().then_some(()).with_context(no_data).and_then(|()| {
+        let lock = serve::lock(dir)?;
+        Ok((lock, disaster::survey(&disk, dir, &config.cluster.id, name)?.with_context(no_data)?))
+    });
+    if let (Err(_), Ok((_, own))) = (&beside_master, &surveyed) {
+        // The operator compares the rank of a node that has turned up late.
+        print(&describe(name, own))?;
+    }
+    beside_master?;
+    let (_lock, own) = surveyed?;
     let belonging = Belonging::read(dir)?;
     let next = format!(
         "Now start {name}, and the others with empty directories: they fetch all from it, and the cluster \

@@ -14,7 +14,6 @@ const BEGINNINGS: &[&str] = &[
     "ERR key and value are ",
     "ERR command of ",
     "ERR an element of ",
-    "ERR a collection of ",
     "ERR the range is large",
     "ERR too much for one command",
     "ERR Error registering functions: ERR not enough memory",

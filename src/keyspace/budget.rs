@@ -44,6 +44,7 @@ struct Usage {
     steps_max: u64,
     bytes: u64,
     bytes_max: u64,
+    deleted_rows: u64,
 }
 
 /// Counts the steps of an entry, and enforces the limits of its running item.
@@ -69,7 +70,7 @@ impl Budget {
     /// Starts to enforce the limits for a new item.
     pub(super) fn begin_item(&mut self) {
         let (first_step, steps_max, bytes_max) = (self.steps(), ITEM_STEPS_MAX, ITEM_BYTES_MAX);
-        self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max }));
+        self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max, deleted_rows: 0 }));
     }
 
     /// Stops enforcing limits, and returns the bytes that the item held.
@@ -136,6 +137,11 @@ impl Budget {
         }
     }
 
+    /// Charges a scan of the keys for the rows that the item has deleted, which it may have to step over.
+    pub fn spend_for_scan(&self) {
+        self.spend(self.usage.get().map_or(0, |usage| usage.deleted_rows));
+    }
+
     /// Counts bytes that stay in memory until the entry ends.
     pub fn hold(&self, bytes: u64) {
         self.replace(0, bytes);
@@ -163,6 +169,8 @@ impl Budget {
     /// A deletion always passes it, because earlier cluster versions could write larger rows.
     pub(super) fn write_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
         let Some(usage) = self.usage.get() else { return };
+        let deleted_rows = usage.deleted_rows + u64::from(value_bytes.is_none());
+        self.usage.set(Some(Usage { deleted_rows, ..usage }));
         let size = row.len() + value_bytes.unwrap_or(0);
         if value_bytes.is_some() && size > ROW_BYTES_MAX {
             self.exceed(Limit::RowSize(size));

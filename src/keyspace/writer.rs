@@ -417,8 +417,12 @@ impl<'a> Keyspace<'a> {
         self.collections += 1;
         rooted.id = Id { index: self.version.index, number: self.collections };
         let copy = Place { space: self.now().space, id: rooted.id };
-        let mut nodes = Vec::new();
-        content.all_nodes(&self.rows, place, &mut |node, bytes| nodes.push((node, bytes)))?;
+        let (mut nodes, mut total) = (Vec::new(), 0);
+        content.all_nodes(&self.rows, place, &mut |node, bytes| {
+            total += bytes.len() as u64;
+            self.rows.budget.reserve(total);
+            nodes.push((node, bytes));
+        })?;
         nodes.into_iter().for_each(|(node, bytes)| self.rows.put(&copy.row(node), bytes));
         Ok(content.encode().into())
     }

@@ -9,14 +9,29 @@ use super::environment::{Answers, Outcome, Submission, Waiter};
 use super::refusal::Refusal;
 use crate::command::apply::CountedLater;
 use crate::command::batch::Items;
+use crate::command::limits::limit_error;
 use crate::planted::{Bug, plants};
 
-/// Returns the submission for the waiter's items after those that `done` answers, or `None` if the client has already
-/// been told that the outcome is unknown. The driver sets its time.
+/// The replies of one submission that may wait for its rest. They cannot leave one by one, so a short pipeline of
+/// commands with large replies would otherwise take any amount of memory.
+const HELD_BYTES_MAX: usize = 512 << 20;
+
+/// Returns the submission for the waiter's items after those that `done` answers, or `None` if the client has its
+/// answer. The driver sets its time.
 pub(super) fn remainder(mut waiter: Waiter, done: Answers) -> Option<Submission> {
     let mut respond = waiter.respond.take()?;
     let applied = done.replies.len() as u32;
     let count = waiter.count - applied;
+    let held_bytes =
+        waiter.held_bytes + done.replies.iter().map(Reply::memory_bytes).sum::<usize>();
+    if held_bytes > HELD_BYTES_MAX {
+        let cause =
+            "the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)";
+        let replies = vec![limit_error(cause); count as usize];
+        let rest = Answers { replies, time_ms: done.time_ms, ..Answers::default() };
+        respond(Ok(joined(done, count, Ok(rest))));
+        return None;
+    }
     let items = Items::new(waiter.items, waiter.count).skip(applied);
     let items = items.expect("the entry that held these items was decoded");
     if plants(Bug::DeferredAndRefused) && applied == 0 {
@@ -27,6 +42,7 @@ pub(super) fn remainder(mut waiter: Waiter, done: Answers) -> Option<Submission>
         count,
         charge: 0,
         read_at_us: 0,
+        held_bytes,
         keepers: waiter.keepers.without_first(applied),
         respond: match applied {
             0 => respond,

@@ -73,6 +73,8 @@ pub struct Submission {
     pub charge: usize,
     /// When the request was read whole, by the boot clock.
     pub read_at_us: u64,
+    /// The replies that wait for these items, if they are the deferred rest of a submission.
+    pub held_bytes: usize,
     /// Who keeps values of their own.
     pub keepers: Keepers,
     /// Takes the outcome.
@@ -89,6 +91,8 @@ impl std::fmt::Debug for Submission {
 pub struct Waiter {
     /// How many of the replies.
     pub count: u32,
+    /// See [`Submission::held_bytes`].
+    pub held_bytes: usize,
     /// The encoded items, in case some of them are deferred.
     pub items: Bytes,
     /// Who of them keep values of their own.

@@ -108,6 +108,7 @@ impl Proposals {
             let Submission { keepers, respond, .. } = submission;
             waiters.push(Waiter {
                 count: submission.count,
+                held_bytes: submission.held_bytes,
                 items: submission.items.clone(),
                 keepers,
                 respond: Some(respond),
@@ -219,7 +220,15 @@ mod tests {
             let (items, keepers, refused) = (items.clone(), Keepers::default(), refused.clone());
             let respond = Box::new(move |outcome: Result<_, _>| refused.lock().push(outcome.err()));
             let (count, charge, read_at_us) = (1, 0, 0);
-            proposals.enqueue(Submission { items, count, charge, read_at_us, keepers, respond });
+            proposals.enqueue(Submission {
+                items,
+                count,
+                charge,
+                read_at_us,
+                held_bytes: 0,
+                keepers,
+                respond,
+            });
         }
         let position = |index| Position { index: Index(index), ..Position::default() };
         for index in 1..=5 {
@@ -246,7 +255,8 @@ mod tests {
             let items = Bytes::from_static(b"item");
             let respond = Box::new(|_| ());
             let (keepers, read_at_us) = (Keepers::default(), 0);
-            let submission = Submission { items, count: 1, charge, read_at_us, keepers, respond };
+            let submission =
+                Submission { items, count: 1, charge, read_at_us, held_bytes: 0, keepers, respond };
             proposals.enqueue(submission);
         }
         let mut next = || proposals.next_batch(0, 0).map(|(_, waiters, _)| waiters.len());

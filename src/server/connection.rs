@@ -18,12 +18,14 @@ mod stream;
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use resp::Protocol;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{consume_budget, spawn_blocking, yield_now};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -31,6 +33,7 @@ use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
 use self::intake::{Intake, READ_AHEAD_BYTES, Undecodable};
 pub use self::stream::Stream;
+use super::io_threads::LONG_STEP_THREADS_MAX;
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
 
@@ -56,7 +59,13 @@ impl From<io::Error> for End {
 enum Next {
     Turn,
     /// The handler needs a thread that it may hold up.
-    LongTurn,
+    LongTurn(OwnedSemaphorePermit),
+}
+
+thread_local! {
+    /// One permit for each blocking thread of this I/O thread. Connections wait here and not in the pool's queue, where
+    /// the requests of clients that have left would still run.
+    static LONG_TURNS: Arc<Semaphore> = Arc::new(Semaphore::new(LONG_STEP_THREADS_MAX));
 }
 
 /// Whether a client may still send.
@@ -121,12 +130,13 @@ impl<H: ConnectionHandler> Connection<H> {
             };
             match next {
                 Ok(Next::Turn) => {}
-                Ok(Next::LongTurn) => {
+                Ok(Next::LongTurn(permit)) => {
                     let Connection { stream, mut state } = self;
                     let handled = spawn_blocking(move || {
                         let step = state
                             .handler
                             .handle_for_long(&mut state.intake.requests, &mut state.out);
+                        drop(permit);
                         (state, step)
                     });
                     // It is not run any more when the node stops.
@@ -220,7 +230,10 @@ impl<H: ConnectionHandler> Connection<H> {
                     }
                     return Ok(Next::Turn);
                 }
-                Step::Long => return Ok(Next::LongTurn),
+                Step::Long => {
+                    let turn = Box::pin(LONG_TURNS.with(Arc::clone).acquire_owned());
+                    return self.wait_for(turn).await?.map(Next::LongTurn).map_err(|_| End::AtOnce);
+                }
                 Step::Close => return Err(End::Orderly),
                 Step::Wait(ticket) => {
                     let outcome = self.wait_for(ticket).await?;

@@ -1,6 +1,6 @@
 //! Long reads run one at a time, because each may take much memory.
 //!
-//! A few wait here, each on a thread. The others wait without one, in the queue of their I/O thread's blocking pool.
+//! A few wait here, each on a thread. The others wait without one, in their connections.
 
 use std::time::Duration;
 

@@ -195,7 +195,8 @@ impl NodeBackend {
             drop(permit);
         });
         let read_at_us = self.handle.boot_us();
-        let submission = node::Submission { items, count, charge, read_at_us, keepers, respond };
+        let submission =
+            node::Submission { items, count, charge, read_at_us, held_bytes: 0, keepers, respond };
         if is_urgent {
             return self.handle.submit(submission);
         }
@@ -209,7 +210,15 @@ impl NodeBackend {
         let respond =
             Box::new(move |outcome: node::Outcome| respond(outcome.map_err(Refusal::from)));
         let read_at_us = self.handle.boot_us();
-        self.handle.submit(node::Submission { items, count, charge, read_at_us, keepers, respond });
+        self.handle.submit(node::Submission {
+            items,
+            count,
+            charge,
+            read_at_us,
+            held_bytes: 0,
+            keepers,
+            respond,
+        });
     }
 
     /// Where this node listens for clients.
@@ -280,6 +289,7 @@ impl NodeBackend {
             ("part", part.to_string()),
             ("trouble", self.trouble_of(status).unwrap_or_default()),
             ("cluster_identity", identity),
+            ("votes", u8::from(!matches!(status.role, Role::Joining | Role::Learner)).to_string()),
             ("quorum", u8::from(serves).to_string()),
             ("master_address", master.unwrap_or_default()),
             ("incarnation", status.incarnation.to_string()),

@@ -1,5 +1,8 @@
 //! Heavy commands of many clients at once, and data that cluster version 1 wrote without a guard.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+
 use arakoon::cli::client::Client;
 use resp::Reply;
 
@@ -38,6 +41,19 @@ fn concurrent_transactions_get_the_results_that_each_gets_alone() {
     let mut views: Vec<i64> = clients.iter_mut().map(view_number).collect();
     views.sort_unstable();
     assert_eq!(views, (1..=60).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_pipeline_of_writes_with_large_replies_holds_bounded_memory() {
+    let cluster = Cluster::alone();
+    let mut client = connect(&cluster);
+    client.call(&[&b"RPUSH"[..], b"ring", &vec![b'x'; 8 << 20]]).expect("an answer");
+    let mut socket = TcpStream::connect(cluster.address(0)).expect("it listens");
+    socket.set_read_timeout(Some(EVENTUALLY)).expect("a time above 0");
+    socket.write_all(&b"RPOPLPUSH ring ring\r\n".repeat(500)).expect("it is sent");
+    let mut lines = BufReader::new(socket).lines().map(|line| line.expect("a reply"));
+    let refusal = lines.by_ref().take(2 * 100).find(|line| line.starts_with('-'));
+    assert!(refusal.expect("the limit is met").contains("pipelined writes may hold 512 MiB"));
 }
 
 #[test]

@@ -131,6 +131,29 @@ fn long_sort_patterns_and_long_scripts_cost_steps() {
 }
 
 #[test]
+fn scans_pay_for_the_keys_that_their_transaction_deleted() {
+    let mut client = Client::new();
+    let keys = numbers(0..20_000).join(" ");
+    client.run(&format!("MSET {keys}"));
+    let delete = format!("DEL {keys}");
+    let reply = exec(&mut client, std::iter::once(&delete[..]).chain(["RANDOMKEY"; 2500]));
+    assert_error(&reply, &["(RANDOMKEY)", "steps"]);
+}
+
+#[test]
+fn a_list_that_was_large_before_a_trim_can_be_copied() {
+    let mut client = Client::new();
+    client.run_with("RPUSH list", &numbers(0..10_000));
+    for _ in 0..18 {
+        client.run_with("LPUSH list", &[vec![b'x'; 15 * MIB]]);
+    }
+    assert_eq!(
+        [client.run("LTRIM list 18 -1"), client.run("COPY list copy")],
+        [Reply::OK, Reply::Integer(1)]
+    );
+}
+
+#[test]
 fn no_command_writes_a_row_above_the_limit() {
     let mut client = Client::new();
     let fields: Vec<Vec<u8>> = (0..21).flat_map(|_| [b"part".to_vec(), vec![b'x'; MIB]]).collect();

@@ -444,7 +444,8 @@ impl World {
             self.proposed_for_idle += usize::from(is_for_idle_client(&submission.items));
             let arakoon::server::Submission { items, count, charge, keepers } = submission;
             let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));
-            let submission = Submission { items, count, charge, read_at_us, keepers, respond };
+            let submission =
+                Submission { items, count, charge, read_at_us, held_bytes: 0, keepers, respond };
             self.input(node, Input::Submission(submission));
         }
         self.submit_admitted(node);
@@ -509,7 +510,15 @@ impl World {
         let arakoon::server::Submission { items, count, charge, keepers } = submission;
         self.input(
             node,
-            Input::Submission(Submission { items, count, charge, read_at_us, keepers, respond }),
+            Input::Submission(Submission {
+                items,
+                count,
+                charge,
+                read_at_us,
+                held_bytes: 0,
+                keepers,
+                respond,
+            }),
         );
     }
 

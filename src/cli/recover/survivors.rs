@@ -36,20 +36,26 @@ pub(super) struct Others {
     /// The nodes of the old cluster.
     seats: usize,
     nodes: Vec<(String, Found)>,
+    /// Those of them that run with their data and have a vote.
+    voters: Vec<String>,
 }
 
-/// Asks every node of the config. Fails if one is a master: its cluster would go on beside the new one.
-pub(super) fn ask(config: &Config) -> anyhow::Result<Vec<Option<Report>>> {
-    let reports = status::ask_all(&status::config_members(config));
-    for (node, report) in config.nodes.iter().zip(&reports) {
-        if report.as_ref().is_ok_and(Report::is_master) {
+/// Asks every node of the config.
+pub(super) fn ask(config: &Config) -> Vec<Option<Report>> {
+    status::ask_all(&status::config_members(config)).into_iter().map(Result::ok).collect()
+}
+
+/// Fails if a node is a master: its cluster would go on beside the new one.
+pub(super) fn refuse_master(config: &Config, reports: &[Option<Report>]) -> anyhow::Result<()> {
+    for (node, report) in config.nodes.iter().zip(reports) {
+        if report.as_ref().is_some_and(Report::is_master) {
             bail!(
                 "{} is the master of a cluster that lives: there is nothing to recover",
                 node.name
             );
         }
     }
-    Ok(reports.into_iter().map(Result::ok).collect())
+    Ok(())
 }
 
 /// A rank as the operator compares it: by the numbers from left to right.
@@ -68,12 +74,13 @@ impl Others {
     ) -> Others {
         let (config, here) = (&options.config, options.config.node(options.seat));
         let identity = belonging.map(|belonging| belonging.identity.to_string());
-        let mut nodes = Vec::new();
+        let (mut nodes, mut voters) = (Vec::new(), Vec::new());
         for (node, report) in config.nodes.iter().zip(reports) {
             let was_member = belonging.is_none_or(|it| it.members.contains(&node.name));
             if node.name == here.name || !was_member {
                 continue;
             }
+            let votes = report.as_ref().is_some_and(|it| it.text("votes") == "1");
             let (found, theirs) = match report {
                 _ if without.contains(&node.name) => (nothing("left out by --without"), None),
                 Some(report) => read_report(&report),
@@ -87,12 +94,15 @@ impl Others {
                 ),
                 found => found,
             };
+            if votes && matches!(found, Found::Log(_)) {
+                voters.push(node.name.clone());
+            }
             nodes.push((node.name.clone(), found));
         }
         let members = belonging.iter().flat_map(|belonging| &belonging.members);
         let removed = members.filter(|name| config.seat(name).is_none());
         nodes.extend(removed.map(|name| (name.clone(), nothing("no longer in the config"))));
-        Others { own: own.rank, seats: own.seats, nodes }
+        Others { own: own.rank, seats: own.seats, nodes, voters }
     }
 
     /// One line for each node.
@@ -107,6 +117,13 @@ impl Others {
 
     /// Why the node `name` must not be recovered, and what to do instead.
     pub fn objection(&self, name: &str) -> Option<String> {
+        if !self.voters.is_empty() && 2 * (self.voters.len() + 1) > self.seats {
+            let voters = self.voters.join(",");
+            return Some(format!(
+                "{name} and the running nodes {voters} are a majority of the cluster: start {name} instead. To \
+                 recover all the same, stop them first"
+            ));
+        }
         let logs = self.nodes.iter().filter_map(|(other, found)| match found {
             Found::Log(rank) => Some((*rank, other)),
             _ => None,
@@ -177,9 +194,10 @@ fn read_directory(
     let found = match disaster::survey(&disk, &node.dir, cluster_id, &node.name) {
         Ok(Some(survivor)) => Found::Log(survivor.rank),
         Ok(None) => nothing("no data"),
-        Err(StartError::Log(LogError::Damaged { file, .. })) => {
-            Found::Nothing(format!("its log is damaged in {}", file.display()))
-        }
+        Err(StartError::Log(LogError::Damaged { file, .. })) => Found::Unclear(format!(
+            "its log is damaged in {}; move its directory log away so that its snapshot can be compared",
+            file.display()
+        )),
         Err(error) => Found::Unclear(error.to_string()),
     };
     let belonging = Belonging::read(&node.dir).ok().flatten();
@@ -207,7 +225,17 @@ mod tests {
     fn objection(others: &[Found]) -> Option<String> {
         let Found::Log(own) = log(2, 10) else { unreachable!("it is a log") };
         let nodes = (2..).zip(others).map(|(number, found)| (format!("n{number}"), found.clone()));
-        Others { own, seats: others.len() + 1, nodes: nodes.collect() }.objection("n1")
+        Others { own, seats: others.len() + 1, nodes: nodes.collect(), voters: Vec::new() }
+            .objection("n1")
+    }
+
+    #[test]
+    fn a_running_majority_is_not_recovered() {
+        let Found::Log(own) = log(2, 10) else { unreachable!("it is a log") };
+        let others =
+            |seats| Others { own, seats, nodes: Vec::new(), voters: vec!["n2".to_owned()] };
+        assert!(others(3).objection("n1").expect("two of three").contains("start n1 instead"));
+        assert_eq!(others(5).objection("n1"), None);
     }
 
     #[test]

@@ -91,6 +91,9 @@ impl Applying<'_> {
         if spec.does(Behaviour::LoadsFunctions) {
             keyspace.budget().spend(STEPS_OF_LIBRARY);
         }
+        if spec.does(Behaviour::Scans) {
+            keyspace.budget().spend_for_scan();
+        }
         let result = match spec.kind {
             Kind::Write { apply, .. } => apply(keyspace, &call.args),
             Kind::Read(read) => {

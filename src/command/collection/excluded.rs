@@ -34,7 +34,9 @@ impl<'v, 'a> Excluded<'v, 'a> {
                 continue;
             }
             loaded_bytes += bytes;
-            let mut load = |member| {
+            let mut load = |member: Bytes| {
+                // The stored size of an input can be an underestimate.
+                input.view().answer(member.len())?;
                 excluded.loaded.insert(member);
                 Ok(true)
             };

@@ -9,7 +9,7 @@ use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE, READ, TAKE};
 use crate::command::spec::{
     Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, write_kind,
 };
-use crate::keyspace::{EventClass, Keyspace, Stored};
+use crate::keyspace::{EventClass, Keyspace, Stored, V2};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -132,13 +132,14 @@ fn move_value(
     Ok(true)
 }
 
-/// Copying holds up everyone behind it: about a millisecond for each MiB.
+/// The limit of cluster version 1. Later versions count the real bytes against the budget, because the stored size is an
+/// estimate after a bulk removal.
 const COPIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Refuses what cannot be copied to this key.
-fn check_copy(key: &[u8], stored: &Stored) -> Result<(), Failure> {
+fn check_copy(keyspace: &Keyspace, key: &[u8], stored: &Stored) -> Result<(), Failure> {
     let bytes = stored.bytes()?;
-    if stored.header.kind.is_collection() && bytes > COPIED_BYTES_MAX {
+    if stored.header.kind.is_collection() && bytes > COPIED_BYTES_MAX && !keyspace.is_at_least(V2) {
         let text =
             format!("ERR a collection of {bytes} bytes is too large to copy, the limit is 256 MiB");
         return Err(Reply::error(text).into());
@@ -182,7 +183,7 @@ fn copy(keyspace: &mut Keyspace, call: CopyCall) -> Outcome {
     if old.is_some() && !call.replace {
         return Ok(Reply::Integer(0));
     }
-    check_copy(call.to, &stored)?;
+    check_copy(keyspace, call.to, &stored)?;
     keyspace.put_copy(call.to, from_db, &stored, old.as_ref())?;
     keyspace.notify_copied("copy_to", call.to, old.is_some());
     Ok(Reply::Integer(1))
@@ -202,7 +203,7 @@ fn move_key(keyspace: &mut Keyspace, (key, to_db): (&Bytes, u8)) -> Outcome {
     if keyspace.find(key)?.is_some() {
         return Ok(Reply::Integer(0));
     }
-    check_copy(key, &stored)?;
+    check_copy(keyspace, key, &stored)?;
     keyspace.put_copy(key, from_db, &stored, None)?;
     keyspace.select(from_db);
     keyspace.delete_quietly(key, &stored.header)?;

@@ -13,7 +13,7 @@ use crate::command::spec::access::{ADD, CHANGE, CHANGE_UNSEEN, LOOK, READ, TAKE}
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, Values, read_kind, write_kind,
 };
-use crate::keyspace::{EventClass, Keyspace, Stored, Type, View};
+use crate::keyspace::{EventClass, Keyspace, Stored, Type, View, part_of};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -275,7 +275,7 @@ fn getrange(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Bulk(Bytes::new())) };
     let value = string_of(&stored)?;
     Ok(Reply::Bulk(match places(first, last, value.len() as u64) {
-        Some((first, last)) => value.slice(first as usize..=last as usize),
+        Some((first, last)) => part_of(&value, first as usize..last as usize + 1),
         None => Bytes::new(),
     }))
 }

@@ -6,6 +6,7 @@ use std::ops::{Deref, Range};
 use bytes::Bytes;
 
 use super::{NODE_BYTES_MAX, Nodes, Place, damaged};
+use crate::keyspace::parts::part_of;
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// A node's bytes.
@@ -80,7 +81,7 @@ impl Node<'_> {
     /// A part of them.
     pub fn slice(&self, range: Range<usize>) -> Bytes {
         match self {
-            Node::Shared(bytes) => bytes.slice(range),
+            Node::Shared(bytes) => part_of(bytes, range),
             Node::Own(bytes) => Bytes::copy_from_slice(&bytes[range]),
         }
     }

@@ -1,0 +1,27 @@
+//! Parts of stored values that go into replies.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+
+/// A value of up to this size may stay in memory for the sake of a small part of it.
+const SHARED_BYTES_MAX: usize = 4 << 10;
+
+/// Returns a part of a value. A small part of a large value is copied: a slice would keep the whole value in memory,
+/// while budgets count only the part.
+pub fn part_of(value: &Bytes, range: Range<usize>) -> Bytes {
+    match value.len() > SHARED_BYTES_MAX && range.len() < value.len() / 2 {
+        true => Bytes::copy_from_slice(&value[range]),
+        false => value.slice(range),
+    }
+}
+
+#[test]
+fn a_small_part_does_not_keep_a_large_value() {
+    let value = Bytes::from(vec![7; 1 << 20]);
+    let small = part_of(&value, 5..8);
+    assert!(value.is_unique());
+    assert_eq!(small, [7; 3][..]);
+    let _large = part_of(&value, 5..1 << 20);
+    assert!(!value.is_unique());
+}
