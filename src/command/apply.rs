@@ -27,7 +27,7 @@ use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// An entry starts no further item once its items hold this many bytes. All nodes must have the same number.
 pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
-/// An entry starts no further item after this many steps, about a second of work. All nodes must have the same number.
+/// An entry starts no further item after this many steps, a few seconds of work. All nodes must have the same number.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
 /// Rows of removals that one clock item looks at at most: about a millisecond's work. All nodes must

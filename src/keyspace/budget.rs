@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::store::StoreError;
 
-/// Steps of one item. A step is one row or 8 KiB of a value, which takes about a microsecond.
+/// Steps of one item. A step is one row or 8 KiB of a value, which takes one to ten microseconds.
 pub const ITEM_STEPS_MAX: u64 = 20_000_000;
 /// Bytes that one item may hold in written rows, replies and published messages.
 pub const ITEM_BYTES_MAX: u64 = 512 << 20;
@@ -90,6 +90,11 @@ impl Budget {
             bytes_max: usage.bytes_max.max(bytes_max),
             ..usage
         }));
+    }
+
+    /// Whether an item runs under limits.
+    pub(super) fn is_enforced(&self) -> bool {
+        self.usage.get().is_some()
     }
 
     /// Returns the steps since the entry began.

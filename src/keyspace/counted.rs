@@ -56,7 +56,13 @@ impl Rows for Counted<'_> {
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
         self.count(&[]);
         self.budget.check()?;
-        self.uncounted.peek(row, look)
+        self.uncounted.peek(row, &mut |value| {
+            // The whole value may come from the disk. Cluster version 1 charges only the row.
+            if self.budget.is_enforced() {
+                self.budget.spend(steps_of(value) - 1);
+            }
+            look(value);
+        })
     }
 
     fn scan(

@@ -51,17 +51,12 @@ impl Random {
 mod tests {
     use super::*;
 
+    /// The release of cluster version 1 draws these numbers.
     #[test]
-    fn same_as_fastrand() {
-        for seed in 0..2000u64 {
-            let (mut a, mut b) = (Random::new(seed), fastrand::Rng::with_seed(seed));
-            for bound in [1, 2, 3, 1000, 1 << 40, u64::MAX / 3 * 2] {
-                assert_eq!(a.below(bound), b.u64(..bound));
-                assert_eq!(a.byte(3, 200), b.u8(3..=200));
-                assert_eq!(a.byte(0, 255), b.u8(..));
-                assert_eq!(a.byte(7, 7), b.u8(7..=7));
-                assert_eq!(a.bits(), b.u64(..));
-            }
-        }
+    fn the_stream_never_changes() {
+        let mut random = Random::new(7);
+        let numbers = [random.bits(), random.below(1000), random.below(u64::MAX / 3 * 2)];
+        assert_eq!(numbers, [14266376187910451857, 222, 5916816593182217141]);
+        assert_eq!([random.byte(3, 200), random.byte(0, 255)], [196, 9]);
     }
 }

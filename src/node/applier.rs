@@ -338,9 +338,9 @@ impl Applier {
                 answers.counted_later.push(CountedLater { item: later.item - first, ..later });
             }
             first += count;
-            match answers.replies.len() == count {
+            match waiter.is_finished_by(answers.replies.len()) {
                 true => complete.push((waiter, answers)),
-                false => self.deferred.extend(deferred::remainder(waiter, answers)),
+                false => self.deferred.extend(deferred::next_piece(waiter, answers)),
             }
         }
         complete

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resp::Reply;
 
+pub use super::deferred::Remainder;
 use super::handover::HandOverOrder;
 use super::head_plan::HeadSize;
 use super::keepers::Keepers;
@@ -73,8 +74,8 @@ pub struct Submission {
     pub charge: usize,
     /// When the request was read whole, by the boot clock.
     pub read_at_us: u64,
-    /// The replies that wait for these items, if they are the deferred rest of a submission.
-    pub held_bytes: usize,
+    /// Present if these items are a piece of a submission that was deferred.
+    pub remainder: Option<Box<Remainder>>,
     /// Who keeps values of their own.
     pub keepers: Keepers,
     /// Takes the outcome.
@@ -91,8 +92,8 @@ impl std::fmt::Debug for Submission {
 pub struct Waiter {
     /// How many of the replies.
     pub count: u32,
-    /// See [`Submission::held_bytes`].
-    pub held_bytes: usize,
+    /// See [`Submission::remainder`].
+    pub remainder: Option<Box<Remainder>>,
     /// The encoded items, in case some of them are deferred.
     pub items: Bytes,
     /// Who of them keep values of their own.

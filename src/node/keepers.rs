@@ -32,12 +32,13 @@ impl Keepers {
         self.0.extend(others.0.iter().map(moved));
     }
 
-    /// Returns the same for the items that follow the first `count`.
-    pub fn without_first(&self, count: u32) -> Keepers {
-        let moved = |(items, keeper): &(Range<u32>, Keeper)| {
-            (items.start.saturating_sub(count)..items.end - count, *keeper)
+    /// Returns the same for these items alone, numbered from 0.
+    pub fn slice(&self, range: Range<u32>) -> Keepers {
+        let clipped = |(items, keeper): &(Range<u32>, Keeper)| {
+            let (start, end) = (items.start.max(range.start), items.end.min(range.end));
+            (start < end).then(|| (start - range.start..end - range.start, *keeper))
         };
-        Keepers(self.0.iter().filter(|(items, _)| items.end > count).map(moved).collect())
+        Keepers(self.0.iter().filter_map(clipped).collect())
     }
 
     /// Who proposed an item.

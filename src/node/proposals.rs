@@ -105,10 +105,10 @@ impl Proposals {
             charge += submission.charge;
             count += submission.count;
             deadline_us = deadline_us.min(self.deadline_us(&submission));
-            let Submission { keepers, respond, .. } = submission;
+            let Submission { keepers, respond, remainder, .. } = submission;
             waiters.push(Waiter {
                 count: submission.count,
-                held_bytes: submission.held_bytes,
+                remainder,
                 items: submission.items.clone(),
                 keepers,
                 respond: Some(respond),
@@ -225,7 +225,7 @@ mod tests {
                 count,
                 charge,
                 read_at_us,
-                held_bytes: 0,
+                remainder: None,
                 keepers,
                 respond,
             });
@@ -255,8 +255,15 @@ mod tests {
             let items = Bytes::from_static(b"item");
             let respond = Box::new(|_| ());
             let (keepers, read_at_us) = (Keepers::default(), 0);
-            let submission =
-                Submission { items, count: 1, charge, read_at_us, held_bytes: 0, keepers, respond };
+            let submission = Submission {
+                items,
+                count: 1,
+                charge,
+                read_at_us,
+                remainder: None,
+                keepers,
+                respond,
+            };
             proposals.enqueue(submission);
         }
         let mut next = || proposals.next_batch(0, 0).map(|(_, waiters, _)| waiters.len());

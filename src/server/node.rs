@@ -195,8 +195,15 @@ impl NodeBackend {
             drop(permit);
         });
         let read_at_us = self.handle.boot_us();
-        let submission =
-            node::Submission { items, count, charge, read_at_us, held_bytes: 0, keepers, respond };
+        let submission = node::Submission {
+            items,
+            count,
+            charge,
+            read_at_us,
+            remainder: None,
+            keepers,
+            respond,
+        };
         if is_urgent {
             return self.handle.submit(submission);
         }
@@ -215,7 +222,7 @@ impl NodeBackend {
             count,
             charge,
             read_at_us,
-            held_bytes: 0,
+            remainder: None,
             keepers,
             respond,
         });

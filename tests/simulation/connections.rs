@@ -445,7 +445,7 @@ impl World {
             let arakoon::server::Submission { items, count, charge, keepers } = submission;
             let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));
             let submission =
-                Submission { items, count, charge, read_at_us, held_bytes: 0, keepers, respond };
+                Submission { items, count, charge, read_at_us, remainder: None, keepers, respond };
             self.input(node, Input::Submission(submission));
         }
         self.submit_admitted(node);
@@ -515,7 +515,7 @@ impl World {
                 count,
                 charge,
                 read_at_us,
-                held_bytes: 0,
+                remainder: None,
                 keepers,
                 respond,
             }),

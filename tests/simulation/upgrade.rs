@@ -113,7 +113,7 @@ impl World {
             items: items.freeze(),
             count: 1,
             charge: 0,
-            held_bytes: 0,
+            remainder: None,
             read_at_us: machine.clock.now_us(self.now_us),
             keepers: Keepers::default(),
             respond: Box::new(drop),

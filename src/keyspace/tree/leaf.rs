@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::damaged;
 use super::order::Form;
+use super::{NODE_BYTES_MAX, damaged};
 use crate::store::StoreError;
 
 /// An element, by where it is in its leaf.
@@ -55,8 +55,8 @@ pub fn entries(leaf: &[u8], form: Form) -> Result<Vec<Entry>, StoreError> {
 
 /// The entry of this name, wherever it is.
 pub fn find(leaf: &[u8], name: &[u8], form: Form) -> Result<Option<Entry>, StoreError> {
-    // Most that are added are new, and this looks at many bytes at a time.
-    if memchr::memmem::find(leaf, name).is_none() {
+    // Most that are added are new, and this looks at many bytes at a time. A larger leaf has only one entry.
+    if leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none() {
         return Ok(None);
     }
     let (last, mut at) = (name.last(), 0);

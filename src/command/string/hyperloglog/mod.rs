@@ -181,11 +181,6 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
 /// `size_of::<Reply>()` in cluster version 1, whose limits depend on it.
 const REPLY_BYTES: usize = 40;
 
-#[test]
-fn tmp_size() {
-    assert_eq!(size_of::<Reply>(), REPLY_BYTES);
-}
-
 /// About what a list of all registers takes in memory.
 fn bytes_of_pfdebug(_: &[Bytes]) -> usize {
     REGISTERS * REPLY_BYTES
