@@ -132,7 +132,7 @@ mod tests {
             assert_eq!(frame[0], number);
             assert_eq!(NodeMessage::decode(&frame), Some(message));
         }
-        assert_eq!(NodeMessage::decode(&[9, 0, 0]), None);
+        assert_eq!(NodeMessage::decode(&[99, 0, 0]), None);
     }
 
     #[test]

@@ -351,8 +351,8 @@ fn reads_in_the_log_are_bounded_and_are_not_run_where_nobody_waits() {
 
     let mut other = Map::default();
     let unread = run(&mut other, 1, &[&fill, &read], Replies::Unwanted);
-    let unread_replies = [Reply::OK, Reply::Null, Reply::Null, Reply::Null, Reply::Null];
-    assert_eq!(unread, Reply::Array(unread_replies.to_vec()));
+
+    assert_eq!(unread, Reply::Array(vec![Reply::Null; 5]));
     assert_eq!(rows, other);
 }
 
