@@ -117,13 +117,6 @@ impl Others {
 
     /// Why the node `name` must not be recovered, and what to do instead.
     pub fn objection(&self, name: &str) -> Option<String> {
-        if !self.voters.is_empty() && 2 * (self.voters.len() + 1) > self.seats {
-            let voters = self.voters.join(",");
-            return Some(format!(
-                "{name} and the running nodes {voters} are a majority of the cluster: start {name} instead. To \
-                 recover all the same, stop them first"
-            ));
-        }
         let logs = self.nodes.iter().filter_map(|(other, found)| match found {
             Found::Log(rank) => Some((*rank, other)),
             _ => None,
@@ -134,6 +127,13 @@ impl Others {
             return Some(format!(
                 "{best} may hold acknowledged writes that {name} lacks: recover {best} instead, or give those \
                  writes up with --without {best}"
+            ));
+        }
+        if !self.voters.is_empty() && 2 * (self.voters.len() + 1) > self.seats {
+            let voters = self.voters.join(",");
+            return Some(format!(
+                "{name} and the running nodes {voters} are a majority of the cluster: start {name} instead. To \
+                 recover all the same, stop them first"
             ));
         }
         // With a majority lost, at most half of the nodes are left.
