@@ -147,9 +147,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         }
         Bug::LeaseEndIgnored => {
             plan.clients = 12;
-            plan.think_us = 3_000;
-            plan.lease_us = 100_000;
-            plan.only(&[(Fault::Partition, 1.0), (Fault::Pause, 1.0)])
+            plan.think_us = 20_000;
+            plan.lease_us = 200_000;
+            plan.only(&[(Fault::Partition, 1.0), (Fault::Pause, 1.0), (Fault::CutClient, 20.0)])
         }
         Bug::ClockSlewsAtOnce => plan.at_least(Fault::WallJump, 1.0),
         Bug::NewMasterTakesItsWallTime => {
@@ -162,10 +162,13 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.only(&[(Fault::HandOver, 4.0), (Fault::Partition, 1.0)])
         }
         Bug::NominatesWhileServing => {
-            plan.clients = 12;
-            plan.think_us = 3_000;
-            plan.lease_us = 500_000;
-            plan.only(&[(Fault::HandOver, 8.0), (Fault::Partition, 2.0)])
+            plan.clients = 2;
+            plan.think_us = 60_000;
+            plan.lease_us = 200_000;
+            plan = plan.only(&[(Fault::HandOver, 8.0), (Fault::Partition, 2.0)]);
+            plan.network.late = 0.4;
+            plan.network.late_us_max = 60_000;
+            plan
         }
         Bug::HeldUpdatesProposedLater => {
             plan.clients = 7;
@@ -300,7 +303,7 @@ pub fn of(seed: u64, name: &str) -> Plan {
 /// simulator finds them elsewhere, from here on.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
-        Bug::AcceptsLowerBallot => 288,
+        Bug::AcceptsLowerBallot => 427,
         Bug::PromisesDuringLease => 137,
         Bug::NominatesWhileServing => 315,
         _ => 0,
