@@ -31,9 +31,9 @@ pub(super) fn trouble(
     };
     let refusal = || nodes().find_map(|node| refusals(node));
     if status.role == Role::Joining {
-        let waits = || {
-            let missing = names(status.founding_lacks.clone());
-            format!("waits for {missing}: a new cluster begins once all its nodes run")
+        let waits = || match names(status.founding_lacks.clone()).as_str() {
+            "" => "waits until the other nodes have joined the new cluster".to_owned(),
+            missing => format!("waits for {missing}: a new cluster begins once all its nodes run"),
         };
         return Some(refusal().unwrap_or_else(waits));
     }

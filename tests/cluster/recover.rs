@@ -132,6 +132,20 @@ fn an_empty_node_that_met_the_old_cluster_joins_the_new_one_and_every_node_can_b
 }
 
 #[test]
+fn a_copy_survives_the_loss_of_the_recovered_node_before_the_cluster_is_founded() {
+    let mut cluster = recovered_n3();
+    wipe(&cluster, 0);
+    cluster.start_node(2);
+    cluster.start_node(0);
+    eventually("n1 has the snapshot", || cluster.log(0).contains("installs it").then_some(()));
+    cluster.kill(2);
+    wipe(&cluster, 2);
+    cluster.start_node(2);
+    cluster.start_node(1);
+    assert_has(&cluster, "paid");
+}
+
+#[test]
 fn a_damaged_first_snapshot_is_replaced_before_the_cluster_is_founded() {
     let mut cluster = recovered_n3();
     wipe(&cluster, 0);
