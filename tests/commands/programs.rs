@@ -1,4 +1,4 @@
-//! Courses in `tests/scripts/programs/`: what widely used programs do in Lua. Every command goes to a session here and
+//! Courses in `tests/commands/programs/`: what widely used programs do in Lua. Every command goes to a session here and
 //! to a real `redis-server`, and both must give the reply that the course shows.
 //!
 //! These lines are the course's own:
@@ -92,7 +92,8 @@ impl Runner for Course {
 
 #[test]
 fn scripts_of_programs_answer_as_in_redis() -> std::io::Result<()> {
-    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts/programs");
+    let directory =
+        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/programs");
     let (mut courses, mut differences) = (0, String::new());
     for file in std::fs::read_dir(directory)? {
         let path = file?.path();

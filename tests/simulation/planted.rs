@@ -278,7 +278,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan.only(&[(Fault::Partition, 1.0)])
         }
-        // `tests/protocol` searches for these: they need more lives than a simulator of whole nodes has.
+        // `tests/paxos_simulation` searches for these: they need more lives than a simulator of whole nodes has.
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk
         | Bug::BallotReused

@@ -45,7 +45,7 @@ pub fn run_many(seeds: Range<u64>, at_most: Option<Duration>) -> Vec<u64> {
             if let Some((check, what)) = run(Plan::new(seed), false) {
                 println!(
                     "seed {seed} violates: {check}: {what}\nto replay: ARAKOON_SEED={seed} \
-                     cargo test --test protocol one_seed -- --nocapture"
+                     cargo test --test paxos_simulation one_seed -- --nocapture"
                 );
                 failed.push(seed);
             }

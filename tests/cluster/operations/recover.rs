@@ -151,7 +151,7 @@ fn a_damaged_first_snapshot_is_replaced_before_the_cluster_is_founded() {
     wipe(&cluster, 0);
     cluster.start_node(2);
     eventually("it has loaded", || (cluster.report(2)?.text("part") == "joining").then_some(()));
-    crate::snapshots::damage_newest_snapshot(&cluster, 2);
+    crate::replication::snapshot_transfer::damage_newest_snapshot(&cluster, 2);
     cluster.start_node(0);
     cluster.start_node(1);
     assert_has(&cluster, "paid");

@@ -1,4 +1,4 @@
-//! Runs the scenarios in `tests/scripts/`: commands against a session and a node of one, replies as
+//! Runs the scenarios in `tests/commands/golden/`: commands against a session and a node of one, replies as
 //! text. `UPDATE_GOLDENFILES=1 cargo test --test commands` writes the replies anew; review the diff.
 //!
 //! A line is a command; `b: get x` is said by client `b`; `hex=00ff` stands for these bytes. These are the script's own:
@@ -244,7 +244,7 @@ impl Runner for Scripts {
 
 #[test]
 fn every_script_gives_the_replies_it_shows() -> std::io::Result<()> {
-    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
+    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/golden");
     let mut scripts = 0;
     for file in std::fs::read_dir(directory)? {
         let path = file?.path();

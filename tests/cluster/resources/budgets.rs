@@ -6,8 +6,8 @@ use std::net::TcpStream;
 use arakoon::cli::client::Client;
 use resp::Reply;
 
-use crate::formats::open;
 use crate::harness::{Cluster, EVENTUALLY, eventually};
+use crate::storage::released_formats::open;
 
 fn connect(cluster: &Cluster) -> Client {
     Client::connect(cluster.address(cluster.master()), EVENTUALLY).expect("it listens")

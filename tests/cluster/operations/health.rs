@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::harness::{Cluster, eventually, program, run};
-use crate::recover::set;
+use crate::operations::recover::set;
 
 #[test]
 fn a_healthy_start_logs_no_warning() {

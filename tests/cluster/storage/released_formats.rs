@@ -10,7 +10,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use crate::harness::{Cluster, eventually, run};
-use crate::upgrade::wait_for_version;
+use crate::operations::upgrade::wait_for_version;
 
 const VERSION_1: &str = "cluster-version-1-fjall";
 /// The index and the hash of the last snapshot in that fixture, as the old release reported them.

@@ -55,12 +55,12 @@ fn all_nodes_tell_of_events_whoever_is_master() {
 #[test]
 fn a_deposed_master_tells_of_the_events_that_replace_its_tail() {
     let mut cluster = Cluster::start_with("notify_keyspace_events = \"E$\"\nlease = \"2s\"\n");
-    let deposed = crate::recover::depose_master_with_a_tail(&mut cluster);
+    let deposed = crate::operations::recover::depose_master_with_a_tail(&mut cluster);
     cluster.start_node(deposed);
     cluster.wait_until_current(deposed);
     let mut listener = listener(&cluster, deposed);
     for key in ["a", "b"] {
-        crate::recover::set(&cluster, key);
+        crate::operations::recover::set(&cluster, key);
     }
     expect(&mut listener, "__keyevent@0__:set", "a");
 }

@@ -1,0 +1,10 @@
+//! Commands whose behaviour depends on real time, real sockets or several nodes.
+
+mod administration;
+mod blocked_clients;
+mod blocking_failover;
+mod keyspace_notifications;
+mod pubsub;
+mod ranges;
+mod scripts;
+mod time;

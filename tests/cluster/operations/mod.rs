@@ -1,0 +1,11 @@
+//! Starting, monitoring, upgrading and recovering a cluster.
+
+mod bind_address;
+mod dev;
+mod health;
+mod logging;
+mod membership;
+mod monitoring;
+pub mod recover;
+mod signals;
+pub mod upgrade;
