@@ -5,7 +5,7 @@ use arakoon::command::spec::Group;
 use arakoon::command::{page, table};
 
 /// Run as a script, too.
-const EXAMPLES: &str = include_str!("../scripts/arakoon.script");
+const EXAMPLES: &str = include_str!("golden/arakoon.script");
 
 #[test]
 fn every_command_of_our_own_has_an_example() {

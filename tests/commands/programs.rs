@@ -16,7 +16,7 @@ use goldenscript::{Argument, Command, Context, Runner};
 use resp::Reply;
 
 use crate::differential::{Ours, Redis};
-use crate::scripts::bytes_of;
+use crate::golden::bytes_of;
 use crate::support::text;
 
 struct Course {
