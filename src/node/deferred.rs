@@ -1,4 +1,4 @@
-//! Proposes again the commands that did not fit in their entry's budget (see `command/apply.rs`).
+//! Proposes again the commands that did not fit in their entry's budget (see `command/apply/mod.rs`).
 //!
 //! The deferred items are always the end of a submission, and a connection has one submission at a time, so its
 //! commands stay in order. The client gets all replies together, once the last item has an outcome.

@@ -27,7 +27,7 @@ use super::stamp::StampClock;
 use super::status::{Role, Status};
 use super::version_gate::{MemberVersions, VersionGate, VersionSettings};
 use super::wall_clocks::{SLEWED_MS_MAX, WallClocks};
-use crate::command::deleting;
+use crate::command::delete_only;
 use crate::paxos::{
     Ballot, Event, Incarnation, Index, Message, NodeId, Rank, Recovered, Replica, Settings,
 };
@@ -378,8 +378,9 @@ impl Driver {
 
     /// Queues a submission or refuses it. A nearly full disk still takes commands that only delete.
     fn take_submission(&mut self, submission: Submission) {
-        let only_deletes =
-            || !self.log_full && deleting::only_deletes(submission.items.clone(), submission.count);
+        let only_deletes = || {
+            !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
+        };
         match self.refusal_of_updates() {
             Some(Refusal::Misconf(_)) if only_deletes() => self.proposals.enqueue(submission),
             Some(refusal) => (submission.respond)(Err(refusal)),

@@ -70,7 +70,7 @@ pub struct Submission {
     pub items: Bytes,
     /// How many.
     pub count: u32,
-    /// What their results may come to, in bytes, see `command::charge`.
+    /// What their results may come to, in bytes, see `command::size_estimate`.
     pub charge: usize,
     /// When the request was read whole, by the boot clock.
     pub read_at_us: u64,

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::environment::{Submission, Waiter};
 use super::refusal::Refusal;
 use crate::command::batch;
-use crate::command::charge::ENTRY_CHARGE_MAX;
+use crate::command::size_estimate::ENTRY_CHARGE_MAX;
 use crate::paxos::{Index, Position};
 use crate::planted::{Bug, plants};
 

@@ -100,7 +100,7 @@ pub struct Submission {
     pub items: Bytes,
     /// How many.
     pub count: u32,
-    /// What their results may come to, in bytes, see `command::charge`.
+    /// What their results may come to, in bytes, see `command::size_estimate`.
     pub charge: usize,
     /// Who of those that wait keep values of their own.
     pub keepers: Keepers,

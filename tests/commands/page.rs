@@ -1,8 +1,9 @@
 //! `docs/commands.md` says what the command table says. `UPDATE_PAGES=1 cargo test --test commands`
 //! writes it anew.
 
+use arakoon::command::describe::markdown;
 use arakoon::command::spec::Group;
-use arakoon::command::{page, table};
+use arakoon::command::table;
 
 /// Run as a script, too.
 const EXAMPLES: &str = include_str!("golden/arakoon.script");
@@ -18,7 +19,7 @@ fn every_command_of_our_own_has_an_example() {
 #[test]
 fn the_page_is_made_from_the_table() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/commands.md");
-    let page = page::page(EXAMPLES);
+    let page = markdown::page(EXAMPLES);
     if std::env::var_os("UPDATE_PAGES").is_some() {
         std::fs::create_dir_all(path.parent().expect("it is in a directory")).expect("docs/");
         std::fs::write(&path, &page).expect("the page can be written");

@@ -9,13 +9,13 @@ use super::{
     ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, Replies, spec_of, unknown,
 };
 use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
-use crate::command::charge::{
-    ASSERTION_STEPS_MAX, ENTRY_CHARGE_MAX, ENTRY_REPLY_BYTES_MAX, ENTRY_STEPS_MAX, RESULTS_MAX,
-    TRANSACTION_REPLY_BYTES_MAX, TRANSACTION_STEPS_MAX, of_values,
-};
 use crate::command::limits::in_version_1;
 use crate::command::outcome::{ASSERT_FAILED, run_read};
 use crate::command::scripting::LuaCall;
+use crate::command::size_estimate::{
+    ASSERTION_STEPS_MAX, ENTRY_CHARGE_MAX, ENTRY_REPLY_BYTES_MAX, ENTRY_STEPS_MAX, RESULTS_MAX,
+    TRANSACTION_REPLY_BYTES_MAX, TRANSACTION_STEPS_MAX, of_values,
+};
 use crate::command::spec::{Kind, Spec};
 use crate::keyspace::{Allowance, ReadError};
 use crate::planted::panic_if_planted;

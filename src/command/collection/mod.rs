@@ -1,8 +1,8 @@
 //! What commands on collections have in common.
 
 pub mod excluded;
-pub mod pages;
 pub mod random;
+pub mod scan;
 
 use bytes::Bytes;
 use resp::Reply;

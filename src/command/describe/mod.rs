@@ -2,6 +2,7 @@
 
 mod docs;
 mod keys;
+pub mod markdown;
 pub mod syntax;
 
 use bytes::Bytes;

@@ -3,7 +3,7 @@
 pub mod dump;
 pub mod expiry;
 pub mod keys;
-pub mod moving;
 pub mod object;
+pub mod rename_copy;
 pub mod scan;
 pub mod sort;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::deadline::FieldTime;
+use super::field_time::FieldTime;
 use super::{INVALID_COUNT, counted_fields};
 use crate::command::collection::{collection, elements};
 use crate::command::outcome::Outcome;

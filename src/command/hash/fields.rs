@@ -4,8 +4,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::random::random_fields;
-use crate::command::collection::pages::page;
 use crate::command::collection::random::Wanted;
+use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, integer_argument, is, wrong_arity};

@@ -1,9 +1,9 @@
 //! Hashes: fields with values.
 
-pub mod combined;
-mod deadline;
 pub mod expiry;
+mod field_time;
 pub mod fields;
+pub mod get_set_ex;
 mod random;
 
 use bytes::Bytes;

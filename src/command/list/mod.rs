@@ -1,8 +1,8 @@
 //! Lists: elements in the order in which they were put.
 
-pub mod ends;
-pub mod moving;
-pub mod places;
+pub mod elements;
+pub mod multi_key;
+pub mod push_pop;
 
 use std::ops::Range;
 

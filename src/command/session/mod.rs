@@ -2,11 +2,11 @@
 
 pub mod administration;
 pub mod arakoon;
+mod cluster_settings;
 pub mod connection;
 pub mod discovery;
 pub mod pubsub;
 pub mod server;
-mod shared_settings;
 pub mod transactions;
 
 use crate::command::connection::Connection;

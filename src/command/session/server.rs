@@ -1,6 +1,6 @@
 //! What the server, its commands and its settings are.
 
-use super::shared_settings::sets_for_all;
+use super::cluster_settings::sets_for_all;
 use super::{ADMIN, ALWAYS, CONNECTION, Container, LISTING};
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{Fast, Loading, NoScript, Stale};

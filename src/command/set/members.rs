@@ -4,8 +4,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::RANDOM_ORDER;
-use crate::command::collection::pages::page;
 use crate::command::collection::random::Wanted;
+use crate::command::collection::scan::page;
 use crate::command::collection::{Popped, all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};

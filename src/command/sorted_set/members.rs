@@ -4,8 +4,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{answer, score_argument};
-use crate::command::collection::pages::page;
 use crate::command::collection::random::Wanted;
+use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};

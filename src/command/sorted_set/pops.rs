@@ -1,6 +1,6 @@
 //! Taking the members with the lowest or the highest scores, also waiting for them.
 //!
-//! A command that waits is first run like any other, see `list/moving.rs`.
+//! A command that waits is first run like any other, see `list/multi_key.rs`.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use resp::Reply;
 
 use super::answer;
 use crate::command::collection::{Popped, all_absent, check_timeout, collection, elements};
-use crate::command::list::moving::{
+use crate::command::list::multi_key::{
     count_option, counted_keys, keys_and_timeout, timeout_and_keys,
 };
 use crate::command::outcome::{Failure, Outcome};

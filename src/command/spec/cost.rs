@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 /// What a result takes, in the row that is written and in the reply, beyond about the length of the
-/// command's arguments. [`super::super::charge`] works it out.
+/// command's arguments. [`super::super::size_estimate`] works it out.
 #[derive(Clone, Copy)]
 pub struct Cost {
     /// Bytes that the arguments ask for, as in `SETRANGE key 1000000 x`.

@@ -1,7 +1,7 @@
 //! Streams: entries of fields and values that are only added at the end, and groups of consumers who share them.
 
 pub mod claims;
-pub mod deleting;
+pub mod deletion;
 mod delivery;
 pub mod dump;
 pub mod entries;

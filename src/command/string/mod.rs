@@ -7,6 +7,6 @@ pub mod counters;
 pub mod hyperloglog;
 pub mod lcs;
 pub mod long_double;
-pub mod multiple;
+pub mod mset;
 pub mod set;
 pub mod values;

@@ -5,10 +5,10 @@ use bytes::{Bytes, BytesMut};
 use super::read::{BRIEF, PANICKED};
 use super::{Gathered, Session, Taken};
 use crate::command::batch;
-use crate::command::charge;
-use crate::command::deleting::adds_nothing;
+use crate::command::delete_only::adds_nothing;
 use crate::command::outcome::Check;
 use crate::command::parse::{check_command, command_bytes};
+use crate::command::size_estimate;
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::View;
 use crate::node::panics::contain;
@@ -84,16 +84,16 @@ impl Session {
         largest: usize,
         backend: &dyn Backend,
     ) -> usize {
-        if !charge::depends_on_values(spec, args) {
-            return charge::of_arguments(spec, args);
+        if !size_estimate::depends_on_values(spec, args) {
+            return size_estimate::of_arguments(spec, args);
         }
         let mut found = None;
         // Refused, or failed: then the write itself will be, too.
         let _ = backend.with_rows(&mut |rows| {
             let view = View::open(rows, self.db, 0, 0).map(|view| view.allowing(BRIEF));
-            found = view.ok().and_then(|view| charge::of_values(spec, args, &view).ok());
+            found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());
         });
-        let charge = found.unwrap_or_else(|| charge::worst(spec, args));
-        if charge::multiplies(spec, args) { charge.max(largest) } else { charge }
+        let charge = found.unwrap_or_else(|| size_estimate::worst(spec, args));
+        if size_estimate::multiplies(spec, args) { charge.max(largest) } else { charge }
     }
 }

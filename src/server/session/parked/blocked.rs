@@ -13,7 +13,7 @@ use super::super::write::unless_deleting;
 use super::super::{Session, Taken, for_a_read};
 use super::Parked;
 use crate::command::connection::Connection;
-use crate::command::deleting::adds_nothing;
+use crate::command::delete_only::adds_nothing;
 use crate::command::outcome::{Failure, Read};
 use crate::command::parse::parse_db;
 use crate::command::spec::{Kind, Spec};

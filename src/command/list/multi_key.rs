@@ -7,7 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::End;
-use super::ends::take;
+use super::push_pop::take;
 use crate::command::collection::{all_absent, check_timeout, collection, elements, timeout_ms};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer, is};

@@ -1,7 +1,7 @@
 //! The table as readers see it: `docs/commands.md`.
 
-use super::spec::{Kind, Spec};
-use super::table;
+use crate::command::spec::{Kind, Spec};
+use crate::command::table;
 
 /// Arakoon's operations by their old names, and what does the same here.
 const OLD_NAMES: &[(&str, &str)] = &[
