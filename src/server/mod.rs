@@ -6,24 +6,21 @@
 //! or clock, so the simulator runs the very code that serves real clients.
 
 pub mod backend;
-pub mod blocked;
+pub mod blocking;
+pub mod clients;
 pub mod connection;
-pub mod cursors;
 pub mod discovery;
 pub mod handover;
 pub mod info;
 pub mod io_threads;
-pub mod limits;
 pub mod listener;
 pub mod loading;
 mod long_reads;
-pub mod messages;
 pub mod node;
 pub mod outcomes;
 pub mod parameters;
-mod pause;
+pub mod pubsub;
 pub mod refusal;
-pub mod registry;
 pub mod relay;
 mod scripts;
 pub mod session;
@@ -34,12 +31,12 @@ mod strangers;
 pub mod ticker;
 pub mod trouble;
 mod versions;
-mod waiters;
 
 #[cfg(test)]
 mod connection_tests;
 
 pub use backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
+pub use clients::{limits, registry};
 pub use handover::{HandOver, HandOverRefused, Target};
 pub use refusal::Refusal;
 pub use session::{Session, Step};

@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
-use super::blocked::Respond;
-use super::blocked::phases::Permit;
+use super::blocking::phases::Permit;
+use super::blocking::queues::Respond;
 use super::handover::{HandOver, HandOverRefused, Target};
 use super::long_reads::LongReads;
 use super::outcomes::Outcomes;

@@ -16,7 +16,7 @@ use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
 use crate::config::OutputLimits;
 use crate::keyspace::DATABASES;
-use crate::server::messages::tracking;
+use crate::server::pubsub::tracking;
 use crate::server::{NodeInfo, info};
 
 /// As Redis: below what load balancers and NAT usually allow a silent connection.

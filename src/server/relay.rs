@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::thread;
 
 use super::Shared;
-use super::blocked::Respond;
+use super::blocking::queues::Respond;
 
 /// The most bytes of messages from other nodes that wait here.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;

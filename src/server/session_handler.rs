@@ -11,10 +11,10 @@ use resp::{DecodeError, Request};
 use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
+use super::clients::registry::Client;
 use super::connection::{self, ConnectionHandler};
 use super::node::NodeBackend;
 use super::refusal::Refusal;
-use super::registry::Client;
 use super::session::{Session, Step};
 use super::shared::Shared;
 use crate::config::OutputLimit;

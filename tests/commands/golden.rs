@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use arakoon::config::Allowed;
 use arakoon::node::News;
-use arakoon::server::blocked::Respond;
+use arakoon::server::blocking::queues::Respond;
 use arakoon::server::{Refusal, Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};

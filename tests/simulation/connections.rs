@@ -11,8 +11,8 @@ use std::time::Duration;
 use arakoon::config::Config;
 use arakoon::node::{Handle, Input, Outcome, Submission};
 use arakoon::paxos::NodeId;
-use arakoon::server::blocked::Respond;
-use arakoon::server::blocked::phases::Permit;
+use arakoon::server::blocking::phases::Permit;
+use arakoon::server::blocking::queues::Respond;
 use arakoon::server::node::NodeBackend;
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::{
@@ -451,7 +451,7 @@ impl World {
         self.submit_admitted(node);
     }
 
-    /// Submits what `server::blocked::phases` has let through.
+    /// Submits what `server::blocking::phases` has let through.
     fn submit_admitted(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let admitted = std::mem::take(&mut *process.sessions.admitted.lock());

@@ -9,9 +9,9 @@ use super::parked::timeout;
 use super::replies::Replies;
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::server::Backend;
-use crate::server::pause::Paused;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::pause::Paused;
 use crate::server::shared::{ClientInfo, TIMED_OUT, UNBLOCKED};
-use crate::server::waiters::Awaited;
 
 const HELP: &[&str] = &[
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",

@@ -17,8 +17,8 @@ use self::head::Saving;
 use self::synced::Waiting;
 pub(super) use self::synced::timeout;
 use super::{Session, Step, Taken};
-use crate::server::blocked::Found;
-use crate::server::waiters::Awaited;
+use crate::server::blocking::queues::Found;
+use crate::server::blocking::waiters::Awaited;
 
 pub(super) enum Parked {
     /// Elements of a list or a sorted set: BLPOP and its like.
@@ -98,7 +98,7 @@ mod tests {
 
     use super::*;
     use crate::server::Shared;
-    use crate::server::registry::ClientRegistry;
+    use crate::server::clients::registry::ClientRegistry;
 
     #[test]
     fn who_waits_for_one_thing_after_another_is_left_nowhere() {

@@ -15,7 +15,7 @@ use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::keyspace::ChannelMessage;
-use crate::server::messages::publishing::{InFlight, Received};
+use crate::server::pubsub::broker::{InFlight, Received};
 use crate::server::{Backend, Refusal};
 
 /// Messages of one client that may leave together.

@@ -10,7 +10,7 @@ use super::help::{PUBSUB as PUBSUB_HELP, help};
 use super::{Session, Taken};
 use crate::command::connection::Connection;
 use crate::command::spec::{self, Spec};
-use crate::server::messages::subscriptions::Kind;
+use crate::server::pubsub::subscriptions::Kind;
 use crate::server::statistics::monitors::Monitor;
 
 /// What a command changes, and the first word of its replies.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::command::parse::is;
 use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
 use crate::server::discovery::replication;
-use crate::server::messages::subscriptions::Kind;
+use crate::server::pubsub::subscriptions::Kind;
 use crate::server::{NodeInfo, Shared, info};
 use crate::store::{Rows, StoreError};
 

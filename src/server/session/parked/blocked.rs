@@ -20,8 +20,8 @@ use crate::command::spec::{Kind, Spec};
 use crate::command::stream::reading::with_last_ids;
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
-use crate::server::blocked::Found;
-use crate::server::blocked::phases::Access;
+use crate::server::blocking::phases::Access;
+use crate::server::blocking::queues::Found;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
 use crate::server::{Backend, Refusal};
 use crate::store::StoreError;
@@ -55,7 +55,7 @@ impl Session {
     }
 
     /// Returns what the submission that is out may do to keys that other clients wait for. If there is anything, the
-    /// submission must go through [`crate::server::blocked::phases`].
+    /// submission must go through [`crate::server::blocking::phases`].
     pub fn access(&self) -> Option<Access> {
         self.access
     }

@@ -14,7 +14,7 @@ use super::super::{Session, Taken};
 use super::Parked;
 use crate::command::apply::CountedLater;
 use crate::keyspace::Removal;
-use crate::server::waiters::Awaited;
+use crate::server::blocking::waiters::Awaited;
 use crate::server::{Backend, Refusal};
 use crate::store::StoreError;
 

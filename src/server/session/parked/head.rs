@@ -8,7 +8,7 @@ use resp::Reply;
 use super::super::outcomes::for_a_read;
 use super::super::{Session, Taken};
 use super::Parked;
-use crate::server::waiters::Awaited;
+use crate::server::blocking::waiters::Awaited;
 use crate::server::{Backend, NodeInfo};
 
 /// SAVE asks again when no head was being written for so long: the node may not have led for a

@@ -15,8 +15,8 @@ use super::super::{Session, Taken};
 use super::Parked;
 use crate::command::parse::{integer, integer_argument};
 use crate::server::Backend;
+use crate::server::blocking::waiters::Awaited;
 use crate::server::shared::{TIMED_OUT, UNBLOCKED, WAITS};
-use crate::server::waiters::Awaited;
 
 /// A request that waits for other nodes' disks.
 #[derive(Clone, Copy)]

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use super::registry::Client;
+use crate::server::clients::registry::Client;
 
 /// What a session may wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Awaited {
+pub(in crate::server) enum Awaited {
     /// A log has more on its disk.
     Synced,
     /// A head was written here, or could not be.
@@ -31,7 +31,7 @@ impl Awaited {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Waiters {
+pub(in crate::server) struct Waiters {
     awaited: [Waiting; Awaited::COUNT],
 }
 

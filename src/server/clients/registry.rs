@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
-use super::connection::announced::AnnouncedBytes;
+use crate::server::connection::announced::AnnouncedBytes;
 
 const STAY: u8 = 0;
 const FINISH: u8 = 1;
@@ -136,7 +136,7 @@ impl Client {
     }
 
     /// See [`Client::input_bytes`]. Only the connection itself calls it.
-    pub(super) fn set_input_bytes(&self, received: usize, room: usize) {
+    pub(in crate::server) fn set_input_bytes(&self, received: usize, room: usize) {
         self.received_bytes.store(received, Ordering::Relaxed);
         self.room_bytes.store(room, Ordering::Relaxed);
     }
@@ -147,49 +147,49 @@ impl Client {
     }
 
     /// See [`Client::output_bytes`]. Only the connection itself calls it.
-    pub(super) fn set_output_bytes(&self, bytes: usize) {
+    pub(in crate::server) fn set_output_bytes(&self, bytes: usize) {
         self.output_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Has its connection give back the room that it keeps for more bytes.
-    pub(super) fn rest(&self) {
+    pub(in crate::server) fn rest(&self) {
         self.told_to_rest.store(true, Ordering::SeqCst);
         self.call();
     }
 
     /// Whether it was told to rest since last asked.
-    pub(super) fn take_rest(&self) -> bool {
+    pub(in crate::server) fn take_rest(&self) -> bool {
         self.told_to_rest.swap(false, Ordering::SeqCst)
     }
 
-    pub(super) fn must_finish(&self) -> bool {
+    pub(in crate::server) fn must_finish(&self) -> bool {
         self.leaving.load(Ordering::SeqCst) >= FINISH
     }
 
     /// Whether [`Client::finish`], [`Client::kill`] or [`Client::call`] was called.
-    pub(super) fn is_told(&self) -> bool {
+    pub(in crate::server) fn is_told(&self) -> bool {
         self.must_finish() || self.called.load(Ordering::SeqCst)
     }
 
     /// Whether [`Client::kill`] was called.
-    pub(super) fn must_go(&self) -> bool {
+    pub(in crate::server) fn must_go(&self) -> bool {
         self.leaving.load(Ordering::SeqCst) >= KILL
     }
 
     /// Has this woken when one of them is called, once. Only the connection itself calls it, and looks
     /// for itself afterwards.
-    pub(super) fn wakes(&self, waker: &Waker) {
+    pub(in crate::server) fn wakes(&self, waker: &Waker) {
         self.waiting.register(waker);
     }
 
     /// Waits for [`Client::finish`], [`Client::kill`] or [`Client::call`]. Only the connection itself
     /// calls it.
-    pub(super) async fn told(&self) {
+    pub(in crate::server) async fn told(&self) {
         self.until(|| self.is_told()).await;
     }
 
     /// Waits for [`Client::kill`]. Only the connection itself calls it.
-    pub(super) async fn killed(&self) {
+    pub(in crate::server) async fn killed(&self) {
         self.until(|| self.must_go()).await;
     }
 
@@ -202,7 +202,7 @@ impl Client {
         .await;
     }
 
-    pub(super) fn touch(&self) {
+    pub(in crate::server) fn touch(&self) {
         self.last_used_ms.store(coarse_ms(), Ordering::Relaxed);
     }
 }

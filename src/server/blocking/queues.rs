@@ -12,8 +12,6 @@
 //!
 //! [`phases`] keeps other writes from getting between a push and the clients that wait for it.
 
-pub mod phases;
-
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -22,15 +20,15 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::Reply;
 
-use self::phases::{Access, Phases};
-use super::registry::Client;
-use super::{Refusal, Submission};
+use super::phases::{Access, Phases};
 use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::{Group, Sharing, Spec};
 use crate::command::{batch, table};
 use crate::keyspace::{Filled, Type};
 use crate::node::{Answers, Keeper, Keepers, Then};
 use crate::planted::{Bug, plants};
+use crate::server::clients::registry::Client;
+use crate::server::{Refusal, Submission};
 
 /// Gets the outcome of a submission, once.
 pub type Respond = Box<dyn FnOnce(Result<Answers, Refusal>) + Send>;
@@ -135,7 +133,7 @@ impl Blocked {
     }
 
     /// Returns what a command or transaction may do to keys that clients wait to take elements from.
-    pub(super) fn access<'a>(
+    pub(in crate::server) fn access<'a>(
         &self,
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
     ) -> Option<Access> {
@@ -147,7 +145,7 @@ impl Blocked {
     }
 
     /// Puts a command into the lines of its keys. It has to be looked afterwards whether there is something.
-    pub(super) fn enter(
+    pub(in crate::server) fn enter(
         &self,
         (client, keeper): (Option<Arc<Client>>, Option<Keeper>),
         db: u8,
@@ -186,7 +184,7 @@ impl Blocked {
     }
 
     /// It waits no longer. What had become of it.
-    pub(super) fn leave(&self, number: u64) -> Option<Found> {
+    pub(in crate::server) fn leave(&self, number: u64) -> Option<Found> {
         self.remove(&mut self.lines.lock(), number)
     }
 
@@ -210,7 +208,7 @@ impl Blocked {
     }
 
     /// It gives up, unless its command is on its way: then it has to wait for what becomes of that.
-    pub(super) fn give_up(&self, number: u64) -> Found {
+    pub(in crate::server) fn give_up(&self, number: u64) -> Found {
         // Under one lock: the apply thread may serve it at any moment.
         let mut lines = self.lines.lock();
         match lines.waiters.get(&number).map(|waiter| &waiter.found) {
@@ -220,18 +218,18 @@ impl Blocked {
     }
 
     /// What has become of it.
-    pub(super) fn look(&self, number: u64) -> Found {
+    pub(in crate::server) fn look(&self, number: u64) -> Found {
         let lines = self.lines.lock();
         lines.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
     /// Whether its command has been applied and found nothing. From then on every new element proposes it again.
-    pub(super) fn found_nothing(&self, number: u64) -> bool {
+    pub(in crate::server) fn found_nothing(&self, number: u64) -> bool {
         self.lines.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
     }
 
     /// Its timeout has passed while its command is on its way. That command is not proposed again.
-    pub(super) fn expire(&self, number: u64) {
+    pub(in crate::server) fn expire(&self, number: u64) {
         if let Some(waiter) = self.lines.lock().waiters.get_mut(&number) {
             waiter.is_expired = true;
         }
@@ -243,7 +241,7 @@ impl Blocked {
     /// For a list or sorted set there is an element, which goes to the client that has waited longest. A consumer of
     /// a group may need the log only to be registered, which no other client's command does for it. So it lets an older
     /// consumer go first at most once, and only while a write to an awaited key is in progress.
-    pub(super) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
+    pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let lines = self.lines.lock();
         let Some(waiter) = lines.waiters.get(&number) else { return };

@@ -22,8 +22,8 @@ use parking_lot::Mutex;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::node::NodeMessage;
 use crate::paxos::NodeId;
-use crate::server::messages::subscriptions::Subscriptions;
-use crate::server::registry::Client;
+use crate::server::clients::registry::Client;
+use crate::server::pubsub::subscriptions::Subscriptions;
 
 /// How long a publisher waits for the other nodes, in microseconds.
 const ANSWER_WITHIN_US: u64 = 1_000_000;

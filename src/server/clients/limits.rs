@@ -67,7 +67,7 @@ impl SharedOutputLimits {
 
 /// Judges one client's waiting output by an [`OutputLimit`].
 #[derive(Debug, Default)]
-pub(super) struct OutputWatch {
+pub(in crate::server) struct OutputWatch {
     over_soft_since: Option<Instant>,
 }
 

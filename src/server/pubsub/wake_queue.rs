@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 
-use crate::server::registry::Client;
+use crate::server::clients::registry::Client;
 
 /// Connections that are called together: some milliseconds of work.
 pub(in crate::server) const AT_ONCE: usize = 100;

@@ -12,8 +12,8 @@ use resp::Reply;
 
 use crate::command::glob;
 use crate::keyspace::ChannelMessage;
-use crate::server::messages::crowd::{AT_ONCE, Crowd};
-use crate::server::messages::mailbox::{Mailbox, Posted};
+use crate::server::clients::mailbox::{Mailbox, Posted};
+use crate::server::pubsub::wake_queue::{AT_ONCE, Crowd};
 
 /// A pattern is tried on each channel that is published to, and on all of its bytes: one that is longer than this
 /// matches nothing, nor does any match a channel whose name is.

@@ -18,7 +18,7 @@ use resp::Reply;
 use crate::keyspace::{Changed, Touched};
 use crate::node::Keepers;
 use crate::planted::{Bug, plants};
-use crate::server::messages::subscriptions::Kind;
+use crate::server::pubsub::subscriptions::Kind;
 use crate::server::shared::Signals;
 
 /// Keys that are noted. Beyond that the client of another one is told that it has changed.

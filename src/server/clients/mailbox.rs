@@ -10,9 +10,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-use crate::server::limits::{OutputWatch, SharedOutputLimits};
-use crate::server::messages::subscriptions::Kind;
-use crate::server::registry::Client;
+use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
+use crate::server::clients::registry::Client;
+use crate::server::pubsub::subscriptions::Kind;
 
 /// What a message takes beside its bytes.
 const MESSAGE_BYTES: usize = 64;

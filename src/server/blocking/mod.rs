@@ -1,0 +1,6 @@
+//! Clients that wait: for elements of a key ([`queues`], [`phases`]), or for an event of the node
+//! (`waiters`).
+
+pub mod phases;
+pub mod queues;
+pub(super) mod waiters;

@@ -1,0 +1,7 @@
+//! Messages that are pushed to clients: published messages, keyspace notifications and the
+//! invalidations of client-side caching.
+
+pub mod broker;
+pub(super) mod subscriptions;
+pub(super) mod tracking;
+pub(super) mod wake_queue;
