@@ -1,7 +1,7 @@
 //! The cluster's config file, and the settings of a node that runs alone.
 //!
 //! The order of the `[[node]]` tables gives each node its seat, so every node must have the same
-//! file up to its own settings (`cache`, `engine`, `io_threads`); [`Config::fingerprint`] lets peers compare.
+//! file up to its own settings (`cache`, `engine`, `io_threads`); [`Membership::fingerprint`] lets peers compare.
 //! Every mistake is refused with file, line and what to write instead; nothing is guessed.
 //!
 //! Left out: reloading while running; a change needs a restart of the node.
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::keyspace::EventClasses;
-use crate::paxos::NodeId;
+use crate::paxos::{Member, Membership, NodeId};
 
 mod output_limits;
 mod reader;
@@ -235,18 +235,15 @@ impl Config {
         self.nodes.iter().filter(|node| host(node) == own).count()
     }
 
-    /// The same on all nodes whose files list the same names and zones in the same order: seats
-    /// are what ballots and votes refer to.
-    pub fn fingerprint(&self) -> u64 {
-        let mut hasher = blake3::Hasher::new();
-        for node in &self.nodes {
-            for part in [node.name.as_str(), node.zone.as_deref().unwrap_or("")] {
-                hasher.update(&(part.len() as u64).to_le_bytes());
-                hasher.update(part.as_bytes());
-            }
-        }
-        let hash = hasher.finalize();
-        u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes"))
+    /// Returns the membership as the node `own_id` sees it, with the members in the order of this config.
+    pub fn membership(&self, own_id: NodeId) -> Membership {
+        let member = |node: &NodeConfig| Member {
+            name: node.name.clone(),
+            zone: node.zone.clone(),
+            client_address: node.advertised().to_owned(),
+            peer_address: node.peer.clone(),
+        };
+        Membership::new(self.cluster.id.clone(), self.nodes.iter().map(member).collect(), own_id)
     }
 
     /// What is allowed but probably not meant; one line each, for the log at start.

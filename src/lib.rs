@@ -9,6 +9,7 @@ pub mod disk;
 pub mod head;
 pub mod keyspace;
 pub mod lua;
+pub mod net;
 pub mod node;
 pub mod paxos;
 pub mod peers;

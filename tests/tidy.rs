@@ -7,16 +7,18 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 900;
 
 /// What each module may import of ours. The program's own modules (`cli`, `server`) stand above.
-const IMPORTS: [(&str, &[&str]); 13] = [
+const IMPORTS: [(&str, &[&str]); 15] = [
     ("paxos", &[]),
     ("head", &[]),
     ("store", &[]),
     ("disk", &[]),
+    ("net", &[]),
     ("rdb", &[]),
     ("lua", &[]),
     ("keyspace", &["store"]),
     ("command", &["keyspace", "store", "rdb", "lua"]),
-    ("peers", &["paxos", "disk"]),
+    ("config", &["paxos", "keyspace"]),
+    ("peers", &["paxos", "net"]),
     ("transaction_log", &["paxos", "disk"]),
     (
         "node",
@@ -24,7 +26,7 @@ const IMPORTS: [(&str, &[&str]); 13] = [
     ),
     (
         "server",
-        &["node", "command", "peers", "keyspace", "store", "paxos", "config", "disk", "lua"],
+        &["node", "command", "peers", "keyspace", "store", "paxos", "config", "disk", "lua", "net"],
     ),
     (
         "cli",
@@ -40,6 +42,7 @@ const IMPORTS: [(&str, &[&str]); 13] = [
             "paxos",
             "config",
             "disk",
+            "net",
         ],
     ),
 ];
@@ -130,6 +133,9 @@ fn faults(module: &str, text: &str) -> Vec<String> {
     faults.extend(FORBIDDEN.iter().filter(|word| names(&code, word)).map(|w| format!("names {w}")));
     let by_name = BY_NAME.iter().filter(|words| code.contains(*words));
     faults.extend(by_name.map(|words| format!("tells commands by name: {words}")));
+    if module != "net" && code.contains("TcpStream::connect") {
+        faults.push("opens a connection without the module net".into());
+    }
     if module == "paxos" {
         let named = FORBIDDEN_IN_PAXOS.iter().filter(|word| names(&code, word));
         faults.extend(named.map(|word| format!("names {word}")));
@@ -199,6 +205,8 @@ fn the_checks_find_what_they_look_for() {
         ("store", "fn f(x: crate::node::Driver) {}", "store imports node"),
         ("node", "use crate::{store::Store, server::Node};", "node imports server"),
         ("command", "use crate::{store::{Row, Rows}, paxos::Index};", "command imports paxos"),
+        ("cli", "TcpStream::connect(a)", "opens a connection without the module net"),
+        ("config", "use crate::server::Shared;", "config imports server"),
         ("store", "fn f() { todo!() }", "names todo!"),
         ("", "unsafe { f() }", "names unsafe "),
         ("server", "if queued.spec.name == x {}", "tells commands by name: spec.name =="),

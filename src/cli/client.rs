@@ -3,12 +3,13 @@
 //! For `status` and `dev`, which ask a node one thing and must not hang on it. It does not
 //! reconnect.
 
-use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::io;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use resp::{Reply, ReplyDecoder, encode_request};
+
+use crate::net::BlockingStream;
 
 /// The longest string in a reply.
 const BULK_BYTES_MAX: usize = 32 * 1024 * 1024;
@@ -19,7 +20,7 @@ const READ_BYTES: usize = 16 * 1024;
 
 /// A connection to one server.
 pub struct Client {
-    stream: TcpStream,
+    stream: BlockingStream,
     decoder: ReplyDecoder,
     received: BytesMut,
     deadline: Instant,
@@ -29,21 +30,8 @@ impl Client {
     /// Connects to `host:port`; it and all commands together must end within `timeout`.
     pub fn connect(address: &str, timeout: Duration) -> io::Result<Client> {
         let deadline = Instant::now() + timeout;
-        let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-        for resolved in address.to_socket_addrs()? {
-            match Self::connect_to(resolved, deadline) {
-                Ok(client) => return Ok(client),
-                Err(error) => last = error,
-            }
-        }
-        Err(last)
-    }
-
-    fn connect_to(address: SocketAddr, deadline: Instant) -> io::Result<Client> {
-        let stream = TcpStream::connect_timeout(&address, left(deadline)?)?;
-        stream.set_nodelay(true)?;
         Ok(Client {
-            stream,
+            stream: BlockingStream::connect(address, deadline)?,
             decoder: ReplyDecoder::new(BULK_BYTES_MAX, ITEMS_MAX),
             received: BytesMut::new(),
             deadline,
@@ -66,8 +54,7 @@ impl Client {
     pub fn send<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> io::Result<()> {
         let mut request = BytesMut::new();
         encode_request(arguments, &mut request);
-        self.stream.set_write_timeout(Some(left(self.deadline)?))?;
-        self.stream.write_all(&request)
+        self.stream.send(&request, self.deadline)
     }
 
     /// Waits for what comes next: an event, for one who has subscribed.
@@ -81,9 +68,7 @@ impl Client {
             if let Some(reply) = reply {
                 return Ok(reply);
             }
-            // The deadline, not each read, bounds the wait: what is left is the read's timeout.
-            self.stream.set_read_timeout(Some(left(self.deadline)?))?;
-            match self.stream.read(&mut bytes)? {
+            match self.stream.read(&mut bytes, self.deadline)? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
                 length => self.received.extend_from_slice(&bytes[..length]),
             }
@@ -91,13 +76,9 @@ impl Client {
     }
 }
 
-fn left(deadline: Instant) -> io::Result<Duration> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    if left.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(left) }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
     use std::net::TcpListener;
 
     use super::*;

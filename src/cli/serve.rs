@@ -416,14 +416,10 @@ fn open(
         boot_clock_ms,
     };
     let lease_us = config.cluster.lease.as_micros() as u64;
-    let mut paxos = Settings::new(seat, Incarnation(0), config.nodes.len(), lease_us);
-    paxos.zones = config.nodes.iter().filter_map(|node| node.zone.clone()).collect();
+    let membership = Arc::new(config.membership(seat));
     let settings = NodeSettings {
-        cluster_id: config.cluster.id.clone(),
-        node_name: node.name.clone(),
-        paxos,
-        client_addresses: config.nodes.iter().map(|node| node.advertised().to_owned()).collect(),
-        members: config.nodes.iter().map(|node| node.name.clone()).collect(),
+        paxos: Settings::for_membership(&membership, lease_us),
+        membership,
         store: StoreOptions {
             spill_directory: Some(node.dir.join("spill")),
             ..match node.engine {

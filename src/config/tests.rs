@@ -226,12 +226,18 @@ fn eight_nodes_are_too_many() {
 fn the_fingerprint_tells_seats_apart_not_addresses() {
     let demo = parse(DEMO).expect("the demo is right");
     let moved = parse(&DEMO.replace("4001", "4009").replace("500ms", "1s")).expect("right too");
-    assert_eq!(demo.fingerprint(), moved.fingerprint());
+    assert_eq!(demo.membership(NodeId(0)).fingerprint(), moved.membership(NodeId(0)).fingerprint());
     let renamed = parse(&DEMO.replace("\"n2\"", "\"n3\"")).expect("right too");
-    assert_ne!(demo.fingerprint(), renamed.fingerprint());
+    assert_ne!(
+        demo.membership(NodeId(0)).fingerprint(),
+        renamed.membership(NodeId(0)).fingerprint()
+    );
     let mut swapped = demo.clone();
     swapped.nodes.swap(0, 1);
-    assert_ne!(demo.fingerprint(), swapped.fingerprint());
+    assert_ne!(
+        demo.membership(NodeId(0)).fingerprint(),
+        swapped.membership(NodeId(0)).fingerprint()
+    );
 }
 
 #[test]

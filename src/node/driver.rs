@@ -29,7 +29,8 @@ use super::version_gate::{MemberVersions, VersionGate, VersionSettings};
 use super::wall_clocks::{SLEWED_MS_MAX, WallClocks};
 use crate::command::delete_only;
 use crate::paxos::{
-    Ballot, Event, Incarnation, Index, Message, NodeId, Rank, Recovered, Replica, Settings,
+    Ballot, Event, Incarnation, Index, Membership, Message, NodeId, Rank, Recovered, Replica,
+    Settings,
 };
 
 /// A node with more chosen entries left to apply leaves elections to others: about a tenth of a
@@ -46,10 +47,8 @@ const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
 pub struct Start {
     /// The protocol's settings.
     pub settings: Settings,
-    /// Where clients reach each node, by seat.
-    pub client_addresses: Vec<String>,
-    /// The nodes' names, by seat.
-    pub members: Vec<String>,
+    /// The members of the cluster.
+    pub membership: Arc<Membership>,
     /// What the log held.
     pub recovered: Recovered,
     /// How far the store is.
@@ -82,8 +81,7 @@ struct Lead {
 /// One node.
 pub struct Driver {
     settings: Settings,
-    client_addresses: Vec<String>,
-    members: Vec<String>,
+    membership: Arc<Membership>,
     pub(super) replica: Replica,
     proposals: Proposals,
     clock: StampClock,
@@ -170,8 +168,7 @@ impl Driver {
             clock_off_ms: 0,
         });
         Driver {
-            client_addresses: start.client_addresses,
-            members: start.members,
+            membership: start.membership,
             proposals: Proposals::new(settings.lease_us),
             clock: StampClock::new(applied.stamp_ms, now_us),
             wall_clocks: WallClocks::default(),
@@ -542,11 +539,9 @@ impl Driver {
         {
             self.stamp_sent_at_us = self.now_us;
             let (ballot, stamp_ms) = (self.replica.state().promised, self.stamp_ms());
-            for seat in (0..self.settings.seats as u8).map(NodeId) {
-                if seat != self.settings.node {
-                    let updates_lack = Some(self.updates_lack.clone());
-                    environment.send(seat, NodeMessage::Stamp { ballot, stamp_ms, updates_lack });
-                }
+            for node in self.others() {
+                let updates_lack = Some(self.updates_lack.clone());
+                environment.send(node, NodeMessage::Stamp { ballot, stamp_ms, updates_lack });
             }
         }
     }
@@ -595,7 +590,6 @@ impl Driver {
     }
 
     pub(super) fn others(&self) -> impl Iterator<Item = NodeId> + use<> {
-        let me = self.settings.node;
-        (0..self.settings.seats as u8).map(NodeId).filter(move |node| *node != me)
+        self.membership.other_ids()
     }
 }

@@ -19,7 +19,9 @@ use super::heads::{HeadDirectory, HeadFileError, HeadInfo};
 use super::version_gate::VersionSettings;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, Meta, NewerVersion};
-use crate::paxos::{DurableState, Incarnation, Index, Recovered, Save, Settings, Value};
+use crate::paxos::{
+    DurableState, Incarnation, Index, Membership, Recovered, Save, Settings, Value,
+};
 use crate::planted::{Bug, plants};
 use crate::store::{Distrust, Opened, Store, StoreError, StoreOptions, StorePlace};
 use crate::transaction_log::{self, Identity, LogError, TransactionLog};
@@ -84,16 +86,10 @@ pub enum StartError {
 /// What a node is told about itself.
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
-    /// The cluster's id.
-    pub cluster_id: String,
-    /// This node's name.
-    pub node_name: String,
+    /// The members of the cluster.
+    pub membership: Arc<Membership>,
     /// The protocol's settings; the incarnation is replaced by the log's.
     pub paxos: Settings,
-    /// Where clients reach each node, by seat.
-    pub client_addresses: Vec<String>,
-    /// The nodes' names, by seat.
-    pub members: Vec<String>,
     /// Sizes of the store.
     pub store: StoreOptions,
     /// The transaction log's.
@@ -143,7 +139,11 @@ pub fn open(
     let log_directory = directory.join("log");
     disk.create_directory(&log_directory)
         .map_err(|error| StartError::Io { path: log_directory.clone(), error })?;
-    let heads = HeadDirectory::open(disk.clone(), &directory.join("heads"), &settings.cluster_id)?;
+    let heads = HeadDirectory::open(
+        disk.clone(),
+        &directory.join("heads"),
+        settings.membership.cluster_name(),
+    )?;
     let heads = heads.supporting(settings.versions.highest);
     let newest = heads.newest();
     // A node that kept its heads but lost its log must still live above its earlier lives.
@@ -153,7 +153,7 @@ pub fn open(
     let lives = Lives { fresh, lowest: above_all, above, seed };
     let (mut log, mut found) = open_log(disk, &log_directory, &settings, lives)?;
     let incarnation = found.identity.incarnation;
-    let (known, listed) = (found.state.members.len(), settings.paxos.seats);
+    let (known, listed) = (found.state.members.len(), settings.membership.count());
     if known > 0 && known != listed {
         let directory = directory.to_path_buf();
         return Err(StartError::OtherMembers { directory, known, listed });
@@ -202,8 +202,7 @@ pub fn open(
     take_over_members(&mut found.state, &lives, incarnation, &settings.paxos);
     let start = Start {
         settings: Settings { incarnation, ..settings.paxos },
-        client_addresses: settings.client_addresses,
-        members: settings.members,
+        membership: settings.membership,
         recovered: Recovered {
             admissions: admissions(&log, found.chosen, found.last)?,
             state: found.state,
@@ -247,11 +246,12 @@ fn open_log(
     settings: &NodeSettings,
     Lives { fresh, lowest, above, seed }: Lives,
 ) -> Result<(TransactionLog, transaction_log::Recovered), StartError> {
+    let (cluster_id, node_name) =
+        (settings.membership.cluster_name(), &settings.membership.own().name);
     let known = TransactionLog::read_identity(&**disk, directory)?;
     if let Some(identity) = known {
-        let NodeSettings { cluster_id, node_name, log, .. } = settings;
         let (log, found) =
-            TransactionLog::open(disk.clone(), directory, log, cluster_id, node_name)?;
+            TransactionLog::open(disk.clone(), directory, &settings.log, cluster_id, node_name)?;
         // A life that never had a vote has promised nobody anything.
         let outlived = identity.incarnation <= above && !found.state.voting;
         if !outlived {
@@ -261,8 +261,8 @@ fn open_log(
         TransactionLog::wipe(&**disk, directory)?;
     }
     let identity = Identity {
-        cluster_id: settings.cluster_id.clone(),
-        node_name: settings.node_name.clone(),
+        cluster_id: cluster_id.to_owned(),
+        node_name: node_name.clone(),
         incarnation: match plants(Bug::LifeReused) {
             true => Incarnation(1),
             false => life_above(lowest, fresh, seed),

@@ -21,6 +21,7 @@ mod founding;
 mod handover;
 mod leader;
 mod log;
+mod membership;
 mod message;
 mod progress;
 mod quorum;
@@ -31,6 +32,7 @@ mod tests;
 mod types;
 
 pub use leader::FollowerStatus;
+pub use membership::{Member, Membership};
 pub use message::Message;
 pub use quorum::{NodeSet, Quorums};
 pub use replica::{Event, NotLeader, ReadRequest, Reader, Ready, Recovered, Replica};

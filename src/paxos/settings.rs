@@ -1,5 +1,6 @@
 //! What a replica is told when it starts.
 
+use super::membership::Membership;
 use super::types::{Incarnation, NodeId};
 
 /// How far a node's clock rate may be off, in parts per million. Two clocks may differ by twice
@@ -45,6 +46,15 @@ impl Settings {
             window_bytes_max: 8 << 20,
             window_messages_max: 256,
             cache_bytes_max: 16 << 20,
+        }
+    }
+
+    /// Returns the default settings for the node that `membership` belongs to. The incarnation is 0; the caller
+    /// replaces it with the one in the transaction log.
+    pub fn for_membership(membership: &Membership, lease_us: u64) -> Settings {
+        Settings {
+            zones: membership.iter().filter_map(|(_, member)| member.zone.clone()).collect(),
+            ..Settings::new(membership.own_id(), Incarnation(0), membership.count(), lease_us)
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId};
 
 use super::greeting::Greeting;
 use super::hello::Channel;
@@ -14,15 +14,6 @@ use super::hello::Channel;
 /// as back-pressure, but it must not wait for another frame.
 pub type OnFrame = Arc<dyn Fn(NodeId, Incarnation, Channel, Bytes) + Send + Sync>;
 
-/// A node of the config.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerAddress {
-    /// As in the config.
-    pub name: String,
-    /// `host:port`, looked up anew for each attempt to connect.
-    pub address: String,
-}
-
 /// Called when a node whose data belong to a cluster says that its seats are in another order than here,
 /// where none is known yet.
 pub type OnOtherOrder = Arc<dyn Fn(Greeting) + Send + Sync>;
@@ -30,14 +21,8 @@ pub type OnOtherOrder = Arc<dyn Fn(Greeting) + Send + Sync>;
 /// Who we are, and who the others are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeersConfig {
-    /// Nodes of another cluster are refused.
-    pub cluster_id: String,
-    /// Our own seat.
-    pub node: NodeId,
-    /// Every node by seat, our own included.
-    pub nodes: Vec<PeerAddress>,
-    /// Names and zones, for nodes of cluster version 0, which greet without their members.
-    pub fingerprint: u64,
+    /// The members to connect to. Handshakes from all other nodes are refused.
+    pub membership: Arc<Membership>,
     /// What this node understands of the log, see [`super::Greeting`].
     pub version: u16,
     /// Which cluster its data belong to, if it is known at the start.
@@ -45,11 +30,4 @@ pub struct PeersConfig {
     /// The most bytes that wait or are being written, for each node and channel. A frame is
     /// dropped when it would not fit, unless nothing else waits.
     pub queue_bytes_max: usize,
-}
-
-impl PeersConfig {
-    /// A name for the log, also for a seat that does not exist.
-    pub(super) fn name(&self, node: NodeId) -> &str {
-        self.nodes.get(usize::from(node.0)).map_or("unknown", |peer| peer.name.as_str())
-    }
 }

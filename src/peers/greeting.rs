@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use super::config::PeersConfig;
 use super::versions::PeerVersions;
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId};
 
 /// Connections between nodes that did not know their cluster when they met are made anew so long after
 /// they have learned of it.
@@ -49,8 +49,8 @@ impl Acquaintance {
     pub(super) fn new(config: &PeersConfig) -> Acquaintance {
         Acquaintance {
             identity: watch::Sender::new(config.identity),
-            seats: config.nodes.iter().map(|_| Seat::default()).collect(),
-            versions: PeerVersions::new(config.nodes.len()),
+            seats: config.membership.ids().map(|_| Seat::default()).collect(),
+            versions: PeerVersions::new(config.membership.count()),
         }
     }
 
@@ -81,7 +81,7 @@ impl Acquaintance {
         Greeting {
             version: config.version,
             identity: self.identity(),
-            members: config.nodes.iter().map(|peer| peer.name.clone()).collect(),
+            members: config.membership.names(),
         }
     }
 
@@ -112,10 +112,10 @@ impl Acquaintance {
 pub(super) fn reason_to_part(
     name: &str,
     theirs: &Greeting,
-    config: &PeersConfig,
+    membership: &Membership,
     identity: Option<u128>,
 ) -> Option<String> {
-    let here = config.name(config.node);
+    let here = &membership.own().name;
     if let (Some(theirs), Some(ours)) = (theirs.identity, identity)
         && theirs != ours
     {
@@ -123,10 +123,10 @@ pub(super) fn reason_to_part(
             "the data of {name} are of another cluster than those of {here}, though both have the id \
              {:?}: one was founded as {theirs:032x}, the other as {ours:032x}; the directory of one of \
              them belongs elsewhere",
-            config.cluster_id
+            membership.cluster_name()
         ));
     }
-    let ours: Vec<&str> = config.nodes.iter().map(|peer| peer.name.as_str()).collect();
+    let ours = membership.names();
     (theirs.members != ours).then(|| {
         let theirs = theirs.members.join(", ");
         format!("{name} counts the nodes {theirs}; {here} counts {}", ours.join(", "))

@@ -10,9 +10,8 @@ use bytes::{BufMut, BytesMut};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId};
 
-use super::config::PeersConfig;
 use super::decode::decode;
 use super::frame::{invalid, put_frame, read_frame, read_more};
 use super::greeting::{Greeting, reason_to_part};
@@ -83,17 +82,17 @@ pub(super) enum Answer {
 impl Hello {
     /// What we say when we dial a node.
     pub(super) fn ours(
-        config: &PeersConfig,
+        membership: &Membership,
         incarnation: Incarnation,
         to: NodeId,
         channel: Channel,
         greeting: Greeting,
     ) -> Hello {
         Hello {
-            cluster_id: config.cluster_id.clone(),
-            fingerprint: config.fingerprint,
-            from: config.node,
-            from_name: config.name(config.node).to_owned(),
+            cluster_id: membership.cluster_name().to_owned(),
+            fingerprint: membership.fingerprint(),
+            from: membership.own_id(),
+            from_name: membership.own().name.clone(),
             incarnation,
             to,
             channel,
@@ -104,35 +103,37 @@ impl Hello {
     /// Why we do not talk to that node, if so.
     pub(super) fn reason_to_refuse(
         &self,
-        config: &PeersConfig,
+        membership: &Membership,
         identity: Option<u128>,
     ) -> Option<String> {
-        if self.cluster_id != config.cluster_id {
+        if self.cluster_id != membership.cluster_name() {
             return Some(format!(
                 "it belongs to the cluster {:?}, this node to {:?}",
-                self.cluster_id, config.cluster_id
+                self.cluster_id,
+                membership.cluster_name()
             ));
         }
         if let Some(greeting) = &self.greeting
-            && let Some(reason) = reason_to_part(&self.from_name, greeting, config, identity)
+            && let Some(reason) = reason_to_part(&self.from_name, greeting, membership, identity)
         {
             return Some(reason);
         }
-        let known = config.nodes.get(usize::from(self.from.0));
-        if known.is_none_or(|peer| peer.name != self.from_name) || self.from == config.node {
+        let known = membership.get(self.from);
+        if known.is_none_or(|peer| peer.name != self.from_name) || self.from == membership.own_id()
+        {
             return Some(format!(
                 "no other node of this config is {:?} at place {}",
                 self.from_name, self.from.0
             ));
         }
-        if self.to != config.node {
+        if self.to != membership.own_id() {
             return Some(format!(
                 "it wants to talk to {}, this is {}",
-                config.name(self.to),
-                config.name(config.node)
+                membership.name(self.to),
+                membership.own().name
             ));
         }
-        if self.greeting.is_none() && self.fingerprint != config.fingerprint {
+        if self.greeting.is_none() && self.fingerprint != membership.fingerprint() {
             return Some("its config differs from this node's".to_owned());
         }
         None
@@ -150,6 +151,7 @@ pub(super) async fn greet(
     out.put_u16_le(VERSION);
     put_message(hello, &mut out);
     stream.write_all(&out).await?;
+    stream.flush().await?;
     // The acceptor sends nothing but single signs of life after its answer, so what is read beyond
     // the answer need not be kept.
     let answer = read_frame(stream, &mut BytesMut::new(), HELLO_BYTES_MAX).await?;
@@ -186,7 +188,8 @@ pub(super) async fn receive_hello(
 pub(super) async fn reply(stream: &mut (impl AsyncWrite + Unpin), reply: &Reply) -> io::Result<()> {
     let mut out = BytesMut::new();
     put_message(reply, &mut out);
-    stream.write_all(&out).await
+    stream.write_all(&out).await?;
+    stream.flush().await
 }
 
 fn put_message(message: &impl Serialize, out: &mut BytesMut) {

@@ -18,6 +18,7 @@ use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
 use super::greeting::{Acquaintance, version_of};
 use super::hello::{Answer, Channel, Hello, Reply, receive_hello, reply};
 use super::log_limit::LogLimit;
+use crate::net::Stream;
 
 /// How long a stranger may take to say who it is.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
@@ -121,10 +122,10 @@ impl Inbound {
 
     async fn serve(
         &self,
-        mut stream: TcpStream,
+        socket: TcpStream,
         permit: tokio::sync::OwnedSemaphorePermit,
     ) -> io::Result<()> {
-        stream.set_nodelay(true)?;
+        let mut stream = Stream::accept(socket)?;
         let mut buffer = BytesMut::new();
         let greeted = self.acquaintance.identity();
         let hello = timeout(HELLO_TIMEOUT, self.welcome(&mut stream, &mut buffer))
@@ -152,11 +153,11 @@ impl Inbound {
         result
     }
 
-    async fn welcome(&self, stream: &mut TcpStream, buffer: &mut BytesMut) -> io::Result<Hello> {
+    async fn welcome(&self, stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<Hello> {
         let hello = receive_hello(stream, buffer).await?;
         let version = version_of(hello.greeting.as_ref());
         let reason = hello
-            .reason_to_refuse(&self.config, self.acquaintance.identity())
+            .reason_to_refuse(&self.config.membership, self.acquaintance.identity())
             .or_else(|| self.acquaintance.versions.reason_to_refuse(&hello.from_name, version))
             .or_else(|| self.rival(&hello));
         let greeting = Some(self.acquaintance.greeting(&self.config));
@@ -182,7 +183,7 @@ impl Inbound {
 
     async fn receive(
         &self,
-        stream: &mut TcpStream,
+        stream: &mut Stream,
         buffer: &mut BytesMut,
         hello: &Hello,
         line: &Line,
@@ -209,7 +210,7 @@ impl Inbound {
             if last_sign.elapsed() >= SIGN_INTERVAL {
                 last_sign = Instant::now();
                 // Without room for one byte the dialer has not read the earlier ones: no loss.
-                let _ = stream.try_write(&[0]);
+                stream.try_send(&[0]);
             }
         }
     }

@@ -25,7 +25,7 @@ mod versions;
 #[cfg(test)]
 mod tests;
 
-pub use config::{OnFrame, OnOtherOrder, PeerAddress, PeersConfig};
+pub use config::{OnFrame, OnOtherOrder, PeersConfig};
 pub use decode::decode;
 pub use frame::FRAME_BYTES_MAX;
 pub use greeting::Greeting;

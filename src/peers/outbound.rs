@@ -10,8 +10,6 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -21,6 +19,7 @@ use super::greeting::{Acquaintance, Greeting, version_of};
 use super::hello::{Answer, Channel, Hello, Reply, greet};
 use super::log_limit::LogLimit;
 use super::queue::{Piece, Queue};
+use crate::net::{ReadHalf, Stream, WriteHalf};
 use crate::paxos::{Incarnation, NodeId};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
@@ -89,7 +88,7 @@ impl Outbound {
                 Err(_) => io::Error::new(io::ErrorKind::TimedOut, "no answer"),
             };
             if log_limit.permits() {
-                let name = self.config.name(self.to);
+                let name = self.config.membership.name(self.to);
                 match error.kind() {
                     // The other node is down, has stopped, or has closed the connection to greet again.
                     io::ErrorKind::ConnectionRefused
@@ -113,21 +112,16 @@ impl Outbound {
     }
 
     /// Returns the connection and the other node's greeting.
-    async fn connect(&mut self) -> io::Result<(TcpStream, Option<Greeting>)> {
+    async fn connect(&mut self) -> io::Result<(Stream, Option<Greeting>)> {
         let incarnation = *self.incarnation.borrow_and_update();
-        let address = self
-            .config
-            .nodes
-            .get(usize::from(self.to.0))
-            .map(|peer| peer.address.as_str())
-            .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "not in the config"))?;
-        let mut stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
+        let member = self.config.membership.get(self.to).expect("only members are dialed");
+        let mut stream = Stream::connect(&member.peer_address).await?;
         let greeting = self.acquaintance.greeting(&self.config);
-        let hello = Hello::ours(&self.config, incarnation, self.to, self.channel, greeting);
+        let hello =
+            Hello::ours(&self.config.membership, incarnation, self.to, self.channel, greeting);
         let Reply { answer, greeting } = greet(&mut stream, &hello).await?;
         // An old node welcomes us whatever the cluster version is, so this side has to refuse.
-        let (name, version) = (self.config.name(self.to), version_of(greeting.as_ref()));
+        let (name, version) = (self.config.membership.name(self.to), version_of(greeting.as_ref()));
         let answer = match (answer, self.acquaintance.versions.reason_to_refuse(name, version)) {
             (Answer::Welcome, Some(reason)) => Answer::Refused(reason),
             (answer, _) => answer,
@@ -145,14 +139,12 @@ impl Outbound {
     }
 
     fn take_refusal(&self, reason: &str, greeting: Option<Greeting>) {
-        let ours: Vec<&String> = self.config.nodes.iter().map(|peer| &peer.name).collect();
         // The cluster's data say which seat is whose, not the order in this node's config.
         if let Some(greeting) = greeting
             && greeting.identity.is_some()
             && self.acquaintance.identity().is_none()
-            && ours.len() == greeting.members.len()
-            && ours.iter().all(|name| greeting.members.contains(name))
-            && !ours.iter().copied().eq(&greeting.members)
+            && let Some(reordered) = self.config.membership.reordered(&greeting.members)
+            && reordered != *self.config.membership
         {
             return (self.on_other_order)(greeting);
         }
@@ -161,15 +153,14 @@ impl Outbound {
 
     async fn serve(
         &mut self,
-        stream: TcpStream,
+        stream: Stream,
         greeted: Option<u128>,
         greeting: Option<Greeting>,
     ) -> io::Result<Ended> {
         let version = version_of(greeting.as_ref());
         let _counted = self.acquaintance.versions.count(self.to, version);
         let theirs = greeting.and_then(|greeting| greeting.identity);
-        let (read_half, write_half) = stream.into_split();
-        let line = Arc::new(write_half);
+        let (read_half, line) = stream.into_split();
         self.queue.open(line.clone());
         let incarnation = &mut self.incarnation;
         tokio::select! {
@@ -185,7 +176,7 @@ impl Outbound {
 }
 
 /// Returns when the other side is gone.
-async fn watch_other_side(mut read_half: OwnedReadHalf) -> io::Error {
+async fn watch_other_side(mut read_half: ReadHalf) -> io::Error {
     let mut signs = [0; 64];
     loop {
         match timeout(SILENCE_MAX, read_half.read(&mut signs)).await {
@@ -202,7 +193,7 @@ async fn watch_other_side(mut read_half: OwnedReadHalf) -> io::Error {
 /// Writes until the connection fails, or until the node stops and everything is written.
 async fn write_queue(
     queue: &Queue,
-    line: &OwnedWriteHalf,
+    line: &WriteHalf,
     stopping: &mut watch::Receiver<bool>,
 ) -> io::Result<()> {
     let mut gather = BytesMut::new();
@@ -233,36 +224,19 @@ async fn told_to_stop(stopping: &mut watch::Receiver<bool>) {
     let _ = stopping.wait_for(|stopping| *stopping).await;
 }
 
-async fn write_batch(
-    batch: &[Piece],
-    gather: &mut BytesMut,
-    line: &OwnedWriteHalf,
-) -> io::Result<()> {
+async fn write_batch(batch: &[Piece], gather: &mut BytesMut, line: &WriteHalf) -> io::Result<()> {
     gather.clear();
     for piece in batch {
         match piece {
             Piece::Frame(payload) if payload.len() < COPY_BYTES_MAX => put_frame(payload, gather),
             Piece::Frame(payload) => {
                 put_header(payload, gather);
-                write_all(line, gather).await?;
+                line.send(gather).await?;
                 gather.clear();
-                write_all(line, payload).await?;
+                line.send(payload).await?;
             }
             Piece::Rest(bytes) => gather.extend_from_slice(bytes),
         }
     }
-    write_all(line, gather).await
-}
-
-async fn write_all(line: &OwnedWriteHalf, mut bytes: &[u8]) -> io::Result<()> {
-    while !bytes.is_empty() {
-        line.writable().await?;
-        match line.try_write(bytes) {
-            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-            Ok(count) => bytes = &bytes[count..],
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
+    line.send(gather).await
 }

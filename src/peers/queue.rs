@@ -9,14 +9,13 @@
 //! task is not writing, and frames stay whole and in order.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
-use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::Notify;
 
 use super::frame::{HEADER_BYTES, put_frame};
+use crate::net::WriteHalf;
 
 /// How much is taken, and written, at once.
 const BATCH_BYTES: usize = 1024 * 1024;
@@ -45,7 +44,7 @@ impl Piece {
 #[derive(Debug, Default)]
 struct State {
     /// While connected.
-    line: Option<Arc<OwnedWriteHalf>>,
+    line: Option<WriteHalf>,
     pieces: VecDeque<Piece>,
     /// Of waiting and taken pieces.
     bytes: usize,
@@ -61,11 +60,11 @@ impl State {
         let Some(line) = line else { return Some(Piece::Frame(payload)) };
         self.room.clear();
         put_frame(&payload, &mut self.room);
-        match line.try_write(&self.room) {
-            Ok(count) if count == self.room.len() => None,
-            Ok(count @ 1..) => Some(Piece::Rest(Bytes::copy_from_slice(&self.room[count..]))),
+        match line.try_send(&self.room) {
+            count if count == self.room.len() => None,
+            count @ 1.. => Some(Piece::Rest(Bytes::copy_from_slice(&self.room[count..]))),
             // It takes nothing now, or never will again: the task finds out.
-            Ok(0) | Err(_) => Some(Piece::Frame(payload)),
+            0 => Some(Piece::Frame(payload)),
         }
     }
 }
@@ -141,7 +140,7 @@ impl Queue {
     }
 
     /// A connection is there.
-    pub(super) fn open(&self, line: Arc<OwnedWriteHalf>) {
+    pub(super) fn open(&self, line: WriteHalf) {
         self.state.lock().line = Some(line);
     }
 

@@ -13,7 +13,7 @@ use super::frame::{put_frame, read_frame};
 use super::greeting::Acquaintance;
 use super::hello::{Answer, Hello, Reply, greet, receive_hello, reply};
 use super::*;
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Member, Membership, NodeId};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -37,7 +37,7 @@ impl Node {
 /// What that node would say when it dials.
 fn hello(config: &PeersConfig, to: NodeId, channel: Channel) -> Hello {
     let greeting = Acquaintance::new(config).greeting(config);
-    Hello::ours(config, Incarnation(1), to, channel, greeting)
+    Hello::ours(&config.membership, Incarnation(1), to, channel, greeting)
 }
 
 /// Dials as that node; why it is refused, if so.
@@ -63,14 +63,15 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
     for seat in 0..count {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound").to_string();
-        nodes.push(PeerAddress { name: format!("n{}", seat + 1), address });
+        nodes.push(Member {
+            name: format!("n{}", seat + 1),
+            peer_address: address,
+            ..Member::default()
+        });
         listeners.push(listener);
     }
     let config = PeersConfig {
-        cluster_id: "test".to_owned(),
-        node: NodeId(0),
-        nodes,
-        fingerprint: 7,
+        membership: Arc::new(Membership::new("test".to_owned(), nodes, NodeId(0))),
         version: 1,
         identity: None,
         queue_bytes_max: 4 * 1024 * 1024,
@@ -78,12 +79,23 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
     (listeners, config)
 }
 
+/// Returns `config` as the member with this id sees it.
+fn config_of(config: &PeersConfig, node: u8) -> PeersConfig {
+    let members = config.membership.iter().map(|(_, member)| member.clone()).collect();
+    let membership = Arc::new(Membership::new("test".to_owned(), members, NodeId(node)));
+    PeersConfig { membership, ..config.clone() }
+}
+
+fn address(config: &PeersConfig, node: u8) -> &str {
+    &config.membership.get(NodeId(node)).expect("a member").peer_address
+}
+
 fn start(config: &PeersConfig, node: u8, listener: TcpListener) -> Node {
     let (sender, frames) = mpsc::unbounded_channel();
     let on_frame: OnFrame = Arc::new(move |from, incarnation, channel, frame| {
         let _ = sender.send((from, incarnation, channel, frame));
     });
-    let config = PeersConfig { node: NodeId(node), ..config.clone() };
+    let config = config_of(config, node);
     Node {
         peers: Peers::start(config, listener, Incarnation(1), on_frame, Arc::new(|_| ())),
         frames,
@@ -144,7 +156,7 @@ async fn a_restarted_node_is_reached_again() {
     let status = nodes[0].peers.status(NodeId(1));
     assert!(!status.sending && status.dropped_frames > 0, "{status:?}");
 
-    let listener = TcpListener::bind(&config.nodes[1].address).await.expect("the same port");
+    let listener = TcpListener::bind(address(&config, 1)).await.expect("the same port");
     let mut again = start(&config, 1, listener);
     nodes[0].connected_to(1).await;
     assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from_static(b"back")));
@@ -182,7 +194,7 @@ async fn a_new_incarnation_is_told() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn strangers_are_refused_with_a_reason() {
     let (nodes, config) = start_all(2).await;
-    let ours = PeersConfig { node: NodeId(1), ..config.clone() };
+    let ours = config_of(&config, 1);
     let hello = hello(&ours, NodeId(0), Channel::Stream);
     for (hello, reason) in [
         (Hello { cluster_id: "other".into(), ..hello.clone() }, "belongs to the cluster"),
@@ -192,11 +204,11 @@ async fn strangers_are_refused_with_a_reason() {
         (Hello { from: NodeId(0), from_name: "n1".into(), ..hello.clone() }, "no other node"),
         (Hello { to: NodeId(1), ..hello.clone() }, "wants to talk to"),
     ] {
-        let mut stream = TcpStream::connect(&config.nodes[0].address).await.expect("listens");
+        let mut stream = TcpStream::connect(address(&config, 0)).await.expect("listens");
         let told = refusal(&mut stream, &hello).await.expect("refused");
         assert!(told.contains(reason), "{told}, wanted: {reason}");
     }
-    let mut stream = TcpStream::connect(&config.nodes[0].address).await.expect("listens");
+    let mut stream = TcpStream::connect(address(&config, 0)).await.expect("listens");
     assert_eq!(refusal(&mut stream, &hello).await, None);
     drop(nodes);
 }
@@ -213,16 +225,16 @@ async fn garbage_is_dropped_and_harms_nobody() {
     for garbage in
         [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0; 1000], &wrong_version, &bad_hello, &huge_hello]
     {
-        let mut stream = TcpStream::connect(&config.nodes[1].address).await.expect("listens");
+        let mut stream = TcpStream::connect(address(&config, 1)).await.expect("listens");
         stream.write_all(garbage).await.expect("sent");
         // Closed, in order or with a reset.
         let closed = timeout(PATIENCE, stream.read_to_end(&mut Vec::new())).await;
         assert!(closed.is_ok(), "still open after {garbage:?}");
     }
     // A welcome node whose frames are damaged is dropped as well.
-    let ours = PeersConfig { node: NodeId(0), ..config.clone() };
+    let ours = config_of(&config, 0);
     let hello = hello(&ours, NodeId(1), Channel::Bulk);
-    let mut stream = TcpStream::connect(&config.nodes[1].address).await.expect("listens");
+    let mut stream = TcpStream::connect(address(&config, 1)).await.expect("listens");
     assert_eq!(refusal(&mut stream, &hello).await, None);
     stream.write_all(&[1, 0, 0, 0, 0, 0, 0, 0, 1]).await.expect("sent");
     let closed = timeout(PATIENCE, stream.read_to_end(&mut Vec::new())).await;
@@ -237,16 +249,16 @@ async fn an_older_connection_is_closed_by_a_newer_one() {
     let (listeners, config) = listeners(2).await;
     let mut listeners = listeners.into_iter();
     let mut node = start(&config, 0, listeners.next().expect("two"));
-    let ours = PeersConfig { node: NodeId(1), ..config.clone() };
+    let ours = config_of(&config, 1);
     let hello = hello(&ours, NodeId(0), Channel::Stream);
-    let mut older = TcpStream::connect(&config.nodes[0].address).await.expect("listens");
+    let mut older = TcpStream::connect(address(&config, 0)).await.expect("listens");
     assert_eq!(refusal(&mut older, &hello).await, None);
     let mut out = BytesMut::new();
     put_frame(b"older", &mut out);
     older.write_all(&out).await.expect("sent");
     assert_eq!(node.next_frame().await.3, &b"older"[..]);
 
-    let mut newer = TcpStream::connect(&config.nodes[0].address).await.expect("listens");
+    let mut newer = TcpStream::connect(address(&config, 0)).await.expect("listens");
     assert_eq!(refusal(&mut newer, &hello).await, None);
     let closed = timeout(PATIENCE, older.read_to_end(&mut Vec::new())).await;
     assert!(closed.is_ok(), "the older connection is still open");
@@ -360,8 +372,9 @@ async fn a_node_without_data_learns_the_order_of_the_seats() {
     let mut listeners = listeners.into_iter();
     let founded = PeersConfig { identity: Some(5), ..config.clone() };
     let _node = start(&founded, 0, listeners.next().expect("two"));
-    let mut turned = config.clone();
-    turned.nodes.reverse();
+    let reversed = config_of(&config, 1).membership.reordered(&["n2".into(), "n1".into()]);
+    let membership = Arc::new(reversed.expect("the same members"));
+    let turned = PeersConfig { membership, ..config };
     let (sender, mut learned) = mpsc::unbounded_channel();
     let peers = Peers::start(
         turned,

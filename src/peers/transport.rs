@@ -60,35 +60,31 @@ impl Peers {
         on_frame: OnFrame,
         on_other_order: OnOtherOrder,
     ) -> Peers {
-        assert!(
-            usize::from(config.node.0) < config.nodes.len(),
-            "seat {} in a config of {} nodes",
-            config.node.0,
-            config.nodes.len()
-        );
         let config = Arc::new(config);
         let acquaintance = Arc::new(Acquaintance::new(&config));
         let (incarnation, incarnation_receiver) = watch::channel(incarnation);
         let (stopping, stopping_receiver) = watch::channel(false);
         let queue = || Arc::new(Queue::new(config.queue_bytes_max));
-        let queues: Vec<_> = config.nodes.iter().map(|_| Channel::ALL.map(|_| queue())).collect();
+        let queues: Vec<_> =
+            config.membership.ids().map(|_| Channel::ALL.map(|_| queue())).collect();
         let peers_seen: Vec<[Arc<Notify>; Channel::COUNT]> =
-            config.nodes.iter().map(|_| Default::default()).collect();
+            config.membership.ids().map(|_| Default::default()).collect();
         let inbound = Arc::new(Inbound {
             config: Arc::clone(&config),
             on_frame,
-            lines: config.nodes.iter().map(|_| Default::default()).collect(),
+            lines: config.membership.ids().map(|_| Default::default()).collect(),
             peers_seen: peers_seen.clone(),
             stopping: stopping_receiver.clone(),
             log_limit: LogLimit::default(),
             acquaintance: acquaintance.clone(),
         });
         let mut tasks = vec![tokio::spawn(Arc::clone(&inbound).run(listener))];
-        for seat in (0..config.nodes.len()).filter(|seat| *seat != usize::from(config.node.0)) {
+        for to in config.membership.other_ids() {
+            let seat = usize::from(to.0);
             for channel in Channel::ALL {
                 let outbound = Outbound {
                     config: Arc::clone(&config),
-                    to: NodeId(seat as u8),
+                    to,
                     channel,
                     queue: Arc::clone(&queues[seat][channel.position()]),
                     incarnation: incarnation_receiver.clone(),
@@ -107,7 +103,7 @@ impl Peers {
     /// Queues a frame. False: it was dropped, for lack of a connection or of room, or because it is empty or longer
     /// than [`FRAME_BYTES_MAX`]. Never waits; may be called from any thread.
     pub fn send(&self, to: NodeId, channel: Channel, frame: Bytes) -> bool {
-        assert!(to != self.config.node, "a frame from {to} to itself");
+        assert!(to != self.config.membership.own_id(), "a frame from {to} to itself");
         if !(1..=FRAME_BYTES_MAX).contains(&frame.len()) {
             let bytes = frame.len();
             tracing::warn!(%to, bytes, "dropped a message: the limit is {FRAME_BYTES_MAX} bytes");

@@ -13,8 +13,6 @@ pub mod discovery;
 pub mod handover;
 pub mod info;
 pub mod io_threads;
-pub mod listener;
-pub mod loading;
 mod long_reads;
 pub mod node;
 pub mod outcomes;
@@ -27,16 +25,13 @@ pub mod session;
 pub mod session_handler;
 pub mod shared;
 pub mod statistics;
-mod strangers;
 pub mod ticker;
 pub mod trouble;
 mod versions;
 
-#[cfg(test)]
-mod connection_tests;
-
 pub use backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
 pub use clients::{limits, registry};
+pub use connection::{listener, loading};
 pub use handover::{HandOver, HandOverRefused, Target};
 pub use refusal::Refusal;
 pub use session::{Session, Step};

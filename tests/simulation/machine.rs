@@ -18,7 +18,8 @@ use arakoon::node::{
     VersionSettings,
 };
 use arakoon::paxos::{
-    Ballot, DurableState, Incarnation, Index, NodeId, Position, Save, SaveId, Settings,
+    Ballot, DurableState, Incarnation, Index, Member, Membership, NodeId, Position, Save, SaveId,
+    Settings,
 };
 use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreOptions, StorePlace};
 use arakoon::transaction_log::{Options, TransactionLog};
@@ -294,18 +295,23 @@ impl Machine {
 }
 
 fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
-    let mut paxos = Settings::new(NodeId(node as u8), Incarnation(0), plan.seats, plan.lease_us);
-    paxos.zones.clone_from(&plan.zones);
+    let member = |id: usize| Member {
+        name: format!("n{}", id + 1),
+        zone: plan.zones.get(id).cloned(),
+        client_address: client_address(id),
+        peer_address: String::new(),
+    };
+    let members = (0..plan.seats).map(member).collect();
+    let membership = Membership::new("simulated".to_owned(), members, NodeId(node as u8));
+    let mut paxos = Settings::for_membership(&membership, plan.lease_us);
     paxos.chunk_bytes_max = plan.chunk_bytes;
     paxos.window_bytes_max = plan.window_bytes;
     paxos.window_messages_max = plan.window_messages;
     paxos.cache_bytes_max = plan.cache_bytes;
     NodeSettings {
-        cluster_id: "simulated".to_owned(),
-        node_name: format!("n{}", node + 1),
+        membership: Arc::new(membership),
         paxos,
-        client_addresses: (0..plan.seats).map(client_address).collect(),
-        members: (0..plan.seats).map(|node| format!("n{}", node + 1)).collect(),
+
         store: StoreOptions {
             layer_bytes: plan.layer_bytes,
             layers_bytes_max: plan.layers_bytes_max,

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use bytes::BytesMut;
 use resp::encode_request;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
 use super::load::{ANSWER_WITHIN, CONNECT_WITHIN, PAUSE_AFTER_ERROR, Refusal, Shared};
 use super::{BenchArgs, mix, replies};
+use crate::net::Stream;
 
 /// Keys per MSET, at most,
 const KEYS_MAX: u64 = 50;
@@ -56,7 +56,7 @@ pub async fn fill(shared: &Shared, args: &BenchArgs) -> anyhow::Result<()> {
 
 async fn write(
     shared: &Shared,
-    stream: &mut Option<TcpStream>,
+    stream: &mut Option<Stream>,
     request: &[u8],
 ) -> Result<(), Failure> {
     let (position, address) = shared.address();
@@ -80,7 +80,7 @@ async fn write(
 
 /// The error that was answered, if one was.
 async fn ask(
-    stream: &mut Option<TcpStream>,
+    stream: &mut Option<Stream>,
     address: &str,
     request: &[u8],
 ) -> Result<Option<String>, Failure> {
@@ -88,12 +88,12 @@ async fn ask(
     let stream = match stream {
         Some(stream) => stream,
         None => {
-            let opened = timeout(CONNECT_WITHIN, TcpStream::connect(address)).await;
+            let opened = timeout(CONNECT_WITHIN, Stream::connect(address)).await;
             let opened = opened.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
             stream.insert(opened.map_err(lost)?)
         }
     };
-    stream.write_all(request).await.map_err(lost)?;
+    stream.send(request).await.map_err(lost)?;
     let mut buffer = BytesMut::new();
     loop {
         if stream.read_buf(&mut buffer).await.map_err(lost)? == 0 {

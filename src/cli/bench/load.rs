@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use bytes::{Buf, BytesMut};
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::AsyncReadExt;
 use tokio::time::Sleep;
 
 use super::mix::{self, Kind, Mix};
 use super::{BenchArgs, replies};
+use crate::net::Stream;
 
 /// A pipeline that is not answered within this is given up: longer than any bound of the server.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -270,7 +270,7 @@ impl Round<'_> {
 }
 
 struct Connection {
-    stream: TcpStream,
+    stream: Stream,
     /// Of the server's address.
     position: usize,
     buffer: BytesMut,
@@ -281,9 +281,9 @@ struct Connection {
 impl Connection {
     async fn open(shared: &Shared) -> Option<Connection> {
         let (position, address) = shared.address();
-        let connect = tokio::time::timeout(CONNECT_WITHIN, TcpStream::connect(&address)).await;
+        let connect = tokio::time::timeout(CONNECT_WITHIN, Stream::connect(&address)).await;
         match connect {
-            Ok(Ok(stream)) if stream.set_nodelay(true).is_ok() => {
+            Ok(Ok(stream)) => {
                 let buffer = BytesMut::with_capacity(READ_BYTES);
                 let overdue = Box::pin(tokio::time::sleep(ANSWER_WITHIN));
                 Some(Connection { stream, position, buffer, overdue })
@@ -303,7 +303,7 @@ impl Connection {
         let Connection { stream, buffer, overdue, .. } = self;
         let deadline = tokio::time::Instant::from_std(round.sent + ANSWER_WITHIN);
         let answers = async {
-            stream.write_all(request).await?;
+            stream.send(request).await?;
             while done < kinds.len() {
                 done += read_replies(stream, buffer, &kinds[done..], round, &mut refusal).await?;
             }
@@ -347,7 +347,7 @@ async fn passes(timer: &mut Pin<Box<Sleep>>, deadline: tokio::time::Instant) {
 
 /// Reads once and counts the replies that are whole; how many.
 async fn read_replies(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     buffer: &mut BytesMut,
     kinds: &[Kind],
     round: &mut Round<'_>,
@@ -402,6 +402,7 @@ impl Refusal {
 pub(super) mod tests {
     use std::sync::Arc;
 
+    use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;
 
     use super::*;

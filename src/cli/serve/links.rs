@@ -9,7 +9,7 @@ use crate::config::Config;
 use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::{Inbox, Input, NodeMessage};
 use crate::paxos::{Incarnation, NodeId};
-use crate::peers::{OnOtherOrder, PeerAddress, Peers, PeersConfig};
+use crate::peers::{OnOtherOrder, Peers, PeersConfig};
 use crate::server::Shared;
 
 /// Bytes that may wait for one other node.
@@ -27,14 +27,7 @@ pub(super) async fn listen_to_peers(
     let address = &config.node(seat).peer;
     let listener = addresses::listen(address, "the other nodes").await?;
     let peers = PeersConfig {
-        cluster_id: config.cluster.id.clone(),
-        node: seat,
-        nodes: config
-            .nodes
-            .iter()
-            .map(|node| PeerAddress { name: node.name.clone(), address: node.peer.clone() })
-            .collect(),
-        fingerprint: config.fingerprint(),
+        membership: Arc::new(config.membership(seat)),
         version: CLUSTER_VERSION,
         identity: identity.map(|identity| identity.0),
         queue_bytes_max: PEER_QUEUE_BYTES,

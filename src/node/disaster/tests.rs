@@ -8,7 +8,7 @@ use crate::disk::SimulatedDisk;
 use crate::keyspace::{CLUSTER_VERSION, V1, View};
 use crate::node::recovery::{NodeSettings, open};
 use crate::node::{EarlyStop, VersionSettings};
-use crate::paxos::{Entry, Settings};
+use crate::paxos::{Entry, Member, Membership, Settings};
 use crate::store::{EngineChoice, MemoryEngine, MemoryFile, StoreOptions, StorePlace};
 
 const OLD: Identity = Identity(1);
@@ -78,12 +78,12 @@ impl Machine {
             trust: Box::new(self.trust.clone()),
             ..StorePlace::in_memory()
         };
+        let member = |name| Member { name, ..Member::default() };
+        let members = names().into_iter().map(member).collect();
         let settings = NodeSettings {
-            cluster_id: "demo".to_owned(),
-            node_name: "n1".to_owned(),
+            membership: Arc::new(Membership::new("demo".to_owned(), members, NodeId(0))),
             paxos: Settings::new(NodeId(0), Incarnation(0), 3, 500_000),
-            client_addresses: names(),
-            members: names(),
+
             store: StoreOptions {
                 layer_bytes: LAYERS_BYTES_MAX / 8,
                 layers_bytes_max: LAYERS_BYTES_MAX,

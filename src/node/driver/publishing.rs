@@ -33,8 +33,8 @@ impl Driver {
             };
         }
         match self.replica.leader() {
-            Some(node) => match self.client_addresses.get(usize::from(node.0)) {
-                Some(address) => Refusal::Moved { address: address.clone() },
+            Some(node) => match self.membership.get(node) {
+                Some(master) => Refusal::Moved { address: master.client_address.clone() },
                 None => Refusal::ClusterDown("no master is known"),
             },
             None if self.replica.state().members.is_empty() => {
@@ -86,7 +86,7 @@ impl Driver {
 
     fn updates_refused(&self) -> Option<Refusal> {
         if !self.updates_lack.is_empty() {
-            let names = |node: &NodeId| self.members[usize::from(node.0)].as_str();
+            let names = |node: &NodeId| self.membership.name(*node);
             let silent: Vec<&str> = self.updates_lack.iter().map(names).collect();
             let silent = silent.join(", ");
             let zones = self.silent_zones().join(", ");

@@ -6,7 +6,7 @@ use super::super::environment::Environment;
 use super::Driver;
 use crate::command::batch;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
-use crate::paxos::{NodeId, Value};
+use crate::paxos::Value;
 use crate::planted::{Bug, plants};
 use crate::transaction_log::CLUSTER_VERSION_MAX;
 
@@ -29,7 +29,7 @@ impl Driver {
                 && self.replica.followers().iter().any(|it| it.node == node && !it.votes)
         };
         let own = self.version_gate.highest();
-        let highest = (0..self.settings.seats as u8).map(NodeId).map(|node| {
+        let highest = self.membership.ids().map(|node| {
             match node == self.settings.node || is_ignored(node) {
                 true => Some(own),
                 false => environment.peer_version(node),
@@ -64,7 +64,7 @@ impl Driver {
         let identity = self.applied.cluster.map(|(identity, _)| identity);
         let identity = identity.unwrap_or_else(|| Identity(self.random.u128(..)));
         let mut items = BytesMut::new();
-        let record = ClusterRecord { version, identity, members: self.members.clone() };
+        let record = ClusterRecord { version, identity, members: self.membership.names() };
         batch::encode_cluster(&mut items, &record);
         let payload = batch::seal(self.stamp_ms(), self.random.u64(..), 1, &[items]);
         self.replica.propose(Value::Batch(payload)).expect("the caller has checked the lead");

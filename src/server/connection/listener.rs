@@ -11,10 +11,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::connection::{Connection, ConnectionHandler, Stream};
-use super::io_threads::IoThreads;
-use super::limits::ConnectionLimits;
-use super::registry::{Client, ClientRegistry};
+use super::{Connection, ConnectionHandler};
+use crate::net::Stream;
+use crate::server::io_threads::IoThreads;
+use crate::server::limits::ConnectionLimits;
+use crate::server::registry::{Client, ClientRegistry};
 
 /// Everything that serves clients on one port. Dropping it stops accepting; connections go on.
 #[derive(Debug)]
@@ -100,10 +101,7 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> Door<F> {
             refuse(&stream);
             return Ok(());
         };
-        if stream.set_nodelay(true).is_err() {
-            // It is gone already.
-            return Ok(());
-        }
+
         let thread = self.threads.next_for_client();
         let handler = (self.make_handler)(Arc::clone(registration.client()), thread);
         if let Some(silence) = handler.keepalive() {
@@ -114,8 +112,9 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> Door<F> {
         self.threads.clients()[thread].spawn(async move {
             // Readiness of a socket is told to the thread that it is registered on.
             match TcpStream::from_std(stream) {
-                Ok(stream) => {
-                    let stream = Stream::Plain(stream);
+                Ok(socket) => {
+                    // An error means that the client has already disconnected.
+                    let Ok(stream) = Stream::accept(socket) else { return };
                     Connection::new(stream, handler, registration, limits).run().await;
                 }
                 Err(error) => tracing::warn!(%error, "cannot serve a client"),

@@ -13,7 +13,7 @@ use std::task::{Context, Poll, ready};
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, ReadBuf};
 
-use super::Stream;
+use crate::net::Stream;
 
 /// What one read through the shared room brings at most.
 pub(super) const SHARED_READ_BYTES: usize = 16 * 1024;

@@ -9,13 +9,14 @@ use bytes::BytesMut;
 use resp::{DecodeError, Request, RequestDecoder, RequestLimits};
 use tokio::io::AsyncReadExt;
 
-use super::super::strangers::Stranger;
 use super::announced::{Announced, AnnouncedBytes};
-use super::{Stream, room};
+use super::thread_buffers;
+use super::wrong_protocol::Stranger;
+use crate::net::Stream;
 
 /// The least to read at once: as a rule into the thread's buffer, and into the connection's own for the
 /// rest of what has begun.
-const READ_BYTES_MIN: usize = room::SHARED_READ_BYTES;
+const READ_BYTES_MIN: usize = thread_buffers::SHARED_READ_BYTES;
 /// The largest buffer that is made ahead for an argument that has been announced.
 const ANNOUNCED_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The same when all connections together have made much: this much, then as much as has come.
@@ -160,7 +161,9 @@ impl Intake {
     /// Waits for bytes and appends them to the buffer; returns how many. Cancel safe.
     pub async fn read(&mut self, stream: &mut Stream) -> io::Result<usize> {
         match self.reads_shared() {
-            true => poll_fn(|context| room::read(stream, &mut self.buffer, context)).await,
+            true => {
+                poll_fn(|context| thread_buffers::read(stream, &mut self.buffer, context)).await
+            }
             false => {
                 self.buffer.reserve(self.read_bytes);
                 stream.read_buf(&mut self.buffer).await

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use resp::{Protocol, Reply, Request};
 
-use super::connection::{ConnectionHandler, Step};
-use super::refusal::Refusal;
+use super::{ConnectionHandler, Step};
 use crate::command::parse::is;
 use crate::config::Config;
 use crate::node::clock;
 use crate::paxos::NodeId;
+use crate::server::refusal::Refusal;
 use crate::server::statistics::process::with_process;
 use crate::server::statistics::report;
 use crate::server::{NodeInfo, Shared};

@@ -14,10 +14,10 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::connection::{ConnectionHandler, Step};
-use super::io_threads::IoThreads;
-use super::limits::{ConnectionLimits, OUTPUT_TURN_BYTES};
 use super::listener::ClientListener;
+use super::{ConnectionHandler, Step};
+use crate::server::io_threads::IoThreads;
+use crate::server::limits::{ConnectionLimits, OUTPUT_TURN_BYTES};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 

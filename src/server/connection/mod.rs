@@ -11,15 +11,19 @@
 pub mod announced;
 mod backlog;
 mod handler;
-mod intake;
-mod room;
-mod stream;
+mod input;
+pub mod listener;
+pub mod loading;
+#[cfg(test)]
+mod tests;
+mod thread_buffers;
+mod wrong_protocol;
 
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
@@ -31,11 +35,11 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
-use self::intake::{Intake, READ_AHEAD_BYTES, Undecodable};
-pub use self::stream::Stream;
+use self::input::{Intake, READ_AHEAD_BYTES, Undecodable};
 use super::io_threads::LONG_STEP_THREADS_MAX;
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
+use crate::net::Stream;
 
 /// How long what a client still sends is read and dropped before closing. Closing with unread bytes
 /// would reset the connection, and with it replies that the client has not read yet.
@@ -92,6 +96,8 @@ struct State<H: ConnectionHandler> {
     out: BytesMut,
     /// Earlier replies that the socket has not taken.
     backlog: Backlog,
+    /// Whether bytes were written to the stream since it was last flushed.
+    needs_flush: bool,
     /// When bytes were last read or written while there was a backlog.
     progress_at: Option<Instant>,
     watch: OutputWatch,
@@ -113,6 +119,7 @@ impl<H: ConnectionHandler> Connection<H> {
             intake: Intake::new(limits.requests),
             out: BytesMut::new(),
             backlog: Backlog::default(),
+            needs_flush: false,
             progress_at: None,
             watch: OutputWatch::default(),
             sending: Sending::Open,
@@ -158,7 +165,7 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn turn(&mut self) -> Result<Next, End> {
         let state = &mut *self.state;
         if state.registration.client().take_call() {
-            room::borrow(&mut state.out);
+            thread_buffers::borrow(&mut state.out);
             state.handler.deliver(&mut state.out);
             self.write().await?;
         }
@@ -190,7 +197,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 self.write().await?;
                 Err(End::Orderly)
             }
-            (None, _) if state.backlog.bytes() > 0 => {
+            (None, _) if state.has_unsent_output() => {
                 let client = state.registration.client().clone();
                 tokio::select! {
                     biased;
@@ -238,7 +245,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 Step::Wait(ticket) => {
                     let outcome = self.wait_for(ticket).await?;
                     let state = &mut *self.state;
-                    room::borrow(&mut state.out);
+                    thread_buffers::borrow(&mut state.out);
                     state.handler.resume(outcome, &mut state.out);
                     if state.registration.client().take_call() {
                         state.handler.deliver(&mut state.out);
@@ -265,7 +272,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 }
                 Sending::Open => None,
                 Sending::Closed(_) if watches_end => return Err(End::AtOnce),
-                Sending::Closed(_) if state.backlog.bytes() > 0 => None,
+                Sending::Closed(_) if state.has_unsent_output() => None,
                 Sending::Closed(since) => Some(since + state.limits.half_closed_timeout),
             };
             let read_bytes = if watches_end { usize::MAX } else { READ_AHEAD_BYTES };
@@ -291,8 +298,8 @@ impl<H: ConnectionHandler> Connection<H> {
             state.out.advance(count);
         }
         state.backlog.push(&mut state.out);
-        room::give_back(&mut state.out);
-        if state.backlog.bytes() > 0 {
+        thread_buffers::give_back(&mut state.out);
+        if state.has_unsent_output() {
             // Without a wait: replies leave while further requests are handled.
             let written =
                 poll_fn(|context| Poll::Ready(state.poll_write(&mut self.stream, context)));
@@ -339,7 +346,7 @@ impl<H: ConnectionHandler> Connection<H> {
 
     /// Tells the client that there is no more, and gives it a little time to read what there is.
     async fn linger(mut self) {
-        while self.state.backlog.bytes() > 0 {
+        while self.state.has_unsent_output() {
             if self.transfer(usize::MAX).await.is_err() {
                 return;
             }
@@ -362,7 +369,7 @@ impl<H: ConnectionHandler> Connection<H> {
 
 impl<H: ConnectionHandler> State<H> {
     fn handle(&mut self) -> Step<H::Ticket> {
-        room::borrow(&mut self.out);
+        thread_buffers::borrow(&mut self.out);
         self.handler.handle(&mut self.intake.requests, &mut self.out)
     }
 
@@ -389,7 +396,7 @@ impl<H: ConnectionHandler> State<H> {
 
     /// Writes some of the backlog. Pending also when there is none.
     fn poll_write(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
-        let Some(bytes) = self.backlog.front() else { return Poll::Pending };
+        let Some(bytes) = self.backlog.front() else { return self.poll_flush(stream, context) };
         Pin::new(stream).poll_write(context, bytes).map(|written| {
             let count = self.wrote(written)?;
             self.backlog.advance(count);
@@ -400,10 +407,26 @@ impl<H: ConnectionHandler> State<H> {
         })
     }
 
+    /// Flushes the stream. Returns `Pending` if there is nothing to flush.
+    fn poll_flush(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
+        if !self.needs_flush {
+            return Poll::Pending;
+        }
+        ready!(Pin::new(stream).poll_flush(context))?;
+        (self.needs_flush, self.progress_at) = (false, None);
+        Poll::Ready(Ok(()))
+    }
+
+    /// Returns whether replies wait in the backlog or in the stream's own buffer.
+    fn has_unsent_output(&self) -> bool {
+        self.backlog.bytes() > 0 || self.needs_flush
+    }
+
     /// Returns how many bytes a write has taken.
     fn wrote(&mut self, written: io::Result<usize>) -> Result<usize, End> {
         let count @ 1.. = written? else { return Err(End::AtOnce) };
         self.handler.on_written(count);
+        self.needs_flush = true;
         self.progress_at = None;
         Ok(count)
     }
@@ -430,7 +453,7 @@ impl<H: ConnectionHandler> State<H> {
 
     /// Returns when the connection ends if the client neither reads nor sends.
     fn output_deadline(&mut self) -> Option<Instant> {
-        if self.backlog.bytes() == 0 {
+        if !self.has_unsent_output() {
             return None;
         }
         let stalled =
