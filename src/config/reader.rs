@@ -23,7 +23,7 @@ const TOP_KEYS: &[&str] = &["cluster", "node"];
 const CLUSTER_KEYS: &[&str] = &[
     "id",
     "lease",
-    "head_every",
+    "snapshot_every",
     "log_segment",
     "log_keep",
     "disk_reserve",
@@ -45,6 +45,9 @@ const NODE_KEYS: &[&str] = &[
     "io_threads",
     "keep_awake",
 ];
+
+/// Keys with two names: the preferred one, and an older one that keeps working.
+const ALIASES: &[(&str, &str)] = &[("snapshot_every", "head_every")];
 
 const KIB: u64 = 1024;
 const MIB: u64 = 1024 * KIB;
@@ -127,7 +130,7 @@ impl<'a> Reader<'a> {
             lease: self.lease(table)?,
             head_every_bytes: self.bytes(
                 table,
-                "head_every",
+                self.name_in_use(table, "snapshot_every")?,
                 HEAD_EVERY_BYTES_DEFAULT,
                 64 * KIB..=TIB,
             )?,
@@ -498,12 +501,27 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Returns the name under which `table` sets `key`: its older name if that is present, otherwise `key`. It is an
+    /// error to use both.
+    fn name_in_use(&self, table: &Table<'a>, key: &'static str) -> Checked<&'static str> {
+        let alias = ALIASES.iter().find(|(preferred, _)| *preferred == key);
+        let Some(&(_, older)) = alias else { return Ok(key) };
+        match (table.get(key), table.get(older)) {
+            (_, None) => Ok(key),
+            (None, Some(_)) => Ok(older),
+            (Some(_), Some(value)) => Err(self.error(
+                value.span(),
+                format!("{older} is the older name of {key}, and both are set; remove {older}"),
+            )),
+        }
+    }
+
     fn refuse_unknown(&self, table: &Table<'a>, known: &[&str]) -> Checked<()> {
         let unknown = table
             .entries
             .iter()
             .map(|(name, _)| name)
-            .filter(|name| !known.contains(&name.get_ref().as_ref()))
+            .filter(|name| !known.contains(&preferred_name(name.get_ref())))
             .min_by_key(|name| name.span().start);
         let Some(name) = unknown else { return Ok(()) };
         let key = name.get_ref();
@@ -543,6 +561,10 @@ fn is_unspecified(address: &str) -> bool {
 /// Names, addresses and directories met so far, with their lines.
 #[derive(Default)]
 struct Seen(HashMap<(&'static str, String), usize>);
+
+fn preferred_name(key: &str) -> &str {
+    ALIASES.iter().find(|(_, older)| *older == key).map_or(key, |(preferred, _)| preferred)
+}
 
 fn parse_bytes(text: &str) -> Option<u64> {
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());

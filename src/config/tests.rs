@@ -387,3 +387,20 @@ fn upgrade_after_is_a_duration_or_never() {
         assert!(error.message.contains("at most a year"), "{error}");
     }
 }
+
+#[test]
+fn snapshot_every_and_head_every_are_one_setting() {
+    for key in ["snapshot_every", "head_every"] {
+        let text = DEMO.replace("id = ", &format!("{key} = \"3MiB\"\nid = "));
+        assert_eq!(parse(&text).expect("the key is known").cluster.head_every_bytes, 3 << 20);
+        let error = parse(&text.replace("3MiB", "3")).expect_err("the unit is missing");
+        assert!(error.message.starts_with(key), "{error}");
+        let in_node = DEMO.replace("dir =", &format!("{key} = \"3MiB\"\ndir ="));
+        assert!(parse(&in_node).expect_err("wrong table").message.starts_with("unknown key"));
+    }
+    refused(
+        ("id = ", "snapshot_every = \"1MiB\"\nhead_every = \"1MiB\"\nid = "),
+        "etc/demo.toml:3: head_every is the older name of snapshot_every, and both are set; \
+         remove head_every",
+    );
+}
