@@ -50,7 +50,7 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 /// The highest level of items that this version applies. 2: SET with IFEQ, IFNE, IFDEQ, IFDNE. 3:
 /// see [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
-/// From this level on results are bounded ([`super::size_estimate::RESULTS_MAX`]), large removals as well
+/// From this level on results are bounded (`apply/version_1.rs`), large removals as well
 /// (`keyspace::removals`), each call of a transaction has a place of its own among
 /// versions, and any error of an assertion undoes its transaction.
 pub const LEVEL_BOUNDED: u8 = 3;

@@ -5,8 +5,15 @@
 
 use resp::Reply;
 
-use super::spec::Spec;
+use super::v1_texts;
 use crate::keyspace::{Exceeded, Limit, ROW_BYTES_MAX};
+
+/// An entry starts no further item once its items hold this many bytes. All nodes must use the same
+/// value.
+pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
+/// An entry starts no further item after this many steps, which are a few seconds of work. All nodes
+/// must use the same value.
+pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
 /// How the limit errors begin. Scripts can store these texts, so they cannot change within a cluster version.
 const BEGINNINGS: &[&str] = &[
@@ -14,8 +21,6 @@ const BEGINNINGS: &[&str] = &[
     "ERR key and value are ",
     "ERR command of ",
     "ERR an element of ",
-    "ERR the range is large",
-    "ERR too much for one command",
     "ERR Error registering functions: ERR not enough memory",
     "ERR Error registering functions: ERR FUNCTION LOAD timeout",
     "TRYAGAIN 64 large ranges",
@@ -29,6 +34,11 @@ pub fn is_limit_error(reply: &Reply) -> bool {
 /// Returns a limit error that names its cause.
 pub fn limit_error(cause: impl std::fmt::Display) -> Reply {
     Reply::error(format!("ERR limit exceeded: {cause}; nothing was changed"))
+}
+
+/// Returns RESTORE's error for a payload above `limit`.
+pub fn too_large_to_restore(limit: &str) -> Reply {
+    limit_error(format!("RESTORE accepts at most {limit} (write the value in parts)"))
 }
 
 /// Returns the error for an item that exceeded its budget.
@@ -63,22 +73,17 @@ pub fn read_exceeded(what: Exceeded) -> Reply {
 /// Translates [`read_exceeded`] into the texts of cluster version 1, which has lower limits.
 pub fn in_version_1(reply: Reply) -> Reply {
     match &reply {
-        Reply::Error(text) if text == TOO_MANY_STEPS => Reply::error(
-            "ERR too much to look at; a transaction that writes may look at about 100000 keys",
-        ),
-        Reply::Error(text) if text == RESULT_TOO_LARGE => Reply::error(
-            "ERR the reply is too large; the limit is 512 MiB, and 64 MiB for all replies of a \
-             transaction that writes",
-        ),
+        Reply::Error(text) if text == TOO_MANY_STEPS => Reply::error(v1_texts::TOO_MANY_STEPS),
+        Reply::Error(text) if text == RESULT_TOO_LARGE => Reply::error(v1_texts::RESULT_TOO_LARGE),
         _ => reply,
     }
 }
 
 /// Returns the reply to EXEC when the transaction's command at `position`, counted from 0, failed with `error`.
-pub fn rolled_back(position: usize, spec: &Spec, error: &Reply) -> Reply {
+pub fn rolled_back(position: usize, name: &str, error: &Reply) -> Reply {
     let Reply::Error(text) = error else { return error.clone() };
     let (code, cause) = text.split_once(' ').unwrap_or(("ERR", text));
-    let (number, name) = (position + 1, spec.name.to_ascii_uppercase());
+    let (number, name) = (position + 1, name.to_ascii_uppercase());
     Reply::error(format!(
         "{code} the transaction was rolled back at its command {number} ({name}): {cause}"
     ))

@@ -31,6 +31,7 @@ pub mod spec;
 pub mod stream;
 pub mod string;
 pub mod table;
+mod v1_texts;
 
 pub use apply::{ApplyError, Effects, Replies, apply_batch};
 pub use spec::{Kind, Spec};

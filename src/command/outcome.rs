@@ -56,6 +56,19 @@ impl From<ReadError> for Failure {
 /// First word of the error of an assertion that does not hold.
 pub const ASSERT_FAILED: &str = "ASSERTFAILED";
 
+/// The reply to a PUBLISH that runs from the log. Subscriptions are not replicated, so the receivers
+/// cannot be counted there.
+pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
+
+/// The error for a command that panicked, or that failed after it had changed something.
+pub(super) const HALF_DONE: &str =
+    "ERR internal error: the command failed partway and was rolled back; please report this bug";
+
+/// Returns the reply to a HELP subcommand: one simple string for each line.
+pub fn help_reply(lines: &[&'static str]) -> Reply {
+    Reply::Array(lines.iter().map(|line| Reply::Simple((*line).into())).collect())
+}
+
 /// Turns a refusal into the reply it is.
 pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
     match outcome {

@@ -130,6 +130,11 @@ pub fn check_command(bytes: usize) -> Result<(), Reply> {
     }
 }
 
+/// The parser of a write that checks nothing before it enters the log.
+pub fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
+    Ok(args)
+}
+
 /// Bytes of a command's arguments.
 pub fn command_bytes(args: &[Bytes]) -> usize {
     args.iter().map(Bytes::len).sum()

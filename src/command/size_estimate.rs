@@ -12,23 +12,6 @@ use crate::keyspace::{ReadError, View};
 
 /// No more is gathered into a submission or an entry when the charges reach this many bytes.
 pub const ENTRY_CHARGE_MAX: usize = 64 << 20;
-/// The results of one transaction may be this many bytes.
-pub const TRANSACTION_CHARGE_MAX: usize = 512 << 20;
-/// The results of one entry's items of a level from [`super::batch::LEVEL_BOUNDED`] may be this many
-/// bytes; what would exceed it is not done. All nodes must have the same number.
-pub const RESULTS_MAX: usize = TRANSACTION_CHARGE_MAX + ENTRY_CHARGE_MAX;
-/// The replies to the reads of one transaction in the log may be this many bytes,
-pub const TRANSACTION_REPLY_BYTES_MAX: u64 = 64 << 20;
-/// and so many in one entry.
-pub const ENTRY_REPLY_BYTES_MAX: u64 = 512 << 20;
-/// Rows that the reads of one transaction in the log may look at,
-pub const TRANSACTION_STEPS_MAX: u64 = 100_000;
-/// and so many in one entry.
-pub const ENTRY_STEPS_MAX: u64 = 200_000;
-
-/// Rows that one assertion in the log may look at; also those of keys that are gone. Past it the
-/// assertion fails. All nodes must have the same number.
-pub const ASSERTION_STEPS_MAX: u64 = 100_000;
 
 /// Whether the result can be long because of what is there already.
 pub fn depends_on_values(spec: &Spec, args: &[Bytes]) -> bool {

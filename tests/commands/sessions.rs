@@ -56,7 +56,7 @@ fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
         keepers: Keepers::default(),
     });
     let replies = replies.expect("it is applied").replies;
-    assert!(is_error(&replies[0], "index-place"), "{replies:?}");
+    assert!(is_error(&replies[0], "invalid version"), "{replies:?}");
     assert_eq!(client.ask(&[b"GET", b"a"]), Reply::Null);
 }
 

@@ -55,7 +55,7 @@ impl Applying<'_> {
                 match applying.run(call, spec)? {
                     Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
                     Ok(reply) => replies.push(reply),
-                    Err(error) => return Ok(Err(rolled_back(position, spec, &error))),
+                    Err(error) => return Ok(Err(rolled_back(position, spec.name, &error))),
                 }
             }
             Ok(Ok(Reply::Array(replies)))

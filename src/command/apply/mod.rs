@@ -17,6 +17,8 @@ use resp::Reply;
 
 use self::version_1::SharedBudget;
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
+use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
+use super::outcome::{HALF_DONE, NOT_COUNTED};
 use super::scripting::LuaCall;
 use super::spec::Spec;
 use super::table;
@@ -24,11 +26,6 @@ use crate::keyspace::{
     Changed, ClusterRecord, EventClasses, Filled, Keyspace, Published, ReadError, V2, Version,
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
-
-/// An entry starts no further item once its items hold this many bytes. All nodes must have the same number.
-pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
-/// An entry starts no further item after this many steps, a few seconds of work. All nodes must have the same number.
-pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
 /// Rows of removals that one clock item looks at at most: about a millisecond's work. All nodes must
 /// have the same number.
@@ -403,12 +400,6 @@ impl Applying<'_> {
         if self.wanted == Replies::Wanted { reply } else { Reply::Null }
     }
 }
-
-/// What PUBLISH answers in the log: who has subscribed is no part of the state.
-pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
-
-pub(super) const HALF_DONE: &str =
-    "ERR a fault of this server: the command failed half way; all of it was undone";
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -12,18 +12,31 @@ use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
 use crate::command::limits::in_version_1;
 use crate::command::outcome::{ASSERT_FAILED, run_read};
 use crate::command::scripting::LuaCall;
-use crate::command::size_estimate::{
-    ASSERTION_STEPS_MAX, ENTRY_CHARGE_MAX, ENTRY_REPLY_BYTES_MAX, ENTRY_STEPS_MAX, RESULTS_MAX,
-    TRANSACTION_REPLY_BYTES_MAX, TRANSACTION_STEPS_MAX, of_values,
-};
+use crate::command::size_estimate::{ENTRY_CHARGE_MAX, of_values};
 use crate::command::spec::{Kind, Spec};
 use crate::keyspace::{Allowance, ReadError};
 use crate::planted::panic_if_planted;
 
-const TRY_LATER: &str =
-    "TRYAGAIN the results of all that was proposed together are too large; nothing was done";
-const TOO_LARGE: &str =
-    "ERR the results of the transaction come to more than 512 MiB; nothing was done";
+/// The limit on the results of one transaction, in bytes.
+const TRANSACTION_RESULTS_MAX: usize = 512 << 20;
+/// The limit on the results of an entry's items of level [`LEVEL_BOUNDED`] or higher, in bytes. An item
+/// that would exceed it is refused. All nodes must use the same value.
+const RESULTS_MAX: usize = TRANSACTION_RESULTS_MAX + ENTRY_CHARGE_MAX;
+/// The limit on the replies to the reads of one transaction, in bytes.
+const TRANSACTION_REPLY_BYTES_MAX: u64 = 64 << 20;
+/// The limit on the replies to all reads of one entry, in bytes.
+const ENTRY_REPLY_BYTES_MAX: u64 = 512 << 20;
+/// The number of rows that the reads of one transaction may examine.
+const TRANSACTION_STEPS_MAX: u64 = 100_000;
+/// The number of rows that all reads of one entry may examine.
+const ENTRY_STEPS_MAX: u64 = 200_000;
+/// The number of rows that one assertion may examine before it fails, including those of expired or
+/// deleted keys. All nodes must use the same value.
+const ASSERTION_STEPS_MAX: u64 = 100_000;
+
+const TRY_LATER: &str = "TRYAGAIN the results of the commands that were committed together with this one are \
+     too large; nothing was changed";
+const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; nothing was changed";
 
 /// The budget that the items of one entry share.
 pub(super) struct SharedBudget {
@@ -112,7 +125,7 @@ impl Applying<'_> {
                 Ran::Replied(reply) => replies.push(self.if_wanted(in_version_1(reply))),
                 Ran::TooLarge(bytes) => {
                     let own = self.shared.results - results + bytes;
-                    let alone = own > RESULTS_MAX - ENTRY_CHARGE_MAX;
+                    let alone = own > TRANSACTION_RESULTS_MAX;
                     refusal = Some(Reply::error(if alone { TOO_LARGE } else { TRY_LATER }));
                     break;
                 }

@@ -15,7 +15,8 @@ use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
 use crate::command::string::values::string_of;
-use crate::keyspace::{EventClass, KeyRange, Keyspace, Stored, Type, Version, View};
+use crate::command::v1_texts;
+use crate::keyspace::{EventClass, KeyRange, Keyspace, Stored, Type, V2, Version, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -140,9 +141,12 @@ impl<'a> Expected<'a> {
     }
 }
 
+const INVALID_VERSION: &str =
+    "ERR invalid version: expected <index>-<position>, as returned by AK.VERSION";
+
 /// A version as AK.VERSION answers it.
 fn parse_version(text: &[u8]) -> Result<Version, Reply> {
-    let invalid = || Reply::error("ERR version is not of the form index-place");
+    let invalid = || Reply::error(INVALID_VERSION);
     let text = std::str::from_utf8(text).map_err(|_| invalid())?;
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let parts = text.split_once('-').filter(|(index, place)| digits(index) && digits(place));
@@ -153,7 +157,12 @@ fn parse_version(text: &[u8]) -> Result<Version, Reply> {
 
 fn assert_key(view: &View, args: &[Bytes]) -> Outcome {
     let key = &args[1];
-    let expected = Expected::parse(&args[2..])?;
+    let expected = Expected::parse(&args[2..]).map_err(|error| match error {
+        Reply::Error(text) if text == INVALID_VERSION && !view.is_at_least(V2) => {
+            Reply::error(v1_texts::INVALID_VERSION)
+        }
+        error => error,
+    })?;
     let stored = view.find(key)?;
     let holds = match (expected, &stored) {
         (Expected::Present, stored) => stored.is_some(),

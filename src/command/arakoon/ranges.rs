@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::limits::limit_error;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, read_kind, write_kind};
@@ -166,8 +167,8 @@ fn delete_range(keyspace: &mut Keyspace, range: KeyRange) -> Outcome {
             keyspace.reply_later(removal);
             Ok(Reply::Null)
         }
-        Removed::BoundTooLong => Err(Reply::error(format!(
-            "ERR the range is large, so its bounds must be at most {BOUND_BYTES_MAX} bytes each"
+        Removed::BoundTooLong => Err(limit_error(format!(
+"each bound of a range with more than {AT_ONCE_ROWS_MAX} keys may be at most {BOUND_BYTES_MAX} bytes"
         ))
         .into()),
         Removed::Refused => Err(Reply::error(format!(

@@ -1,15 +1,16 @@
 //! What commands on collections have in common.
 
 pub mod excluded;
+pub mod popping;
 pub mod random;
 pub mod scan;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::double;
 use super::outcome::Failure;
 use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE};
+use super::v1_texts;
 use crate::keyspace::{Allowance, Collection, Elements, Keyspace, Type, V2, View};
 
 /// The elements at a key, if there are any; an error for another type.
@@ -81,11 +82,7 @@ impl Work {
     /// An element of so many bytes is changed or answered.
     pub fn change(&mut self, bytes: usize) -> Result<(), Reply> {
         let left = self.0.reply_bytes.checked_sub(bytes as u64 + ELEMENT_BYTES);
-        self.0.reply_bytes = left.ok_or_else(|| {
-            Reply::error(
-                "ERR too much for one command, which may change or answer elements of 64 MiB; nothing was done",
-            )
-        })?;
+        self.0.reply_bytes = left.ok_or_else(|| Reply::error(v1_texts::TOO_MUCH_WORK))?;
         Ok(())
     }
 }
@@ -140,23 +137,4 @@ pub fn ranks(first: i64, last: i64, count: u64) -> Option<(u64, u64)> {
     let first = from_start(first).max(0);
     let last = from_start(last).min(count as i64 - 1);
     (first <= last).then_some((first as u64, last as u64))
-}
-
-/// How long a command waits, in ms; 0: for ever. Fractions of a millisecond count as one.
-pub fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
-    let seconds = double::parse(argument);
-    let seconds =
-        seconds.ok_or_else(|| Reply::error("ERR timeout is not a float or out of range"))?;
-    let milliseconds = (seconds * 1000.0).ceil();
-    match milliseconds {
-        ..0.0 => Err(Reply::error("ERR timeout is negative")),
-        // 2^63
-        9_223_372_036_854_775_808.0.. => Err(Reply::error("ERR timeout is out of range")),
-        _ => Ok(milliseconds as u64),
-    }
-}
-
-/// Refuses what is no timeout.
-pub fn check_timeout(argument: &Bytes) -> Result<(), Reply> {
-    timeout_ms(argument).map(drop)
 }

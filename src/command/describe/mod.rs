@@ -8,12 +8,13 @@ pub mod syntax;
 use bytes::Bytes;
 use resp::Reply;
 
+use super::outcome::help_reply;
 use super::parse::{SYNTAX, is};
 use super::spec::access::SHARD_CHANNEL;
 use super::spec::{Category, Flag, Group, KeyFlags, Kind, Spec};
 use super::{glob, table};
 
-const HELP: [&str; 17] = [
+const HELP: &[&str] = &[
     "COMMAND <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "(no subcommand)",
     "    Describe all commands.",
@@ -58,12 +59,8 @@ pub fn command(args: &[Bytes]) -> Reply {
             let flags = statuses(flags.iter().map(|flag| flag.name()));
             Reply::Array(vec![Reply::Bulk(key.clone()), flags])
         }),
-        _ => help(),
+        _ => help_reply(HELP),
     }
-}
-
-fn help() -> Reply {
-    Reply::Array(HELP.iter().map(|line| Reply::Simple((*line).into())).collect())
 }
 
 /// Whether a call is an administrator's: MONITOR does not show it.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::check_elements;
-use crate::command::limits::limit_error;
+use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, check_pair, integer, integer_argument, is};
 use crate::command::spec::access::{OVERWRITE, READ};
@@ -53,11 +53,6 @@ const VERSION_MAX_BEFORE: u16 = 12;
 
 /// The rules before cluster version 2. Those versions had no limit on elements, and their entries must replay alike.
 const RULES_BEFORE_V2: Rules = Rules { elements_max: u64::MAX, reads_new_streams: false };
-
-/// Returns RESTORE's error for a payload above this limit.
-pub(in crate::command) fn too_large_to_restore(limit: &str) -> Reply {
-    limit_error(format!("RESTORE accepts at most {limit} (write the value in parts)"))
-}
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };

@@ -6,11 +6,12 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::outcome::Outcome;
+use crate::command::outcome::{Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::LOOK;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
-use crate::keyspace::{HEADER_BYTES, ReadError, Stored, Type, View};
+use crate::command::v1_texts;
+use crate::keyspace::{HEADER_BYTES, ReadError, Stored, Type, V2, View};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[Spec {
@@ -103,7 +104,7 @@ static SUBCOMMANDS: &[Spec] = &[
     },
 ];
 
-const HELP: [&str; 11] = [
+const HELP: &[&str] = &[
     "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "ENCODING <key>",
     "    Answer how Redis would keep the value at <key> if it were set now.",
@@ -207,6 +208,6 @@ pub fn memory_usage(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(bytes as i64))
 }
 
-fn help(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(HELP.iter().map(|line| Reply::Simple((*line).into())).collect()))
+fn help(view: &View, _: &[Bytes]) -> Outcome {
+    Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::OBJECT_HELP }))
 }

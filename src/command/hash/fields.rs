@@ -8,7 +8,9 @@ use crate::command::collection::random::Wanted;
 use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, check_pair, integer, integer_argument, is, wrong_arity};
+use crate::command::parse::{
+    SYNTAX, all_arguments, check_pair, integer, integer_argument, is, wrong_arity,
+};
 use crate::command::spec::access::{ADD, CHANGE, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
@@ -352,10 +354,6 @@ fn hkeys(view: &View, args: &[Bytes]) -> Outcome {
 
 fn hvals(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Array(all(view, args, |found| Reply::Bulk(found.value))?))
-}
-
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
 }
 
 fn hdel(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {

@@ -8,13 +8,15 @@ use resp::Reply;
 
 use super::End;
 use super::push_pop::take;
-use crate::command::collection::{all_absent, check_timeout, collection, elements, timeout_ms};
-use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, WRONG_TYPE, integer, is};
-use crate::command::spec::access::{ADD, TAKE};
-use crate::command::spec::{
-    Cost, Deprecated, Flag, Group, KeySpec, More, Sharing, Spec, Waits, write_kind,
+use crate::command::collection::popping::{
+    BMPOP_KEYS, BPOP_KEYS, MPOP_KEYS, check_timeout, count_option, counted_keys, keys_and_timeout,
+    nothing_to_pop, source_and_timeout, timeout_and_keys,
 };
+use crate::command::collection::{all_absent, collection};
+use crate::command::outcome::{Failure, Outcome};
+use crate::command::parse::{SYNTAX, WRONG_TYPE};
+use crate::command::spec::access::{ADD, TAKE};
+use crate::command::spec::{Cost, Deprecated, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
 /// The rows of this file.
@@ -59,42 +61,53 @@ pub static COMMANDS: &[Spec] = &[
         arity: -4,
         kind: write_kind!(Take::parse_lmpop, take_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::counted(1, TAKE)],
+        keys: &[MPOP_KEYS],
         flags: &[],
         group: Group::List,
         since: "7.0.0",
         syntax: "numkeys key ... (LEFT | RIGHT) [COUNT count]",
         summary: "Takes elements from the first of several lists that has any.",
         complexity: "O(N log M), N: the elements answered, M: those there",
-        more: More { idle: Some(takes_nothing), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::List)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "blpop",
         arity: -3,
         kind: write_kind!(Take::parse_blpop, pop_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::range(1, -2, TAKE)],
+        keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking],
         group: Group::List,
         since: "2.0.0",
         syntax: "key ... timeout:double",
         summary: "Takes the first element of the first of several lists that has any, or waits for one.",
         complexity: "O(N log M), N: the keys, M: the elements there",
-        more: More { idle: Some(takes_nothing), waits: Some(keys_and_timeout), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
+            waits: Some(keys_and_timeout),
+            ..More::NONE
+        },
     },
     Spec {
         name: "brpop",
         arity: -3,
         kind: write_kind!(Take::parse_brpop, pop_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::range(1, -2, TAKE)],
+        keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking],
         group: Group::List,
         since: "2.0.0",
         syntax: "key ... timeout:double",
         summary: "Takes the last element of the first of several lists that has any, or waits for one.",
         complexity: "O(N log M), N: the keys, M: the elements there",
-        more: More { idle: Some(takes_nothing), waits: Some(keys_and_timeout), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
+            waits: Some(keys_and_timeout),
+            ..More::NONE
+        },
     },
     Spec {
         name: "blmove",
@@ -137,14 +150,18 @@ pub static COMMANDS: &[Spec] = &[
         arity: -5,
         kind: write_kind!(Take::parse_blmpop, take_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::counted(2, TAKE)],
+        keys: &[BMPOP_KEYS],
         flags: &[Flag::Blocking],
         group: Group::List,
         since: "7.0.0",
         syntax: "timeout:double numkeys key ... (LEFT | RIGHT) [COUNT count]",
         summary: "Does what LMPOP does, or waits for elements.",
         complexity: "O(N log M), N: the elements answered, M: those there",
-        more: More { idle: Some(takes_nothing), waits: Some(timeout_and_keys), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::List)),
+            waits: Some(timeout_and_keys),
+            ..More::NONE
+        },
     },
 ];
 
@@ -216,27 +233,6 @@ struct Take<'a> {
     count: u64,
 }
 
-/// Keys behind their number, and what follows them.
-pub(in crate::command) fn counted_keys(args: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Reply> {
-    let count = integer(&args[0]).and_then(|count| usize::try_from(count).ok());
-    let count = count.filter(|count| *count > 0);
-    let count = count.ok_or_else(|| Reply::error("ERR numkeys should be greater than 0"))?;
-    args[1..].split_at_checked(count).ok_or(SYNTAX)
-}
-
-/// COUNT and its value, if they are there.
-pub(in crate::command) fn count_option(options: &[Bytes]) -> Result<u64, Reply> {
-    match options {
-        [] => Ok(1),
-        [option, count] if is(option, "COUNT") => {
-            let count = integer(count).and_then(|count| u64::try_from(count).ok());
-            let count = count.filter(|count| *count > 0);
-            count.ok_or_else(|| Reply::error("ERR count should be greater than 0"))
-        }
-        _ => Err(SYNTAX),
-    }
-}
-
 impl<'a> Take<'a> {
     fn parse_lmpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
         Take::parse_counted(&args[1..])
@@ -296,35 +292,4 @@ fn pop_first(keyspace: &mut Keyspace, call: Take) -> Outcome {
         Reply::Array(std::iter::once(key).chain(taken).collect())
     };
     Ok(taken.map_or(Reply::NullArray, answer))
-}
-
-fn takes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    let spec = crate::command::table::find_call(args);
-    for key in spec.into_iter().flat_map(|spec| spec.keys_of(args)) {
-        // Another type counts only if no list before it has elements.
-        if elements(view, key, Type::List)?.is_some() {
-            return Ok(None);
-        }
-    }
-    Ok(Some(Reply::NullArray))
-}
-
-/// As in `BLPOP key ... timeout`.
-pub(in crate::command) fn keys_and_timeout(args: &[Bytes]) -> Option<Waits<'_>> {
-    let (timeout, keys) = args[1..].split_last()?;
-    Some(waits(keys, timeout))
-}
-
-/// As in `BLMPOP timeout numkeys key ...`.
-pub(in crate::command) fn timeout_and_keys(args: &[Bytes]) -> Option<Waits<'_>> {
-    let keys = counted_keys(&args[2..]).map_or(&[][..], |(keys, _)| keys);
-    Some(waits(keys, &args[1]))
-}
-
-fn source_and_timeout(args: &[Bytes]) -> Option<Waits<'_>> {
-    Some(waits(&args[1..2], args.last()?))
-}
-
-fn waits<'a>(keys: &'a [Bytes], timeout: &'a Bytes) -> Waits<'a> {
-    Waits { keys, timeout, timeout_ms, sharing: Sharing::Queue }
 }

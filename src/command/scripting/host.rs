@@ -7,16 +7,15 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::trace;
-use crate::command::apply::{HALF_DONE, NOT_COUNTED};
 use crate::command::connection::Connection;
 use crate::command::limits::{in_version_1, is_limit_error};
-use crate::command::outcome::{Failure, Read, run_read};
+use crate::command::outcome::{Failure, HALF_DONE, NOT_COUNTED, Read, run_read};
 use crate::command::parse::{
     NOT_AN_INTEGER, SYNTAX, check_command, command_bytes, integer, parse_db, shown, wrong_arity,
 };
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
-use crate::command::table;
+use crate::command::{table, v1_texts};
 use crate::keyspace::{Allowance, CLUSTER_VERSION, Keyspace, LogClock, ScriptLimits, V1, V2, View};
 use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise, plants};
@@ -265,7 +264,8 @@ impl Host for FromLog<'_, '_> {
             self.unpaid += self.keyspace.deletions() * DELETED_ROW_COST;
         }
         if matches!(reply, Reply::Error(_)) && self.keyspace.changes() != changes {
-            self.failure = Some(Reply::error(HALF_DONE).into());
+            let text = if self.keyspace.is_at_least(V2) { HALF_DONE } else { v1_texts::HALF_DONE };
+            self.failure = Some(Reply::error(text).into());
             return Err(Stopped);
         }
         if spec.is_write() || spec.publishes() {

@@ -16,11 +16,12 @@ use resp::Reply;
 pub use self::eval::check;
 use self::eval::{Call, eval, eval_ro, evalsha, evalsha_ro, named_writes_nothing, writes_nothing};
 use super::connection::Connection;
-use super::outcome::Outcome;
+use super::outcome::{Outcome, help_reply};
 use super::parse::{SYNTAX, is};
 use super::spec::access::{CHANGE, READ};
 use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind};
-use crate::keyspace::{Keyspace, View};
+use super::v1_texts;
+use crate::keyspace::{Keyspace, V2, View};
 use crate::lua;
 
 /// A call of a script or a function.
@@ -227,8 +228,8 @@ const HELP: &[&str] = &[
     "    Print this help.",
 ];
 
-fn script_help(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(HELP.iter().map(|line| Reply::Simple((*line).into())).collect()))
+fn script_help(view: &View, _: &[Bytes]) -> Outcome {
+    Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::SCRIPT_HELP }))
 }
 
 fn script_text(args: &[Bytes]) -> Result<&Bytes, Reply> {

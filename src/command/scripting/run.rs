@@ -6,7 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::host::{FromLog, OnView, STEP_COST, Why};
-use crate::command::apply::ENTRY_STEPS_MAX;
+use crate::command::limits::ENTRY_STEPS_MAX;
 use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Allowance, Budget, Exceeded, Keyspace, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};

@@ -75,7 +75,10 @@ fn change(args: &[Bytes]) -> Result<Change, Reply> {
     let (name, parse) = args[2..].iter().step_by(2).find_map(find).expect("the row was chosen so");
     let changed = match &args[2..] {
         [_, value] => parse(value),
-        _ => Err("it holds for all nodes: set it by itself".to_owned()),
+        _ => {
+            Err("this setting applies to the whole cluster and must be set in a command of its own"
+                .to_owned())
+        }
     };
     changed.map_err(|reason| {
         let text = "ERR CONFIG SET failed (possibly related to argument";

@@ -9,7 +9,7 @@ use super::RANDOM_ORDER;
 use crate::command::collection::excluded::Excluded;
 use crate::command::collection::{elements, source_view};
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, integer, is};
+use crate::command::parse::{SYNTAX, all_arguments, integer, is};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Elements, Keyspace, Type, View};
@@ -195,10 +195,6 @@ fn sunion(view: &View, args: &[Bytes]) -> Outcome {
 
 fn sdiff(view: &View, args: &[Bytes]) -> Outcome {
     answer(view, args, difference)
-}
-
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
 }
 
 fn store(

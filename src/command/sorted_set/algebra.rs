@@ -12,7 +12,7 @@ use crate::command::collection::excluded::Excluded;
 use crate::command::collection::source_view;
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, WRONG_TYPE, integer_argument, is};
+use crate::command::parse::{SYNTAX, WRONG_TYPE, all_arguments, integer_argument, is};
 use crate::command::set::algebra::limit_of;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
@@ -364,10 +364,6 @@ fn zunion(view: &View, args: &[Bytes]) -> Outcome {
 
 fn zdiff(view: &View, args: &[Bytes]) -> Outcome {
     read(view, args, Operation::Difference)
-}
-
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
 }
 
 fn write(

@@ -9,7 +9,7 @@ use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, is};
+use crate::command::parse::{SYNTAX, all_arguments, is};
 use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Random, ReadError, Type, View, score_of};
@@ -263,10 +263,6 @@ pub(in crate::command) fn zadd(keyspace: &mut Keyspace, call: Add) -> Outcome {
         (false, true) => Reply::Integer(added + changed),
         (false, false) => Reply::Integer(added),
     })
-}
-
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
 }
 
 fn zrem(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {

@@ -8,15 +8,15 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::answer;
-use crate::command::collection::{Popped, all_absent, check_timeout, collection, elements};
-use crate::command::list::multi_key::{
-    count_option, counted_keys, keys_and_timeout, timeout_and_keys,
+use crate::command::collection::popping::{
+    BMPOP_KEYS, BPOP_KEYS, MPOP_KEYS, check_timeout, count_option, counted_keys, keys_and_timeout,
+    nothing_to_pop, timeout_and_keys,
 };
+use crate::command::collection::{Popped, all_absent, collection};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::TAKE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::command::table;
 use crate::keyspace::{Collection, Keyspace, Type, View};
 
 /// The rows of this file.
@@ -54,56 +54,71 @@ pub static COMMANDS: &[Spec] = &[
         arity: -4,
         kind: write_kind!(Take::parse_zmpop, take_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::counted(1, TAKE)],
+        keys: &[MPOP_KEYS],
         flags: &[],
         group: Group::SortedSet,
         since: "7.0.0",
         syntax: "numkeys key ... (MIN | MAX) [COUNT count]",
         summary: "Takes members from the first of several sorted sets that has any.",
         complexity: "O(N log M), N: the members answered, M: those there",
-        more: More { idle: Some(takes_nothing), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::SortedSet)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "bzpopmin",
         arity: -3,
         kind: write_kind!(Take::parse_bzpopmin, pop_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::range(1, -2, TAKE)],
+        keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking, Flag::Fast],
         group: Group::SortedSet,
         since: "5.0.0",
         syntax: "key ... timeout:double",
         summary: "Does what ZPOPMIN does on the first key that has members, or waits for one.",
         complexity: "O(N log M), N: the keys, M: the members there",
-        more: More { idle: Some(takes_nothing), waits: Some(keys_and_timeout), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
+            waits: Some(keys_and_timeout),
+            ..More::NONE
+        },
     },
     Spec {
         name: "bzpopmax",
         arity: -3,
         kind: write_kind!(Take::parse_bzpopmax, pop_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::range(1, -2, TAKE)],
+        keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking, Flag::Fast],
         group: Group::SortedSet,
         since: "5.0.0",
         syntax: "key ... timeout:double",
         summary: "Does what ZPOPMAX does on the first key that has members, or waits for one.",
         complexity: "O(N log M), N: the keys, M: the members there",
-        more: More { idle: Some(takes_nothing), waits: Some(keys_and_timeout), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
+            waits: Some(keys_and_timeout),
+            ..More::NONE
+        },
     },
     Spec {
         name: "bzmpop",
         arity: -5,
         kind: write_kind!(Take::parse_bzmpop, take_first),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::counted(2, TAKE)],
+        keys: &[BMPOP_KEYS],
         flags: &[Flag::Blocking],
         group: Group::SortedSet,
         since: "7.0.0",
         syntax: "timeout:double numkeys key ... (MIN | MAX) [COUNT count]",
         summary: "Does what ZMPOP does, or waits for members.",
         complexity: "O(N log M), N: the members answered, M: those there",
-        more: More { idle: Some(takes_nothing), waits: Some(timeout_and_keys), ..More::NONE },
+        more: More {
+            idle: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::SortedSet)),
+            waits: Some(timeout_and_keys),
+            ..More::NONE
+        },
     },
 ];
 
@@ -264,13 +279,4 @@ fn pop_first(keyspace: &mut Keyspace, call: Take) -> Outcome {
     let Some((key, taken)) = take_members(keyspace, &call)? else { return Ok(Reply::NullArray) };
     let parts = |(member, score)| [Reply::Bulk(member), Reply::Double(score)];
     Ok(Reply::Array(std::iter::once(key).chain(taken.into_iter().flat_map(parts)).collect()))
-}
-
-fn takes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    for key in table::find_call(args).into_iter().flat_map(|spec| spec.keys_of(args)) {
-        if elements(view, key, Type::SortedSet)?.is_some() {
-            return Ok(None);
-        }
-    }
-    Ok(Some(Reply::NullArray))
 }

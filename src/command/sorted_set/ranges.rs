@@ -167,7 +167,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zrangestore",
         arity: -5,
-        kind: write_kind!(all_arguments, zrangestore),
+        kind: write_kind!(parse_zrangestore, zrangestore),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::at(2, READ)],
         flags: &[Flag::DenyOom],
@@ -451,7 +451,7 @@ fn zlexcount(view: &View, args: &[Bytes]) -> Outcome {
     count(view, args, By::Lex)
 }
 
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
+fn parse_zrangestore(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     let query = Query::parse(&args[3..], None, None)?;
     if query.with_scores { Err(SYNTAX) } else { Ok(args) }
 }

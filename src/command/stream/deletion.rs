@@ -6,11 +6,12 @@ use resp::Reply;
 use super::references::References;
 use super::{id_argument, stream};
 use crate::command::collection::Work;
+use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, integer, is};
+use crate::command::parse::{SYNTAX, all_arguments, integer, is};
 use crate::command::spec::access::{DROP, EDIT};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::keyspace::{Collection, Keyspace, ReadStream, Readers, StreamId, StreamState};
+use crate::keyspace::{Collection, Keyspace, ReadStream, Readers, StreamId, StreamState, V2};
 
 /// The rows of this file.
 pub static COMMANDS: &[Spec] = &[
@@ -57,10 +58,6 @@ pub static COMMANDS: &[Spec] = &[
         more: More::NONE,
     },
 ];
-
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
-}
 
 fn delete(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let Some(mut stream) = stream(keyspace, &args[1])? else { return Ok(Reply::Integer(0)) };
@@ -165,6 +162,8 @@ fn acknowledge_and_delete(keyspace: &mut Keyspace, (group, call): (&Bytes, Delet
     Ok(Reply::Array(replies))
 }
 
+const TOO_MANY_CHECKS: &str = "the number of ids times the number of consumer groups with pending entries may be at most 1048576";
+
 /// One command that deletes entries of a stream.
 struct Deleting<'k, 'a> {
     stream: Collection<'k, 'a>,
@@ -187,7 +186,10 @@ impl<'k, 'a> Deleting<'k, 'a> {
 
     fn delete(&mut self, id: StreamId) -> Result<Reply, Failure> {
         for _ in 0..self.readers.busy() {
-            self.work.change(0)?;
+            self.work.change(0).map_err(|error| match self.stream.is_at_least(V2) {
+                true => limit_error(TOO_MANY_CHECKS),
+                false => error,
+            })?;
         }
         match self.references {
             References::Keep => {}

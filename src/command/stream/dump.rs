@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::{Work, check_elements};
-use crate::command::generic::dump::too_large_to_restore;
+use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::Failure;
 use crate::keyspace::{
     COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Pending, ReadError, ReadStream,

@@ -8,10 +8,11 @@ use super::{
     wrong_options,
 };
 use crate::command::collection::{Work, check_elements, collection, elements};
-use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, integer_argument, is};
+use crate::command::outcome::{Failure, Outcome, help_reply};
+use crate::command::parse::{SYNTAX, all_arguments, integer_argument, is};
 use crate::command::spec::access::{CHANGE_UNSEEN, DROP, INSERT, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::command::v1_texts;
 use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
     StreamState, Type, V2, View,
@@ -150,7 +151,7 @@ static SUBCOMMANDS: &[Spec] = &[
     },
 ];
 
-const HELP: [&str; 15] = [
+const HELP: &[&str] = &[
     "XGROUP <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "CREATE <key> <groupname> <id|$> [option]",
     "    Make a group that reads what comes after <id>. Options are:",
@@ -168,12 +169,8 @@ const HELP: [&str; 15] = [
     "    Print this help.",
 ];
 
-fn help(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(HELP.iter().map(|line| Reply::Simple((*line).into())).collect()))
-}
-
-fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
+fn help(view: &View, _: &[Bytes]) -> Outcome {
+    Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::XGROUP_HELP }))
 }
 
 struct SetGroup<'a> {

@@ -6,12 +6,13 @@ use resp::Reply;
 use super::groups::no_such_group;
 use super::{bytes_of, entry_reply, id_reply, now_ms_of, wrong_options};
 use crate::command::collection::elements;
-use crate::command::outcome::{Failure, Outcome};
+use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{integer_argument, is};
 use crate::command::spec::access::LOOK;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
+use crate::command::v1_texts;
 use crate::keyspace::{
-    Elements, Pending, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
+    Elements, Pending, ReadStream, StreamGroup, StreamId, StreamState, Type, V2, View,
 };
 
 /// The rows of this file.
@@ -91,7 +92,7 @@ static SUBCOMMANDS: &[Spec] = &[
     },
 ];
 
-const HELP: [&str; 9] = [
+const HELP: &[&str] = &[
     "XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "CONSUMERS <key> <groupname>",
     "    List the consumers of a group.",
@@ -103,8 +104,8 @@ const HELP: [&str; 9] = [
     "    Print this help.",
 ];
 
-fn help(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(HELP.iter().map(|line| Reply::Simple((*line).into())).collect()))
+fn help(view: &View, _: &[Bytes]) -> Outcome {
+    Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::XINFO_HELP }))
 }
 
 /// Redis keeps so many entries in one piece.

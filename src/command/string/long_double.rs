@@ -80,11 +80,6 @@ impl LongDouble {
         }
     }
 
-    /// Whether it is a number with digits.
-    pub fn is_finite(&self) -> bool {
-        self.magnitude != Magnitude::Infinite
-    }
-
     /// The sum; `None`: it is not finite.
     pub fn add(&self, other: &LongDouble) -> Option<LongDouble> {
         let (Magnitude::Finite(a, a_exponent), Magnitude::Finite(b, b_exponent)) =

@@ -15,13 +15,14 @@ use self::change::{
 };
 use crate::command::connection::Connection;
 use crate::command::glob;
-use crate::command::outcome::Outcome;
+use crate::command::outcome::{Outcome, help_reply};
 use crate::command::parse::{is, shown};
 use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind,
 };
-use crate::keyspace::{Function, View};
+use crate::command::v1_texts;
+use crate::keyspace::{Function, V2, View};
 use crate::rdb;
 
 /// The rows of this file.
@@ -229,8 +230,8 @@ const HELP: &[&str] = &[
 const FLAGS: [&str; 5] =
     ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
-fn help(_: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(HELP.iter().map(|line| Reply::Simple((*line).into())).collect()))
+fn help(view: &View, _: &[Bytes]) -> Outcome {
+    Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::FUNCTION_HELP }))
 }
 
 fn list(view: &View, args: &[Bytes]) -> Outcome {

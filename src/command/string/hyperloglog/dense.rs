@@ -1,6 +1,6 @@
 //! Registers of six bits each: four in three bytes, the first in the lowest bits.
 
-use super::sketch::{HEADER_BYTES, REGISTERS, Registers};
+use super::registers::{HEADER_BYTES, REGISTERS, Registers};
 
 /// Bytes of every dense value.
 pub const BYTES: usize = HEADER_BYTES + REGISTERS / 4 * 3;

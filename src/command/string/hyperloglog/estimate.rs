@@ -3,7 +3,7 @@
 //! Counts are those of Redis to the last digit: the same steps in the same order, of nothing but
 //! what IEEE 754 rounds in one way.
 
-use super::sketch::{REGISTERS, Registers};
+use super::registers::{REGISTERS, Registers};
 
 /// Lower bits of a hash, which choose the register.
 const INDEX_BITS: u32 = REGISTERS.trailing_zeros();

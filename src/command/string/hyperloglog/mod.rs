@@ -5,6 +5,7 @@
 
 mod dense;
 mod estimate;
+mod registers;
 mod sketch;
 mod sparse;
 #[cfg(test)]
@@ -14,10 +15,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use self::estimate::{count, locate};
-use self::sketch::{REGISTERS, Sketch, zeros};
+use self::registers::{REGISTERS, zeros};
+use self::sketch::Sketch;
 use super::values::string_of;
 use crate::command::outcome::Outcome;
-use crate::command::parse::{check_pair, is, shown};
+use crate::command::parse::{all_arguments, check_pair, is, shown};
 use crate::command::spec::KeyFlag::{Access, Insert, ReadWrite};
 use crate::command::spec::access::{ADD, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
@@ -71,7 +73,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pfdebug",
         arity: 3,
-        kind: write_kind!(all, pfdebug),
+        kind: write_kind!(all_arguments, pfdebug),
         cost: Cost { asked: bytes_of_pfdebug, ..Cost::VALUE },
         keys: &[KeySpec::at(2, &[ReadWrite, Access])],
         flags: &[Flag::DenyOom, Flag::Admin],
@@ -119,10 +121,6 @@ fn put(
     keyspace.put_string(key, sketch.bytes(), deadline_ms, header)?;
     keyspace.notify(EventClass::String, "pfadd", key);
     Ok(())
-}
-
-fn all(args: &[Bytes]) -> Result<&[Bytes], Reply> {
-    Ok(args)
 }
 
 /// The key that is changed, and the arguments behind it.

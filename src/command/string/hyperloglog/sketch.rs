@@ -6,39 +6,14 @@
 //! registers: see `dense` and `sparse`
 //! ```
 
-use resp::Reply;
-
+use super::registers::{Damaged, HEADER_BYTES, Registers, zeros};
 use super::{dense, sparse};
-use crate::command::outcome::Failure;
-
-/// How many registers there are: so many sets that elements are spread over.
-pub const REGISTERS: usize = 1 << 14;
-/// Bytes before the registers.
-pub const HEADER_BYTES: usize = 16;
-
-/// The highest rank of all elements that belong to each register; 0: there was none.
-pub type Registers = [u8; REGISTERS];
-
-/// Sparse registers that are not as many as there must be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Damaged;
-
-impl From<Damaged> for Failure {
-    fn from(_: Damaged) -> Failure {
-        Reply::error("INVALIDOBJ Corrupted HLL object detected").into()
-    }
-}
 
 const MAGIC: &[u8] = b"HYLL";
 const ENCODING: usize = 4;
 const DENSE: u8 = 0;
 const SPARSE: u8 = 1;
 const COUNT: std::ops::Range<usize> = 8..16;
-
-/// No registers but zeros.
-pub fn zeros() -> Box<Registers> {
-    Box::new([0; REGISTERS])
-}
 
 /// A value with a valid header; the length of a dense one is right, too.
 pub struct Sketch(Vec<u8>);

@@ -9,7 +9,7 @@
 //! The same registers can be written as different runs. So that the bytes are those of Redis, runs
 //! are split and joined just as there.
 
-use super::sketch::{Damaged, HEADER_BYTES, REGISTERS, Registers};
+use super::registers::{Damaged, HEADER_BYTES, REGISTERS, Registers};
 
 /// A value that would be longer becomes dense: Redis' default for `hll-sparse-max-bytes`.
 const BYTES_MAX: usize = 3000;

@@ -1,6 +1,6 @@
 use proptest::prelude::*;
 
-use super::sketch::{Damaged, Registers};
+use super::registers::{Damaged, Registers};
 use super::*;
 
 fn with_elements(count: u32) -> Sketch {
