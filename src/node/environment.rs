@@ -5,111 +5,14 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use resp::Reply;
-
-pub use super::deferred::Remainder;
-use super::handover::HandOverOrder;
-use super::head_plan::HeadSize;
-use super::keepers::Keepers;
 use super::message::{HeadChunk, HeadName, NodeMessage};
-use super::refusal::Refusal;
+use super::snapshot::{HeadInfo, HeadSize};
 use super::status::Status;
-use crate::command::apply::CountedLater;
-use crate::command::scripting::LuaCall;
-use crate::keyspace::{Changed, Filled, Identity, Published, Skipped};
+use super::submission::{Submission, Waiter};
+use crate::keyspace::{Identity, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
-/// What a submission is answered that was applied.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Answers {
-    /// One for each item.
-    pub replies: Vec<Reply>,
-    /// What some of them lack yet, by the place in the submission.
-    pub counted_later: Vec<CountedLater>,
-    /// The time of day at which the entry ran, in ms since the epoch.
-    pub time_ms: u64,
-}
-
-/// What became of a submission: its answers, or why there are none.
-pub type Outcome = Result<Answers, Refusal>;
-
-/// What sessions wait for, beside the outcomes of their submissions.
-pub enum News {
-    /// A log has more on its disk: this node's, or a follower's.
-    Synced,
-    /// A head was written here, or could not be.
-    HeadEnded,
-    /// A removal has ended, and its count is known.
-    RemovalEnded,
-    /// Lists and sorted sets have more elements than before. The clients of that entry are answered by the call, once
-    /// those who waited have theirs.
-    Filled(Vec<Filled>, Then),
-    /// Databases have changed places, or a head has replaced them.
-    Swapped,
-    /// An entry has these for subscribers, in order; messages only if it was proposed here.
-    Published(Vec<Published>),
-    /// These keys have changed. Whoever changed them is answered after the call. Whose the entry's items are.
-    Changed(Changed, Keepers),
-    /// This script of the log begins, or the one that ran has ended.
-    Script(Option<LuaCall>),
-}
-
-/// To be called once.
-pub type Then = Box<dyn FnOnce() + Send>;
-
-/// Told at once to who waits. Must not wait.
-pub type OnNews = Arc<dyn Fn(News) + Send + Sync>;
-
-/// Called exactly once.
-pub type Respond = Box<dyn FnOnce(Outcome) + Send>;
-
-/// Encoded items (see `command::batch`) that one client wants in the log, in this order.
-pub struct Submission {
-    /// The items, one after the other.
-    pub items: Bytes,
-    /// How many.
-    pub count: u32,
-    /// What their results may come to, in bytes, see `command::size_estimate`.
-    pub charge: usize,
-    /// When the request was read whole, by the boot clock.
-    pub read_at_us: u64,
-    /// Present if these items are a piece of a submission that was deferred.
-    pub remainder: Option<Box<Remainder>>,
-    /// Who keeps values of their own.
-    pub keepers: Keepers,
-    /// Takes the outcome.
-    pub respond: Respond,
-}
-
-impl std::fmt::Debug for Submission {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Submission({} items, {} bytes)", self.count, self.items.len())
-    }
-}
-
-/// Who waits for a part of an entry's replies.
-pub struct Waiter {
-    /// How many of the replies.
-    pub count: u32,
-    /// See [`Submission::remainder`].
-    pub remainder: Option<Box<Remainder>>,
-    /// The encoded items, in case some of them are deferred.
-    pub items: Bytes,
-    /// Who of them keep values of their own.
-    pub keepers: Keepers,
-    /// `None`: it has been answered already, or nobody asked.
-    pub respond: Option<Respond>,
-}
-
-impl Waiter {
-    /// Answers, unless that has happened.
-    pub fn answer(&mut self, outcome: Outcome) {
-        if let Some(respond) = self.respond.take() {
-            respond(outcome);
-        }
-    }
-}
+pub use super::submission::Respond;
 
 /// Entries to apply, in order, each with those who wait for its replies.
 pub struct ApplyJob {
@@ -208,7 +111,7 @@ pub enum Input {
         size_bytes: u64,
     },
     /// The store holds that head now; `None`: it was damaged or not needed.
-    HeadInstalled(Option<InstalledHead>),
+    HeadInstalled(Option<HeadInfo>),
     /// The log starts after this index now.
     Collapsed(Index),
     /// Disk space is short, or is not any more.
@@ -232,21 +135,6 @@ pub enum Input {
     WriteHead,
     /// Raise the cluster version to this one now, if this node leads and all members support it.
     RaiseVersion(u16),
-}
-
-/// What a head says that the protocol must know.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InstalledHead {
-    /// Which head.
-    pub name: HeadName,
-    /// The last entry in it.
-    pub position: Position,
-    /// The lives of the seats then.
-    pub members: Vec<Incarnation>,
-    /// The log's clock then.
-    pub stamp_ms: u64,
-    /// How large it is.
-    pub size: HeadSize,
 }
 
 /// How far the store is.
@@ -313,4 +201,15 @@ pub trait Environment {
     fn wall_ms(&self) -> u64;
     /// Whether the machine seems to have stood still, and its clocks with it, since this was last asked.
     fn stood_still(&mut self) -> bool;
+}
+
+/// What a master shall do.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HandOverOrder {
+    /// The successor; `None`: whoever has the most.
+    pub target: Option<NodeId>,
+    /// Hand over when the time is up even so: the successor then fetches what it lacks.
+    pub force: bool,
+    /// How long to wait for the successor; `None`: until it has caught up.
+    pub timeout_us: Option<u64>,
 }

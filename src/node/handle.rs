@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 
-use super::applier::AppliedCounts;
-use super::environment::{Input, Submission};
-use super::handover::HandOverOrder;
+use super::apply::AppliedCounts;
+use super::clock::StampFloor;
+use super::environment::{HandOverOrder, Input};
 use super::inbox::Inbox;
 use super::refusal::Refusal;
-use super::stamp::StampFloor;
 use super::status::Status;
+use super::submission::Submission;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
 

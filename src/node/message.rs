@@ -86,6 +86,13 @@ pub struct HeadName {
     pub hash: [u8; 32],
 }
 
+impl HeadName {
+    /// The first eight bytes of the hash, in hexadecimal.
+    pub fn short_hash(&self) -> String {
+        self.hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+}
+
 /// A part of a head file. The files of one head may differ between nodes in blocks and footer, so
 /// a transfer that changes its source starts over unless the sizes agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

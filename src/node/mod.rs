@@ -1,59 +1,60 @@
-//! The driver: where the protocol, the transaction log, the store and the peers meet.
+//! One node of the cluster: connects Paxos, the transaction log, the store and the peers.
+//!
+//! The [`Driver`] is a synchronous state machine. It consumes [`Input`]s and hands all work that may
+//! block to an [`Environment`], which is either the threads of [`runtime`] or the simulator. The
+//! server reaches a running node through a [`Handle`].
+//!
+//! | Module | Job |
+//! |---|---|
+//! | [`startup`] | Opens the log, the snapshots and the store, and makes them consistent. |
+//! | `driver` | Proposes writes, dispatches chosen entries, catches up and hands over. |
+//! | [`apply`] | Applies chosen entries to the store and replies to clients. |
+//! | [`snapshot`] | Writes, schedules, serves and fetches snapshots. |
+//! | [`clock`] | Provides the boot clock, the wall clock and the log clock. |
+//! | [`runtime`] | Runs the threads of a real node. |
+//! | [`disaster_recovery`] | Starts a new cluster from one survivor (`arakoon recover`). |
+//!
+//! The files beside them hold the types that these modules and the server exchange.
 
-pub mod applier;
-mod applying;
-mod catch_up;
-mod chores;
+pub mod apply;
 pub mod clock;
-mod clock_entries;
-mod deferred;
-pub mod disaster;
-mod disk_watch;
-mod drain;
+pub mod disaster_recovery;
 mod driver;
-mod early_stop;
-mod engine_watch;
 pub mod environment;
+mod event;
 mod handle;
-mod handover;
-mod head_fetch;
-mod head_plan;
-mod head_requests;
-pub mod heads;
-#[cfg(test)]
-mod heads_tests;
 mod inbox;
-mod keepers;
-mod mailbox;
+mod members_row;
 mod message;
 pub mod panics;
-mod peer_outbox;
-mod proposals;
-pub mod recovery;
 mod refusal;
 pub mod runtime;
-mod saving;
-mod stamp;
-pub mod standstill;
+pub mod snapshot;
+pub mod startup;
 mod status;
+mod submission;
+mod tracking;
 mod version_gate;
-mod wall_clocks;
-mod world;
 
-pub use applier::{Applier, Frozen};
-pub use driver::{Driver, Start};
-pub use early_stop::EarlyStop;
-pub use environment::{Answers, Environment, Input, News, Outcome, Submission, Then};
+pub use apply::Applier;
+pub use clock::{StampClock, StampFloor};
+pub use driver::{Driver, Start, answer_within_us};
+pub use environment::{Environment, HandOverOrder, Input};
+pub use event::{News, OnNews, Then};
 pub use handle::Handle;
-pub use handover::{HandOverOrder, HandOverState};
-pub use head_plan::HeadSize;
 pub use inbox::Inbox;
-pub use keepers::{Keeper, Keepers};
 pub use message::{HeadChunk, HeadName, NodeMessage};
-pub use peer_outbox::PeerOutbox;
-pub use proposals::answer_within_us;
 pub use refusal::Refusal;
-pub use runtime::{Ended, Node, Outbox, Surroundings};
-pub use stamp::{StampClock, StampFloor};
-pub use status::{CatchUp, Role, Status};
+pub use runtime::{Ended, Node, Outbox, PeerOutbox, Surroundings};
+pub use snapshot::{Frozen, HeadSize};
+pub use startup::EarlyStop;
+pub use status::{CatchUp, HandOverState, Role, Status};
+pub use submission::{Answers, Outcome, Remainder, Respond, Submission};
+pub use tracking::{Keeper, Keepers};
 pub use version_gate::{MemberVersions, VersionSettings};
+
+// The former paths of these modules.
+pub use {
+    apply as applier, clock as standstill, disaster_recovery as disaster, snapshot as heads,
+    startup as recovery,
+};

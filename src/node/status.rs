@@ -1,9 +1,8 @@
 //! What a node knows of itself and shows: to sessions, `INFO`, `ROLE` and `arakoon status`.
 
-use super::handover::HandOverState;
+use super::clock::StampFloor;
 use super::message::HeadName;
 use super::refusal::Refusal;
-use super::stamp::StampFloor;
 use super::version_gate::MemberVersions;
 use crate::keyspace::Identity;
 use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
@@ -32,6 +31,29 @@ impl Role {
             Role::Replica => "replica",
             Role::Learner => "learner",
             Role::Joining => "joining",
+        }
+    }
+}
+
+/// How far a handover is, in Redis' words.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum HandOverState {
+    /// None was asked for.
+    #[default]
+    None,
+    /// The successor catches up while clients are served.
+    Waiting,
+    /// Updates are held back.
+    Holding,
+}
+
+impl HandOverState {
+    /// As INFO prints it.
+    pub fn name(self) -> &'static str {
+        match self {
+            HandOverState::None => "no-failover",
+            HandOverState::Waiting => "waiting-for-sync",
+            HandOverState::Holding => "failover-in-progress",
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use bytes::BytesMut;
 
-use super::super::environment::Environment;
 use super::Driver;
 use crate::command::batch;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
+use crate::node::environment::Environment;
 use crate::paxos::Value;
 use crate::planted::{Bug, plants};
 use crate::transaction_log::CLUSTER_VERSION_MAX;

@@ -1,0 +1,165 @@
+//! Proposes again the commands that did not fit in their entry's budget (see `command/apply/mod.rs`).
+//!
+//! The deferred items are always the end of a submission, and a connection has one submission at a time, so its
+//! commands stay in order. The client gets all replies together, once the last item has an outcome.
+//!
+//! The rest is proposed in pieces, each at most twice as long as what the previous entry applied. The log therefore
+//! grows linearly, even if every item uses up an entry.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use resp::Reply;
+
+use crate::command::apply::CountedLater;
+use crate::command::batch::Items;
+use crate::command::limits::limit_error;
+use crate::node::refusal::Refusal;
+use crate::node::submission::{Answers, Outcome, Remainder, Respond, Submission, Waiter};
+use crate::planted::{Bug, plants};
+
+/// The replies of one submission that may wait for its rest. They cannot leave one by one, so a short pipeline of
+/// commands with large replies would otherwise take any amount of memory.
+const HELD_BYTES_MAX: usize = 512 << 20;
+
+/// Returns the next piece of an unfinished submission after the items that `done` answers, or `None` if the client has
+/// its answer. The driver sets the piece's time.
+pub(super) fn next_piece(waiter: Waiter, done: Answers) -> Option<Submission> {
+    let Waiter { count, items, keepers, remainder, respond } = waiter;
+    let (mut rest, mut respond) = match remainder {
+        Some(rest) => (rest, respond?),
+        None => {
+            let answers = Arc::<Mutex<Answers>>::default();
+            let respond = collecting(answers.clone(), count as usize, respond?);
+            (Box::new(Remainder { items, count, keepers, answers, held_bytes: 0 }), respond)
+        }
+    };
+    let applied = done.replies.len() as u32;
+    rest.items = after(&rest.items, rest.count, applied);
+    rest.count -= applied;
+    rest.keepers = rest.keepers.slice(applied..u32::MAX);
+    rest.held_bytes += done.replies.iter().map(Reply::memory_bytes).sum::<usize>();
+    append(&mut rest.answers.lock(), done);
+    if rest.held_bytes > HELD_BYTES_MAX {
+        let cause =
+            "the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)";
+        let replies = vec![limit_error(cause); rest.count as usize];
+        respond(Ok(Answers { replies, ..Answers::default() }));
+        return None;
+    }
+    if plants(Bug::DeferredAndRefused) {
+        std::mem::replace(&mut respond, Box::new(drop))(Err(Refusal::TryAgain("deferred")));
+    }
+    // If other clients used up the entry, that says nothing about this submission's items.
+    let count = if applied == 0 { count } else { rest.count.min(2 * applied) };
+    let length = rest.items.len() - after(&rest.items, rest.count, count).len();
+    let (items, keepers) = (rest.items.slice(..length), rest.keepers.slice(0..count));
+    Some(Submission {
+        items,
+        count,
+        charge: 0,
+        read_at_us: 0,
+        remainder: Some(rest),
+        keepers,
+        respond,
+    })
+}
+
+fn after(items: &Bytes, count: u32, skipped: u32) -> Bytes {
+    Items::new(items.clone(), count).skip(skipped).expect("a session encoded these items")
+}
+
+fn append(answers: &mut Answers, more: Answers) {
+    let before = answers.replies.len();
+    let moved = |later: CountedLater| CountedLater { item: later.item + before, ..later };
+    answers.counted_later.extend(more.counted_later.into_iter().map(moved));
+    answers.replies.extend(more.replies);
+    answers.time_ms = answers.time_ms.max(more.time_ms);
+}
+
+/// Returns a callback that completes `answers` to `count` replies with the last outcome, and passes them on.
+fn collecting(answers: Arc<Mutex<Answers>>, count: usize, respond: Respond) -> Respond {
+    Box::new(move |last: Outcome| {
+        let mut answers = std::mem::take(&mut *answers.lock());
+        match last {
+            Ok(last) => append(&mut answers, last),
+            Err(refusal) if answers.replies.is_empty() => return respond(Err(refusal)),
+            Err(refusal) => answers.replies.resize(count, error_of(&refusal)),
+        }
+        respond(Ok(answers));
+    })
+}
+
+fn error_of(refusal: &Refusal) -> Reply {
+    Reply::error(match refusal {
+        Refusal::Uncertain => {
+            "UNCERTAIN outcome unknown: leadership was lost before the write was committed"
+        }
+        _ => "TRYAGAIN the master stopped accepting writes in the middle of this pipeline",
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::{Receiver, channel};
+
+    use bytes::BytesMut;
+
+    use super::*;
+    use crate::command::batch::encode_command;
+    use crate::node::Keepers;
+
+    /// Returns a waiter for the commands `0`, `1` and so on.
+    fn waiter(count: u32) -> (Waiter, Receiver<Outcome>) {
+        let (mut items, (sender, outcome)) = (BytesMut::new(), channel());
+        (0..count).for_each(|number| encode_command(&mut items, 0, &[number.to_string().into()]));
+        let respond: Respond = Box::new(move |it| sender.send(it).expect("the test listens"));
+        let (items, keepers) = (items.freeze(), Keepers::default());
+        (Waiter { count, items, keepers, remainder: None, respond: Some(respond) }, outcome)
+    }
+
+    fn proposed(piece: Submission) -> Waiter {
+        let Submission { count, items, keepers, remainder, respond, .. } = piece;
+        Waiter { count, items, keepers, remainder, respond: Some(respond) }
+    }
+
+    /// Applies the waiter's first item, which replies with its own encoding.
+    fn first_reply(waiter: &Waiter) -> Answers {
+        let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
+        Answers { replies: vec![Reply::Bulk(waiter.items.slice(..length))], ..Answers::default() }
+    }
+
+    #[test]
+    fn items_that_each_fill_an_entry_are_proposed_in_order_and_a_linear_number_of_times() {
+        let (mut waiter, outcome) = waiter(16_000);
+        let (all, mut proposed_items) = (waiter.items.clone(), 0);
+        while !waiter.is_finished_by(1) {
+            proposed_items += waiter.count;
+            let done = first_reply(&waiter);
+            waiter = proposed(next_piece(waiter, done).expect("items are left"));
+        }
+        waiter.answer(Ok(first_reply(&waiter)));
+        assert!(proposed_items <= 3 * 16_000, "{proposed_items}");
+        let replies = outcome.recv().expect("it is answered").expect("it is applied").replies;
+        let bytes = |reply| if let Reply::Bulk(bytes) = reply { bytes } else { Bytes::new() };
+        assert_eq!(replies.into_iter().flat_map(bytes).collect::<Vec<u8>>(), all);
+    }
+
+    #[test]
+    fn a_refusal_of_the_rest_keeps_the_replies_before_it_and_says_what_is_known() {
+        let moved = Refusal::Moved { address: "host:1".to_owned() };
+        for (refusal, code) in [(Refusal::Uncertain, "UNCERTAIN "), (moved, "TRYAGAIN ")] {
+            let (waiter, outcome) = waiter(4);
+            let done = first_reply(&waiter);
+            proposed(next_piece(waiter, done).expect("items are left")).answer(Err(refusal));
+            let replies = outcome.recv().expect("it is answered").expect("one is applied").replies;
+            let is_refused =
+                |reply: &Reply| matches!(reply, Reply::Error(it) if it.starts_with(code));
+            assert_eq!(
+                replies.iter().map(is_refused).collect::<Vec<_>>(),
+                [false, true, true, true]
+            );
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Applies chosen entries to the store and replies to the clients that wait for them.
+
+mod applier;
+mod counts;
+mod deferred;
+
+pub use applier::{Applier, ClusterKnown};
+pub use counts::AppliedCounts;

@@ -1,0 +1,21 @@
+//! Time on a node. There are three clocks:
+//!
+//! - The *boot clock* is monotonic and local. Leases and timeouts use it (`system.rs`). `pause.rs`
+//!   detects that it has stopped, as it does in a paused virtual machine.
+//! - The *wall clock* is the machine's time of day, which may be wrong or jump (`system.rs`).
+//! - The *log clock* is replicated: the master puts a timestamp, or *stamp*, on each entry, and keys
+//!   expire by it (`log_clock.rs`). `correction.rs` measures its offset from real time.
+
+mod correction;
+mod log_clock;
+mod pause;
+mod system;
+
+pub(super) use correction::{SLEWED_MS_MAX, WallClocks};
+pub(super) use log_clock::OFF_REPORTED_MS;
+pub use log_clock::{StampClock, StampFloor};
+pub(super) use pause::DisruptionMarker;
+pub use pause::Standstill;
+pub use system::{
+    Reading, TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, wall_ms,
+};

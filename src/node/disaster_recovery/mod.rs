@@ -1,0 +1,274 @@
+//! Disaster recovery, the core of `arakoon recover`: one survivor's data becomes the start of a new cluster.
+//!
+//! [`survey`] and [`outranks`] decide which survivor that is. [`recover`] replays its whole log, writes the result
+//! as a snapshot under a new cluster identity, and creates a log that begins after that snapshot. The new cluster
+//! is founded like any other, once all its nodes hold the snapshot (`paxos/founding.rs`).
+//!
+//! The node's old log and snapshots stay valid until `switch.rs` replaces them in one atomic step.
+
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::command::apply::ApplyError;
+use crate::command::batch::Batch;
+use crate::disk::Disk;
+use crate::keyspace::{ClusterRecord, Identity, Skipped};
+use crate::node::environment::ApplyJob;
+use crate::node::members_row::forget_members;
+use crate::node::snapshot::{Frozen, HeadDirectory, HeadInfo};
+use crate::node::startup::{OpenedNode, StartError, switch};
+use crate::paxos::{Ballot, DurableState, Incarnation, Index, NodeId, Position, Rank, Save, Value};
+use crate::planted::{Bug, plants};
+use crate::store::{DrainProgress, FrozenView, Store, StoreError};
+use crate::transaction_log::{self, LogError, Reader, TransactionLog};
+
+pub use crate::node::startup::{CLUSTER_FILE, STAGING, finish_switch};
+
+/// Bytes of entries read at a time.
+const READ_BYTES: usize = 1 << 20;
+
+/// Why a recovery failed.
+#[derive(Debug, thiserror::Error)]
+pub enum RecoverError {
+    /// The node's files.
+    #[error(transparent)]
+    Files(StartError),
+    /// An entry of the log.
+    #[error(transparent)]
+    Apply(#[from] ApplyError),
+    /// The store cannot flush.
+    #[error("the disk is full: the store has no room for the replayed log")]
+    NoRoom,
+    /// The replayed state lacks a command that may have been acknowledged.
+    #[error(
+        "a command of the log panics on this node; recover another survivor, or go on without that command \
+         by passing --skip-failed-commands"
+    )]
+    Skipped,
+}
+
+impl<E> From<E> for RecoverError
+where
+    StartError: From<E>,
+{
+    fn from(error: E) -> RecoverError {
+        RecoverError::Files(error.into())
+    }
+}
+
+/// What a node's directory holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Survivor {
+    /// How its log compares with those of other survivors.
+    pub rank: Rank,
+    /// It knows the entries up to here to be chosen.
+    pub chosen: Index,
+    /// The log's clock at its last update, in ms since the epoch.
+    pub updated_ms: Option<u64>,
+    /// The nodes of its cluster; 0 if that is not founded yet.
+    pub seats: usize,
+}
+
+/// The cluster that a recovery starts.
+#[derive(Clone, Debug)]
+pub struct NewCluster {
+    /// Its new identity, by which it refuses the nodes of the old one.
+    pub identity: Identity,
+    /// The nodes' names, by seat.
+    pub members: Vec<String>,
+    /// The survivor's seat in it.
+    pub seat: NodeId,
+    /// The survivor's new incarnation; raised if the old cluster has a higher one.
+    pub incarnation: Incarnation,
+    /// The operator allows it to start without the commands that panic in the replay.
+    pub skips_failed_commands: bool,
+    /// The sizes of the new log.
+    pub log: transaction_log::Options,
+    /// The contents of the new [`CLUSTER_FILE`].
+    pub cluster_file: Vec<u8>,
+}
+
+/// How far a recovery is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// The log is replayed up to this entry.
+    Replayed(Index),
+    /// This many bytes of rows are in the new snapshot.
+    Written(u64),
+}
+
+/// Reads what the directory of a stopped node holds, without opening its store. `None`: no data.
+///
+/// # Errors
+/// The files are damaged or belong to another node.
+pub fn survey(
+    disk: &Arc<dyn Disk>,
+    directory: &Path,
+    cluster_id: &str,
+    node_name: &str,
+) -> Result<Option<Survivor>, StartError> {
+    finish_switch(&**disk, directory)?;
+    let head = HeadDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
+    let of_head = |head: &HeadInfo, accepted| Survivor {
+        rank: Rank::new(accepted, head.position),
+        chosen: head.position.index,
+        updated_ms: Some(head.stamp_ms),
+        seats: head.members.len(),
+    };
+    let (path, options) = (directory.join("log"), transaction_log::Options::default());
+    let (log, found) =
+        match TransactionLog::open(disk.clone(), &path, &options, cluster_id, node_name) {
+            Err(LogError::Empty(_)) => return Ok(head.map(|head| of_head(&head, Ballot::ZERO))),
+            opened => opened?,
+        };
+    let (reader, accepted) = (log.reader(), found.state.accepted);
+    // As at a start, a snapshot replaces a log that does not hold it.
+    if let Some(head) = &head
+        && head.position.index >= found.base.index
+        && reader.position_at(head.position.index) != Some(head.position)
+    {
+        return Ok(Some(of_head(head, accepted)));
+    }
+    let survivor = Survivor {
+        rank: Rank::new(accepted, log.last()),
+        chosen: found.chosen,
+        updated_ms: last_update_ms(&reader)?.or(head.map(|head| head.stamp_ms)),
+        seats: found.state.members.len(),
+    };
+    Ok((found.last > Index(0)).then_some(survivor))
+}
+
+fn last_update_ms(reader: &Reader) -> Result<Option<u64>, LogError> {
+    for index in (reader.base().index.0 + 1..=reader.last().index.0).rev().map(Index) {
+        if let Some(Value::Batch(batch)) = reader.read(index, index, 1)?.first().map(|it| &it.value)
+        {
+            return Ok(Batch::open(batch).ok().map(|batch| batch.stamp_ms));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the log of rank `other` may hold acknowledged writes that the log of rank `own` lacks.
+pub fn outranks(other: Rank, own: Rank) -> bool {
+    match plants(Bug::RecoveryPrefersLongestLog) {
+        true => other.index > own.index,
+        false => other > own,
+    }
+}
+
+/// Makes the opened node in `directory` the start of `cluster`. Returns the directory that keeps its old log and
+/// snapshots.
+///
+/// # Errors
+/// The node is then as it was, or is recovered once [`finish_switch`] has run.
+pub fn recover(
+    disk: &Arc<dyn Disk>,
+    directory: &Path,
+    mut opened: OpenedNode,
+    cluster: &NewCluster,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<PathBuf, RecoverError> {
+    let staging = switch::begin(&**disk, directory)?;
+    let at_chosen = replay(&mut opened, progress)?;
+    if opened.applier.applied().skipped.is_some() && !cluster.skips_failed_commands {
+        return Err(RecoverError::Skipped);
+    }
+    let origin = origin(&opened, cluster);
+    let frozen = state_at(origin, &opened, cluster)?;
+    let old = opened.log.identity().clone();
+    let heads = HeadDirectory::open(disk.clone(), &staging.join("heads"), &old.cluster_id)?;
+    heads.write(&frozen, |bytes| {
+        progress(Progress::Written(bytes));
+        Ok(())
+    })?;
+    let identity = transaction_log::Identity { incarnation: origin.ballot.incarnation, ..old };
+    let mut log =
+        TransactionLog::create(disk.clone(), &staging.join("log"), &cluster.log, identity)?;
+    log.require_cluster_version(ClusterRecord::read_version(&frozen.view)?)?;
+    log.append(&Save {
+        reset_to: Some(origin),
+        state: Some(DurableState { promised: origin.ballot, ..DurableState::default() }),
+        chosen: origin.index,
+        ..Save::default()
+    })?;
+    log.sync()?;
+    drop((frozen, at_chosen, opened, log));
+    Ok(switch::commit(&**disk, directory, &cluster.cluster_file)?)
+}
+
+/// Applies the whole log, and flushes as it goes so that memory stays within the store's bound.
+///
+/// The nodes that are gone may have acknowledged entries that this one does not know to be chosen. Those must not
+/// reach the engine all the same: after an interruption the node would take them for chosen. The returned view keeps
+/// them out, and lets them spill to files.
+fn replay(
+    opened: &mut OpenedNode,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<Option<FrozenView>, RecoverError> {
+    let OpenedNode { log, applier, store, start, .. } = opened;
+    let (reader, last, mut at_chosen) = (log.reader(), log.last().index, None);
+    while applier.applied().index < last {
+        for mut entry in reader.read(applier.applied().index.next(), last, READ_BYTES)? {
+            if entry.index > start.recovered.chosen {
+                at_chosen.get_or_insert_with(|| store.freeze());
+                if plants(Bug::RecoveryDropsTail) {
+                    entry.value = Value::Establish { members: Vec::new() };
+                }
+            }
+            // Snapshots that entries ask for are skipped.
+            drop(applier.apply(ApplyJob { entries: vec![(entry, Vec::new())] })?);
+            flush(store, last)?;
+            progress(Progress::Replayed(applier.applied().index));
+        }
+    }
+    Ok(at_chosen)
+}
+
+/// Moves full layers out of memory.
+fn flush(store: &Store, last: Index) -> Result<(), RecoverError> {
+    while store.frozen_layers() > 0 {
+        match store.drain_step(&|| last.0)? {
+            DrainProgress::NoRoom if store.undrained().is_full() => {
+                return Err(RecoverError::NoRoom);
+            }
+            step if step.worked() => {}
+            _ => break,
+        }
+    }
+    Ok(())
+}
+
+/// The position at which the new cluster begins. Its round and incarnation exceed all that the survivor knows.
+fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
+    let (state, last) = (opened.log.state(), opened.log.last());
+    let known = state.members.iter().copied().fold(opened.log.identity().incarnation, Ord::max);
+    let ballot = Ballot {
+        round: state.promised.round.max(last.ballot.round) + 1,
+        node: cluster.seat,
+        incarnation: cluster.incarnation.max(Incarnation(known.0 + 1)),
+    };
+    Position { index: last.index.next(), ballot }
+}
+
+/// The replayed state, as that of the new cluster.
+fn state_at(
+    origin: Position,
+    opened: &OpenedNode,
+    cluster: &NewCluster,
+) -> Result<Frozen, StoreError> {
+    // The new cluster's nodes may be of an older release; its master raises the version once it has heard them all.
+    let version = ClusterRecord::read_version(&opened.store.read())?;
+    let record =
+        ClusterRecord { version, identity: cluster.identity, members: cluster.members.clone() };
+    let mut rows = opened.store.entry();
+    record.write(&mut rows);
+    forget_members(&mut rows);
+    Skipped::forget(&mut rows);
+    rows.commit(origin.index.0);
+    let applied = opened.applier.applied();
+    let view = opened.store.freeze();
+    Ok(Frozen { position: origin, stamp_ms: applied.stamp_ms, changes: applied.changes, view })
+}

@@ -1,0 +1,217 @@
+//! Recovery of one node on a simulated disk.
+
+use bytes::{Bytes, BytesMut};
+
+use super::*;
+use crate::command::batch::{encode_cluster, encode_command, seal};
+use crate::disk::SimulatedDisk;
+use crate::keyspace::{CLUSTER_VERSION, V1, View};
+use crate::node::startup::{NodeSettings, open};
+use crate::node::{EarlyStop, VersionSettings};
+use crate::paxos::{Entry, Member, Membership, Settings};
+use crate::store::{EngineChoice, MemoryEngine, MemoryFile, StoreOptions, StorePlace};
+
+const OLD: Identity = Identity(1);
+const NEW: Identity = Identity(2);
+const LAYERS_BYTES_MAX: usize = 64 << 10;
+
+/// What outlives a process.
+#[derive(Clone)]
+struct Machine {
+    disk: SimulatedDisk,
+    engine: MemoryEngine,
+    journal: MemoryFile,
+    trust: MemoryFile,
+    spill_directory: Option<PathBuf>,
+}
+
+fn directory() -> &'static Path {
+    Path::new("/node")
+}
+
+fn names() -> Vec<String> {
+    ["n1", "n2", "n3"].map(String::from).to_vec()
+}
+
+fn ballot(round: u64) -> Ballot {
+    Ballot { round, node: NodeId(0), incarnation: Incarnation(5) }
+}
+
+impl Machine {
+    /// A node of cluster version 1 whose entries after the first each set one key to 2 KiB.
+    fn with_log(seed: u64, last: u64, chosen: u64) -> Machine {
+        let (journal, trust) = (MemoryFile::new(), MemoryFile::new());
+        let (disk, engine) = (SimulatedDisk::new(seed), MemoryEngine::new());
+        let machine = Machine { disk, engine, journal, trust, spill_directory: None };
+        let mut log = machine.open().unwrap().log;
+        for index in 1..=last {
+            let mut items = BytesMut::new();
+            let set = ["set".into(), format!("k{index}").into(), Bytes::from(vec![7; 2 << 10])];
+            match index {
+                1 => encode_cluster(
+                    &mut items,
+                    &ClusterRecord { version: V1, identity: OLD, members: names() },
+                ),
+                _ => encode_command(&mut items, 0, &set),
+            }
+            let value = Value::Batch(seal(index, 0, 1, &[items]));
+            let entries = vec![Entry { index: Index(index), ballot: ballot(1), value }];
+            log.append(&Save { entries, ..Save::default() }).unwrap();
+        }
+        let (promised, members) = (ballot(1), vec![Incarnation(5); 3]);
+        let state =
+            DurableState { promised, accepted: promised, members, voting: true, lease_bound_us: 0 };
+        log.append(&Save { state: Some(state), chosen: Index(chosen), ..Save::default() }).unwrap();
+        log.sync().unwrap();
+        machine.disk.put(&directory().join(CLUSTER_FILE), b"old".to_vec());
+        machine
+    }
+
+    fn disk(&self) -> Arc<dyn Disk> {
+        Arc::new(self.disk.clone())
+    }
+
+    fn open(&self) -> Result<OpenedNode, StartError> {
+        let place = StorePlace {
+            engine: EngineChoice::Memory(self.engine.clone()),
+            journal: Box::new(self.journal.clone()),
+            trust: Box::new(self.trust.clone()),
+            ..StorePlace::in_memory()
+        };
+        let member = |name| Member { name, ..Member::default() };
+        let members = names().into_iter().map(member).collect();
+        let settings = NodeSettings {
+            membership: Arc::new(Membership::new("demo".to_owned(), members, NodeId(0))),
+            paxos: Settings::new(NodeId(0), Incarnation(0), 3, 500_000),
+
+            store: StoreOptions {
+                layer_bytes: LAYERS_BYTES_MAX / 8,
+                layers_bytes_max: LAYERS_BYTES_MAX,
+                spill_directory: self.spill_directory.clone(),
+                ..StoreOptions::with_cache(0)
+            },
+            log: transaction_log::Options::with_segment_bytes(16 << 10),
+            head_every_bytes: 1 << 30,
+            versions: VersionSettings { highest: CLUSTER_VERSION, raise_after_us: None },
+            early_stop: EarlyStop::default(),
+        };
+        open(&self.disk(), directory(), place, settings, Incarnation(5), Incarnation(0), 1, 0)
+    }
+
+    fn recover(
+        &self,
+        opened: OpenedNode,
+        progress: &mut dyn FnMut(Progress),
+    ) -> Result<PathBuf, RecoverError> {
+        let cluster = NewCluster {
+            identity: NEW,
+            members: names(),
+            seat: NodeId(0),
+            incarnation: Incarnation(3),
+            log: transaction_log::Options::with_segment_bytes(16 << 10),
+            skips_failed_commands: false,
+            cluster_file: b"new".to_vec(),
+        };
+        recover(&self.disk(), directory(), opened, &cluster, progress)
+    }
+
+    fn survey(&self, directory: &Path) -> Survivor {
+        survey(&self.disk(), directory, "demo", "n1").unwrap().unwrap()
+    }
+
+    fn assert_recovered(&self, last: u64) {
+        let opened = self.open().unwrap();
+        let record = ClusterRecord { version: V1, identity: NEW, members: names() };
+        assert_eq!(opened.cluster, Some(record), "the version stays");
+        assert_eq!(self.disk.contents(&directory().join(CLUSTER_FILE)).unwrap(), b"new");
+        assert!(opened.log.identity().incarnation > Incarnation(5));
+        let rows = opened.store.read();
+        let view = View::open(&rows, 0, 0, 0).unwrap();
+        for index in 2..=last {
+            assert!(view.find(format!("k{index}").as_bytes()).unwrap().is_some(), "k{index}");
+        }
+        let kept = self.survey(&directory().join("before-recovery"));
+        assert_eq!(kept.rank, Rank { ballot: ballot(1), index: Index(last) });
+    }
+}
+
+#[test]
+fn an_interruption_at_any_step_leaves_the_old_node_or_the_recovered_one() {
+    let (mut old, mut new) = (0, 0);
+    for case in 0.. {
+        let (step, power) = (case / 4, case % 2 == 0);
+        let machine = Machine::with_log(case, 20, 12);
+        let opened = machine.open().unwrap();
+        machine.disk.fail_from_change(machine.disk.changes() + step);
+        if machine.recover(opened, &mut |_| ()).is_ok() {
+            break;
+        }
+        machine.disk.crash(power);
+        if case % 4 > 1 {
+            // The next start is interrupted as well.
+            machine.disk.fail_from_change(machine.disk.changes() + step % 9);
+            drop(machine.open());
+            machine.disk.crash(true);
+        }
+        let opened = machine.open().unwrap_or_else(|error| panic!("case {case}: {error}"));
+        if opened.log.base().index == Index(0) {
+            old += 1;
+            assert_eq!(opened.log.last().index, Index(20), "case {case}");
+            assert_eq!(opened.start.recovered.chosen, Index(12), "case {case}");
+            assert_eq!(machine.disk.contents(&directory().join(CLUSTER_FILE)).unwrap(), b"old");
+            machine.recover(opened, &mut |_| ()).unwrap();
+        } else {
+            new += 1;
+            drop(opened);
+        }
+        machine.disk.crash(true);
+        machine.assert_recovered(20);
+    }
+    assert!(old > 40 && new > 40, "{old} interruptions before the commit, {new} after it");
+}
+
+#[test]
+fn memory_stays_within_the_stores_bound() {
+    let spilled = tempfile::tempdir().unwrap();
+    let spill_directory = Some(spilled.path().join("spill"));
+    let machine = Machine { spill_directory, ..Machine::with_log(1, 400, 300) };
+    let opened = machine.open().unwrap();
+    let (store, mut most_bytes, mut replayed) = (opened.store.clone(), 0, Index(0));
+    let mut progress = |progress| {
+        most_bytes = most_bytes.max(store.undrained().memory_bytes);
+        if let Progress::Replayed(index) = progress {
+            replayed = index;
+        }
+    };
+    machine.recover(opened, &mut progress).unwrap();
+    assert_eq!(replayed, Index(400));
+    assert!(most_bytes <= LAYERS_BYTES_MAX, "{most_bytes} bytes");
+    assert_eq!(store.drained(), 300, "only chosen entries reach the engine");
+    drop(store);
+    machine.assert_recovered(400);
+}
+
+#[test]
+fn a_second_recovery_keeps_the_files_of_the_first() {
+    let machine = Machine::with_log(1, 5, 5);
+    assert_eq!(machine.survey(directory()).updated_ms, Some(5));
+    for kept in ["before-recovery", "before-recovery.2"] {
+        let done = machine.recover(machine.open().unwrap(), &mut |_| ());
+        assert_eq!(done.unwrap(), directory().join(kept));
+        machine.assert_recovered(5);
+    }
+}
+
+#[test]
+fn a_later_ballot_outranks_a_longer_log() {
+    let rank = |accepted, round, index| {
+        Rank::new(ballot(accepted), Position { index: Index(index), ballot: ballot(round) })
+    };
+    let deposed_master = rank(1, 1, 60);
+    assert!(outranks(rank(2, 2, 10), deposed_master));
+    assert!(outranks(rank(0, 2, 10), deposed_master), "a node that was still catching up");
+    assert!(outranks(rank(0, 1, 61), deposed_master));
+    assert!(!outranks(deposed_master, deposed_master));
+    assert_eq!(Rank::decode(&deposed_master.encode()), Some(deposed_master));
+    assert_eq!(Rank::decode("1.0.5"), None);
+}

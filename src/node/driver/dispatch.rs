@@ -1,0 +1,67 @@
+//! What the driver hands to the applier: chosen entries, in log order, and not too many at once.
+
+use super::Driver;
+use crate::node::environment::{ApplyJob, Environment, ReadPurpose};
+use crate::paxos::Entry;
+use crate::planted::{Bug, plants};
+
+/// Bytes of entries handed to the applier and not applied yet.
+const APPLY_BYTES_MAX: usize = 8 << 20;
+/// Bytes of entries in one apply job.
+const APPLY_JOB_BYTES: usize = 1 << 20;
+impl Driver {
+    /// Hands chosen entries to the applier.
+    pub(super) fn dispatch(&mut self, environment: &mut dyn Environment) {
+        let early = plants(Bug::AppliesBeforeChosen) && self.lead.is_some();
+        while (self.dispatched < self.replica.chosen()
+            || (early && self.dispatched < self.replica.last().index))
+            && !self.reading_for_apply
+        {
+            let bytes: usize = self.dispatched_bytes.iter().map(|(_, bytes)| bytes).sum();
+            let full = bytes > APPLY_BYTES_MAX || environment.over_bound();
+            if full || self.catch_up.installing() || self.awaits_replacement() {
+                return;
+            }
+            let from = self.dispatched.next();
+            match self.replica.cached_entries(from, APPLY_JOB_BYTES) {
+                Some(entries) => self.dispatch_entries(entries, environment),
+                None if from <= self.replica.base().index => return, // A head is on its way.
+                None => {
+                    // At the place of what is not on disk yet the log may still hold what that replaces.
+                    let to = self.replica.chosen().min(self.replica.durable());
+                    if to < from {
+                        return;
+                    }
+                    self.reading_for_apply = true;
+                    environment.read(ReadPurpose::Apply { from, to });
+                }
+            }
+        }
+    }
+
+    pub(super) fn dispatch_entries(
+        &mut self,
+        entries: Vec<Entry>,
+        environment: &mut dyn Environment,
+    ) {
+        let chosen = match plants(Bug::AppliesBeforeChosen) {
+            true => self.replica.last().index,
+            false => self.replica.chosen(),
+        };
+        let job: Vec<_> = entries
+            .into_iter()
+            .take_while(|entry| entry.index <= chosen)
+            .map(|entry| {
+                let waiters = self.proposals.take(entry.position());
+                (entry, waiters)
+            })
+            .collect();
+        let Some((last, _)) = job.last() else { return };
+        self.dispatched = last.index;
+        let bytes = job.iter().map(|(entry, _)| entry.value.size_bytes()).sum();
+        self.heads.logged(bytes as u64);
+        self.head_requests.logged(bytes as u64);
+        self.dispatched_bytes.push_back((last.index, bytes));
+        environment.apply(ApplyJob { entries: job });
+    }
+}

@@ -1,0 +1,152 @@
+//! The sender's side of catching up by a snapshot.
+//!
+//! A follower that fetches a snapshot needs the log after it, however many newer snapshots are written meanwhile.
+//! So that part of the log is *pinned* until the follower has it. A pin ends early when the follower goes silent
+//! or does not gain on the leader, or when the disk is nearly full; the follower then starts over.
+
+use std::collections::BTreeMap;
+
+use super::Driver;
+use crate::node::environment::{Environment, HeadJob};
+use crate::node::message::HeadName;
+use crate::paxos::{Index, NodeId};
+
+/// A pin ends when its follower has been silent for this long.
+const SILENT_US_MAX: u64 = 30_000_000;
+/// A follower must have gained on the leader each time the log has grown by this much, or by
+/// [`STATES_LOGGED_MAX`] times the state if that is more.
+const LOGGED_BYTES_MAX: u64 = 1 << 30;
+const STATES_LOGGED_MAX: u64 = 2;
+/// The pause after a replacement snapshot could not be written.
+const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
+
+/// The nodes that fetch a snapshot from this one.
+#[derive(Debug, Default)]
+pub(super) struct HeadRequests {
+    pins: BTreeMap<NodeId, Pin>,
+    /// No replacement snapshot is started before then; `u64::MAX` while one is being written.
+    write_at_us: u64,
+}
+
+#[derive(Debug)]
+struct Pin {
+    /// The snapshot's index.
+    head: Index,
+    /// The follower needs the entries after this one.
+    after: Index,
+    requested_at_us: u64,
+    /// Bytes logged since the follower last showed that it gains.
+    logged_bytes: u64,
+    /// The entries that it lacked then.
+    lag: u64,
+}
+
+impl HeadRequests {
+    /// The log has grown by this much.
+    pub fn logged(&mut self, bytes: u64) {
+        self.pins.values_mut().for_each(|pin| pin.logged_bytes += bytes);
+    }
+
+    /// A snapshot was written on this node.
+    pub fn written(&mut self) {
+        self.write_at_us = 0;
+    }
+
+    /// A snapshot could not be written on this node.
+    pub fn write_failed(&mut self, now_us: u64) {
+        self.write_at_us = now_us + WRITE_AGAIN_AFTER_US;
+    }
+}
+
+impl Driver {
+    pub(super) fn take_head_request(
+        &mut self,
+        from: NodeId,
+        partial: Option<HeadName>,
+        offset_bytes: u64,
+        environment: &mut dyn Environment,
+    ) {
+        let base = self.replica.base().index;
+        // A snapshot is of use only if the log continues it.
+        let usable = |name: &HeadName| name.index >= base;
+        let partial = partial.filter(usable);
+        let Some(name) = partial.or(self.heads.newest().filter(usable)) else {
+            return self.write_own_head(environment);
+        };
+        let (head, now_us) = (name.index, self.now_us());
+        let new = || Pin { head, after: head, requested_at_us: 0, logged_bytes: 0, lag: u64::MAX };
+        let pin = self.head_requests.pins.entry(from).or_insert_with(new);
+        if pin.head != head {
+            *pin = new();
+        }
+        (pin.after, pin.requested_at_us) = (head, now_us);
+        environment.head(HeadJob::Serve { to: from, partial, offset_bytes });
+    }
+
+    pub(super) fn take_head_damaged(&mut self, name: HeadName, environment: &mut dyn Environment) {
+        self.heads.remove(name);
+        self.write_own_head(environment);
+    }
+
+    /// Writes a snapshot without a log entry that asks for it: there may be no quorum, or no cluster yet, until the
+    /// node that waits for it has caught up.
+    fn write_own_head(&mut self, environment: &mut dyn Environment) {
+        let position = self.replica.position_at(self.dispatched);
+        if let Some(position) = position.filter(|position| position.index > Index(0))
+            && self.now_us() >= self.head_requests.write_at_us
+            && !self.catch_up.installing()
+        {
+            self.head_requests.write_at_us = u64::MAX;
+            environment.head(HeadJob::Write(position));
+        }
+    }
+
+    /// Moves each pin along with its follower, and ends those that are no longer needed or allowed.
+    pub(super) fn watch_head_requests(&mut self, environment: &mut dyn Environment) {
+        if self.head_requests.pins.is_empty() {
+            return;
+        }
+        let (now_us, chosen) = (self.now_us(), self.replica.chosen());
+        let followers = self.replica.followers();
+        let newest = self.heads.newest().map_or(Index(0), |name| name.index);
+        let state_bytes = self.heads.newest_size().state_bytes;
+        let logged_bytes_max = LOGGED_BYTES_MAX.max(state_bytes.saturating_mul(STATES_LOGGED_MAX));
+        let (pins, disk_nearly_full) = (&mut self.head_requests.pins, self.disk_nearly_full);
+        let before = pins.len();
+        pins.retain(|node, pin| {
+            let follower = followers.iter().find(|follower| follower.node == *node);
+            let matched = follower.map_or(Index(0), |follower| follower.matched);
+            let silent_us = follower.map_or(u64::MAX, |follower| follower.silent_us);
+            let silent = silent_us.min(now_us - pin.requested_at_us) > SILENT_US_MAX;
+            let installed = matched >= pin.head;
+            pin.after = pin.after.max(matched);
+            let lag = chosen.0.saturating_sub(pin.after.0);
+            if pin.logged_bytes > logged_bytes_max && installed && lag < pin.lag {
+                (pin.logged_bytes, pin.lag) = (0, lag);
+            }
+            let too_slow = pin.logged_bytes > logged_bytes_max;
+            if too_slow {
+                tracing::warn!(%node, "a follower receives more slowly than the log grows; it starts over");
+            }
+            let caught_up = installed && matched >= newest;
+            // Only a pin behind the newest snapshot takes up disk space.
+            let lacks_room = disk_nearly_full && pin.after < newest;
+            let ends = caught_up || silent || too_slow || lacks_room;
+            if ends {
+                environment.head(HeadJob::Release(*node));
+            }
+            !ends
+        });
+        if pins.len() < before {
+            self.collapse_log(environment);
+        }
+    }
+
+    /// Drops the part of the log that neither this node's snapshots nor a pin need.
+    pub(super) fn collapse_log(&self, environment: &mut dyn Environment) {
+        if let Some(below) = self.heads.log_needed_from() {
+            let pinned = self.head_requests.pins.values().map(|pin| pin.after.next());
+            environment.collapse_log(pinned.fold(below, Ord::min));
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Submissions on their way through the log: queued, proposed, handed to the applier.
+//!
+//! Each is answered exactly once, and within its deadline unless its entry is chosen by then: not
+//! proposed means "not applied", proposed and not known to be chosen means UNCERTAIN. The deadline
+//! counts from the last progress of the queue, so under overload submissions wait and do not fail.
+//! The queue has no limit of its own: a connection has one submission out at a time.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use crate::command::batch;
+use crate::command::size_estimate::ENTRY_CHARGE_MAX;
+use crate::node::refusal::Refusal;
+use crate::node::submission::{Submission, Waiter};
+use crate::paxos::{Index, Position};
+use crate::planted::{Bug, plants};
+
+/// No further entry is proposed while so many bytes are proposed and not handed to the applier. More could not be
+/// chosen within their deadline.
+const PROPOSED_BYTES_MAX: usize = 16 << 20;
+/// So many bytes of submissions make a batch that is large enough, whatever else is on its way.
+pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
+/// Bytes in one entry, unless a single submission is larger.
+const BATCH_BYTES_MAX: usize = 1 << 20;
+
+/// One entry that was proposed here and is not chosen yet.
+struct Proposed {
+    position: Position,
+    waiters: Vec<Waiter>,
+    /// The earliest of its waiters.
+    deadline_us: u64,
+    bytes: usize,
+}
+
+/// All submissions that have no outcome yet.
+pub(super) struct Proposals {
+    queue: VecDeque<Submission>,
+    queue_bytes: usize,
+    proposed: VecDeque<Proposed>,
+    answer_within_us: u64,
+    /// The time of the driver's step.
+    now_us: u64,
+    /// When the queue last advanced, or the store that it waits for did.
+    progress_us: u64,
+    /// The size of the batch that was sealed last.
+    sealed_bytes: usize,
+}
+
+/// How long an answer may take: two leases, but 1 to 5 seconds.
+pub fn answer_within_us(lease_us: u64) -> u64 {
+    (2 * lease_us).clamp(1_000_000, 5_000_000)
+}
+
+impl Proposals {
+    /// `lease_us` decides how long an answer may take.
+    pub fn new(lease_us: u64) -> Proposals {
+        Proposals {
+            queue: VecDeque::new(),
+            queue_bytes: 0,
+            proposed: VecDeque::new(),
+            answer_within_us: answer_within_us(lease_us),
+            now_us: 0,
+            progress_us: 0,
+            sealed_bytes: 0,
+        }
+    }
+
+    pub fn queued(&self) -> usize {
+        self.queue.len()
+    }
+
+    pub fn queued_bytes(&self) -> usize {
+        self.queue_bytes
+    }
+
+    pub fn in_flight(&self) -> usize {
+        self.proposed.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.queue.is_empty() && self.proposed.is_empty()
+    }
+
+    pub fn enqueue(&mut self, submission: Submission) {
+        self.queue_bytes += submission.items.len();
+        self.queue.push_back(submission);
+    }
+
+    /// Seals the next batch; `None` when nothing waits.
+    pub fn next_batch(&mut self, stamp_ms: u64, seed: u64) -> Option<(Bytes, Vec<Waiter>, u64)> {
+        if self.proposed.iter().map(|it| it.bytes).sum::<usize>() >= PROPOSED_BYTES_MAX {
+            return None;
+        }
+        let (mut items, mut waiters) = (Vec::new(), Vec::new());
+        let (mut bytes, mut charge, mut count, mut deadline_us) = (0, 0, 0, u64::MAX);
+        while let Some(submission) = self.queue.front() {
+            let full = bytes + submission.items.len() > BATCH_BYTES_MAX
+                || charge + submission.charge > ENTRY_CHARGE_MAX;
+            if bytes > 0 && full {
+                break;
+            }
+            let submission = self.queue.pop_front().expect("front was there");
+            bytes += submission.items.len();
+            charge += submission.charge;
+            count += submission.count;
+            deadline_us = deadline_us.min(self.deadline_us(&submission));
+            let Submission { keepers, respond, remainder, .. } = submission;
+            waiters.push(Waiter {
+                count: submission.count,
+                remainder,
+                items: submission.items.clone(),
+                keepers,
+                respond: Some(respond),
+            });
+            items.push(submission.items);
+        }
+        self.queue_bytes -= bytes;
+        if !items.is_empty() {
+            (self.progress_us, self.sealed_bytes) = (self.now_us, bytes);
+        }
+        (!items.is_empty())
+            .then(|| (batch::seal(stamp_ms, seed, count, &items), waiters, deadline_us))
+    }
+
+    pub fn proposed(&mut self, position: Position, waiters: Vec<Waiter>, deadline_us: u64) {
+        let bytes = self.sealed_bytes;
+        self.proposed.push_back(Proposed { position, waiters, deadline_us, bytes });
+    }
+
+    fn deadline_us(&self, submission: &Submission) -> u64 {
+        submission.read_at_us.max(self.progress_us) + self.answer_within_us
+    }
+
+    /// The store is behind but working. Restarts the deadlines of the queue and of the entries up to `chosen`.
+    pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
+        self.progress_us = now_us;
+        for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
+            proposed.deadline_us = proposed.deadline_us.max(now_us + self.answer_within_us);
+        }
+    }
+
+    /// The entry at `position` is chosen: who waits for it?
+    pub fn take(&mut self, position: Position) -> Vec<Waiter> {
+        // What was passed over without being seen (a head took its place) can only be uncertain.
+        while let Some(mut passed) =
+            self.proposed.pop_front_if(|proposed| proposed.position.index < position.index)
+        {
+            passed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
+        }
+        let here = self.proposed.pop_front_if(|proposed| proposed.position == position);
+        here.map_or_else(Vec::new, |proposed| proposed.waiters)
+    }
+
+    /// Answers what is overdue.
+    pub fn expire(&mut self, now_us: u64) {
+        self.now_us = now_us;
+        while let Some(submission) = self.queue.front() {
+            if now_us < self.deadline_us(submission) {
+                break;
+            }
+            let submission = self.queue.pop_front().expect("front was there");
+            self.queue_bytes -= submission.items.len();
+            let reason = "the update was not proposed in time";
+            (submission.respond)(Err(Refusal::TryAgain(reason)));
+        }
+        for proposed in &mut self.proposed {
+            if now_us >= proposed.deadline_us {
+                // All of an entry at once: its waiters were read within one batch's gathering.
+                proposed.deadline_us = u64::MAX;
+                proposed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
+            }
+        }
+    }
+
+    /// This node leads no more.
+    pub fn fail(&mut self, refusal: &Refusal) {
+        let unknown = match plants(Bug::RefusesWhatWasProposed) {
+            true => refusal.clone(),
+            false => Refusal::Uncertain,
+        };
+        for mut proposed in self.proposed.drain(..) {
+            proposed.waiters.iter_mut().for_each(|w| w.answer(Err(unknown.clone())));
+        }
+        self.refuse_queued(refusal);
+    }
+
+    /// What was not proposed will not be.
+    pub fn refuse_queued(&mut self, refusal: &Refusal) {
+        if plants(Bug::HeldUpdatesProposedLater) {
+            return self.refuse_and_keep(refusal);
+        }
+        self.queue_bytes = 0;
+        for submission in self.queue.drain(..) {
+            (submission.respond)(Err(refusal.clone()));
+        }
+    }
+
+    /// What [`Bug::HeldUpdatesProposedLater`] does.
+    fn refuse_and_keep(&mut self, refusal: &Refusal) {
+        for submission in &mut self.queue {
+            let respond = std::mem::replace(&mut submission.respond, Box::new(|_| ()));
+            respond(Err(refusal.clone()));
+            submission.read_at_us = u64::MAX / 2;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::Keepers;
+
+    #[test]
+    fn submissions_wait_while_there_is_progress_and_fail_when_it_ends() {
+        let mut proposals = Proposals::new(500_000);
+        let refused = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
+        let items = Bytes::from(vec![0; PROPOSED_BYTES_MAX]);
+        for _ in 0..6 {
+            let (items, keepers, refused) = (items.clone(), Keepers::default(), refused.clone());
+            let respond = Box::new(move |outcome: Result<_, _>| refused.lock().push(outcome.err()));
+            let (count, charge, read_at_us) = (1, 0, 0);
+            proposals.enqueue(Submission {
+                items,
+                count,
+                charge,
+                read_at_us,
+                remainder: None,
+                keepers,
+                respond,
+            });
+        }
+        let position = |index| Position { index: Index(index), ..Position::default() };
+        for index in 1..=5 {
+            proposals.expire(index * 400_000);
+            proposals.take(position(index - 1));
+            let (_, waiters, deadline_us) = proposals.next_batch(0, 0).expect("there is room");
+            proposals.proposed(position(index), waiters, deadline_us);
+            assert!(proposals.next_batch(0, 0).is_none(), "too many bytes are in flight");
+        }
+        proposals.wait_for_store(9_000_000, Index(5));
+        proposals.expire(9_999_999);
+        assert_eq!(*refused.lock(), []);
+        proposals.expire(10_000_000);
+        assert!(matches!(
+            refused.lock()[..],
+            [Some(Refusal::TryAgain(_)), Some(Refusal::Uncertain)]
+        ));
+    }
+
+    #[test]
+    fn an_entry_is_closed_when_its_results_could_be_large() {
+        let mut proposals = Proposals::new(1_000_000);
+        for charge in [100 << 20, 40 << 20, 24 << 20, 1, 0] {
+            let items = Bytes::from_static(b"item");
+            let respond = Box::new(|_| ());
+            let (keepers, read_at_us) = (Keepers::default(), 0);
+            let submission = Submission {
+                items,
+                count: 1,
+                charge,
+                read_at_us,
+                remainder: None,
+                keepers,
+                respond,
+            };
+            proposals.enqueue(submission);
+        }
+        let mut next = || proposals.next_batch(0, 0).map(|(_, waiters, _)| waiters.len());
+        assert_eq!([next(), next(), next(), next()], [Some(1), Some(2), Some(2), None]);
+    }
+}

@@ -1,0 +1,166 @@
+//! Keeps the nodes identical when a command panics while it is applied.
+//!
+//! The applier skips such a command and marks its state as *unconfirmed* (`keyspace/skipped.rs`). The node cannot know
+//! whether the other nodes panicked too, so it answers no client and writes no snapshot from that state. It still votes,
+//! and reports its skips to the leader. Then one of three things happens:
+//!
+//! - **The leader's state is confirmed.** The command worked there, so the leader rejects the report, and the follower
+//!   replaces its state by the leader's snapshot.
+//! - **The leader and a majority skipped the same commands.** The leader proposes an entry that confirms the skips and
+//!   requests a snapshot. A node that applies it with other skips, or none, becomes unconfirmed and gets that snapshot.
+//! - **Neither.** The leader resigns, so that a node with a confirmed state is elected.
+//!
+//! A leader only confirms skips of entries that it proposed under its current ballot. No other master can have
+//! acknowledged those, and any later leader applies the confirmation before it serves. An older entry may have been
+//! acknowledged, so skipping it is left to the operator (`serve --skip-failed-commands`).
+
+use std::collections::BTreeMap;
+
+use bytes::BytesMut;
+
+use super::Driver;
+use crate::command::batch;
+use crate::keyspace::{Skipped, V2};
+use crate::node::environment::Environment;
+use crate::node::message::{HeadName, NodeMessage};
+use crate::paxos::{Index, NodeId, Value};
+
+/// An unconfirmed leader resigns after this many leases without progress.
+const RESIGN_AFTER_LEASES: u64 = 4;
+/// An unconfirmed node stands for election only after this many leases without a leader.
+const STAND_AFTER_LEASES: u64 = 4;
+/// A follower whose skips were rejected stops applying for this many leases, so that a snapshot can overtake it.
+const HALT_LEASES: u64 = 4;
+
+/// The driver's state for the protocol.
+#[derive(Debug, Default)]
+pub(super) struct Skipping {
+    /// The operator allows this node to confirm skips of entries from earlier ballots.
+    pub confirms_any: bool,
+    /// On a leader: the digest that each follower last reported.
+    reports: BTreeMap<NodeId, u64>,
+    /// On a leader: the entry of its latest confirmation.
+    confirmation: Index,
+    /// On a leader: its applied index, and since when that has been unchanged and unconfirmed.
+    stuck_since: Option<(Index, u64)>,
+    reported_at_us: u64,
+    halted_until_us: u64,
+}
+
+impl Driver {
+    /// Whether this node should leave elections to nodes whose state is confirmed.
+    pub(super) fn yields_to_confirmed_nodes(&self) -> bool {
+        let leaderless_us = self.now_us.saturating_sub(self.followed_until_us);
+        self.applied.skipped.is_some()
+            && !self.skipping.confirms_any
+            && leaderless_us < STAND_AFTER_LEASES * self.settings.lease_us
+    }
+
+    /// Whether applying is suspended until a snapshot replaces the state.
+    pub(super) fn awaits_replacement(&self) -> bool {
+        self.applied.skipped.is_some() && self.now_us < self.skipping.halted_until_us
+    }
+
+    /// Does this node's part while its state is unconfirmed.
+    pub(super) fn settle_skips(&mut self, environment: &mut dyn Environment) {
+        if self.lead.is_none() {
+            self.skipping.reports.clear();
+        }
+        let Some(skipped) = self.applied.skipped else {
+            (self.skipping.stuck_since, self.skipping.halted_until_us) = (None, 0);
+            return;
+        };
+        if self.lead.is_some() {
+            return self.confirm_or_resign(skipped, environment);
+        }
+        self.skipping.stuck_since = None;
+        let is_due = self.now_us >= self.skipping.reported_at_us + self.settings.heartbeat_us();
+        if let Some(leader) = self.replica.leader().filter(|_| is_due) {
+            self.skipping.reported_at_us = self.now_us;
+            let report = NodeMessage::Skipped { digest: skipped.digest, index: self.dispatched };
+            environment.send(leader, report);
+        }
+    }
+
+    fn confirm_or_resign(&mut self, skipped: Skipped, environment: &mut dyn Environment) {
+        let is_own = self.lead.is_some_and(|lead| skipped.first_index > lead.establish.0);
+        let agreeing = self.skipping.reports.values().filter(|it| **it == skipped.digest).count();
+        let is_agreed = 2 * (agreeing + 1) > self.settings.seats;
+        // An entry that is not applied yet could change the digest.
+        let is_settled = self.applied.index >= self.replica.last().index;
+        if is_settled
+            && is_agreed
+            && (is_own || self.skipping.confirms_any)
+            && self.require_version(V2, environment)
+        {
+            return self.confirm(skipped, environment);
+        }
+        let applied = self.applied.index;
+        self.skipping.stuck_since.take_if(|(index, _)| *index != applied);
+        let (_, since_us) = *self.skipping.stuck_since.get_or_insert((applied, self.now_us));
+        if self.now_us >= since_us + RESIGN_AFTER_LEASES * self.settings.lease_us {
+            tracing::error!(
+                "this node skipped a command after a panic, and the cluster has not confirmed that; giving up \
+                 leadership. If every node logs this, restart one of them with --skip-failed-commands"
+            );
+            self.replica.resign("its state is unconfirmed");
+            self.flush(environment);
+        }
+    }
+
+    fn confirm(&mut self, skipped: Skipped, environment: &mut dyn Environment) {
+        tracing::warn!(
+            "a majority skipped the same commands after a panic; continuing without them"
+        );
+        let mut items = BytesMut::new();
+        batch::encode_confirm_skips(&mut items, skipped.digest);
+        let payload = batch::seal(self.stamp_ms(), 0, 1, &[items]);
+        let position = self.replica.propose(Value::Batch(payload)).expect("the caller leads");
+        self.heads.proposed(position.index);
+        self.skipping.confirmation = position.index;
+        self.skipping.reports.clear();
+        self.flush(environment);
+    }
+
+    /// Handles a follower's report that it has unconfirmed skips and applies no further than `index` so far.
+    pub(super) fn on_skipped(
+        &mut self,
+        from: NodeId,
+        digest: u64,
+        index: Index,
+        environment: &mut dyn Environment,
+    ) {
+        if self.lead.is_none() {
+            return;
+        }
+        self.skipping.reports.insert(from, digest);
+        // A follower that has not reached the confirmation may still find that it agrees.
+        if self.established() && self.skipping.confirmation <= index && index <= self.applied.index
+        {
+            let snapshot = self.heads.newest().filter(|name| name.index > index);
+            if snapshot.is_none() {
+                self.heads.want(true);
+            }
+            environment.send(from, NodeMessage::SkipsRejected { snapshot });
+        }
+    }
+
+    /// Handles the leader's statement that this node's state is wrong.
+    pub(super) fn on_skips_rejected(
+        &mut self,
+        from: NodeId,
+        snapshot: Option<HeadName>,
+        environment: &mut dyn Environment,
+    ) {
+        if self.applied.skipped.is_none() || self.replica.leader() != Some(from) {
+            return;
+        }
+        if !self.awaits_replacement() {
+            tracing::warn!(leader = %from, "this node's state differs from the leader's after a panic; replacing it by a snapshot");
+        }
+        self.skipping.halted_until_us = self.now_us + HALT_LEASES * self.settings.lease_us;
+        if snapshot.is_some_and(|name| name.index > self.dispatched) {
+            self.begin_catch_up(from, environment);
+        }
+    }
+}

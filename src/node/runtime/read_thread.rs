@@ -1,0 +1,58 @@
+//! The read thread: reads old log entries, and serves and stores snapshot chunks.
+
+use super::outbox::Outbox;
+use super::shared::{Common, ReadJob};
+use crate::node::environment::Input;
+use crate::node::message::NodeMessage;
+use crate::transaction_log::{LogError, Reader};
+
+/// Bytes of entries that one read of the log returns, roughly.
+const READ_BYTES: usize = 1 << 20;
+
+pub(super) fn run(reader: &Reader, common: &Common, outbox: &parking_lot::Mutex<Box<dyn Outbox>>) {
+    let mut jobs = Vec::new();
+    while common.read_jobs.take(&mut jobs) {
+        for job in jobs.drain(..) {
+            if let Err(error) = read(job, reader, common, outbox) {
+                return (common.fatal)(&error);
+            }
+        }
+    }
+}
+
+fn read(
+    job: ReadJob,
+    reader: &Reader,
+    common: &Common,
+    outbox: &parking_lot::Mutex<Box<dyn Outbox>>,
+) -> Result<(), String> {
+    match job {
+        ReadJob::Log(purpose) => {
+            let (from, to) = purpose.range();
+            let entries = match reader.read(from, to, READ_BYTES) {
+                Ok(entries) => entries,
+                // Dropped meanwhile; the replica asks again or sends a head.
+                Err(LogError::Gone { .. }) => Vec::new(),
+                Err(error) => return Err(format!("the transaction log cannot be read: {error}")),
+            };
+            common.inbox.push(Input::Read(purpose, entries));
+        }
+        ReadJob::Serve { to, partial, offset_bytes } => {
+            match common.heads.serve(to, partial, offset_bytes) {
+                Ok(Some(chunk)) => outbox.lock().send(to, &NodeMessage::HeadChunk(chunk)),
+                Ok(None) => {}
+                Err(damaged) => common.inbox.push(Input::HeadDamaged(damaged.0)),
+            }
+        }
+        ReadJob::Release(node) => common.heads.release(node),
+        ReadJob::Keep(chunk) => {
+            let kept_bytes = common.heads.keep(&chunk).map_err(|error| error.to_string())?;
+            let (name, size_bytes) = (chunk.name, chunk.size_bytes);
+            common.inbox.push(Input::HeadChunkKept { name, kept_bytes, size_bytes });
+        }
+        ReadJob::HeadWritten(name, size) => {
+            common.inbox.push(Input::HeadWritten { name, size });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,19 @@
+//! A node's snapshots: their files, when they are taken, and their transfer to other nodes.
+//!
+//! The file format is a module of its own at the root of the crate. The driver's part in a transfer
+//! is in `driver/catch_up.rs` (receiver) and `driver/log_pins.rs` (sender).
+
+mod directory;
+mod error;
+mod fetch;
+mod file_io;
+mod schedule;
+mod serve;
+#[cfg(test)]
+mod tests;
+
+pub use directory::{Frozen, HeadDirectory, HeadInfo, HeadSize};
+pub use error::HeadFileError;
+pub(super) use fetch::Fetch;
+pub(super) use schedule::HeadPlan;
+pub use serve::DamagedHead;

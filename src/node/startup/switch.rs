@@ -1,0 +1,127 @@
+//! Replaces a node's log and snapshots by recovered ones, atomically and within the node's directory, which may be
+//! a mount point.
+//!
+//! The new files are written to [`STAGING`]. A marker there commits the switch; from then on [`finish_switch`]
+//! completes it, also at the node's next start. It has two phases, each of which can be repeated: the old files
+//! move out, then the new ones move in. The marker's name says which phase is due.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::error::StartError;
+use crate::disk::{Disk, Open};
+
+/// The file in a node's directory that says which cluster the node belongs to.
+pub const CLUSTER_FILE: &str = "cluster";
+/// The subdirectory in which a recovery prepares the new files.
+pub const STAGING: &str = "recovering";
+/// The subdirectory that keeps the old files; later recoveries add a number.
+const KEPT: &str = "before-recovery";
+/// The subdirectories that are replaced.
+const PARTS: [&str; 2] = ["log", "heads"];
+/// The marker's names. It holds the name of the subdirectory for the old files.
+const UNCOMMITTED: &str = "uncommitted";
+const MOVE_OUT: &str = "move-out";
+const MOVE_IN: &str = "move-in";
+
+/// Returns the staging directory, emptied of what an interrupted recovery left.
+pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBuf, StartError> {
+    let staging = directory.join(STAGING);
+    for path in [staging.clone()].into_iter().chain(PARTS.map(|part| staging.join(part))) {
+        disk.create_directory(&path).map_err(at(&path))?;
+        for name in disk.list(&path).map_err(at(&path))? {
+            disk.remove(&path.join(name)).map_err(at(&path))?;
+        }
+        disk.sync_directory(&path).map_err(at(&path))?;
+    }
+    // A part on another file system must fail now: after the commit there is no way back.
+    for part in PARTS {
+        let (from, to) = (staging.join(UNCOMMITTED), directory.join(part).join(UNCOMMITTED));
+        write(disk, &from, b"")?;
+        disk.sync_directory(&staging).map_err(at(&staging))?;
+        disk.rename(&from, &to).and_then(|()| disk.remove(&to)).map_err(at(&to))?;
+        disk.sync_directory(&directory.join(part)).map_err(at(&to))?;
+    }
+    Ok(staging)
+}
+
+/// Switches to the staged files, which are durable. Returns the directory that keeps the old ones.
+pub(in crate::node) fn commit(
+    disk: &dyn Disk,
+    directory: &Path,
+    cluster_file: &[u8],
+) -> Result<PathBuf, StartError> {
+    let staging = directory.join(STAGING);
+    let (mut kept, mut number) = (KEPT.to_owned(), 1);
+    while !disk.list(&directory.join(&kept).join("log")).map_err(at(directory))?.is_empty() {
+        number += 1;
+        kept = format!("{KEPT}.{number}");
+    }
+    for path in PARTS.map(|part| directory.join(&kept).join(part)) {
+        disk.create_directory(&path).map_err(at(&path))?;
+    }
+    write(disk, &staging.join(CLUSTER_FILE), cluster_file)?;
+    write(disk, &staging.join(UNCOMMITTED), kept.as_bytes())?;
+    disk.sync_directory(&staging).map_err(at(&staging))?;
+    disk.rename(&staging.join(UNCOMMITTED), &staging.join(MOVE_OUT)).map_err(at(&staging))?;
+    finish_switch(disk, directory)?;
+    Ok(directory.join(kept))
+}
+
+/// Completes a committed switch in a node's directory, if there is one. To be called before anything else there is
+/// read.
+///
+/// # Errors
+/// The file system failed; the call can be repeated.
+pub fn finish_switch(disk: &dyn Disk, directory: &Path) -> Result<(), StartError> {
+    let staging = directory.join(STAGING);
+    let names = disk.list(&staging).map_err(at(&staging))?;
+    let has = |marker: &str| names.iter().any(|name| name == marker);
+    if !has(MOVE_OUT) && !has(MOVE_IN) {
+        return Ok(());
+    }
+    // Each phase starts only once its marker is durable.
+    let sync_marker = || disk.sync_directory(&staging).map_err(at(&staging));
+    if has(MOVE_OUT) {
+        sync_marker()?;
+        let (marker, mut name) = (staging.join(MOVE_OUT), [0; 64]);
+        let read = disk.open(&marker, Open::Read).and_then(|file| file.read_at(&mut name, 0));
+        let kept = String::from_utf8_lossy(&name[..read.map_err(at(&marker))?]);
+        move_node(disk, directory, &directory.join(&*kept))?;
+        disk.rename(&marker, &staging.join(MOVE_IN)).map_err(at(&marker))?;
+    }
+    sync_marker()?;
+    move_node(disk, &staging, directory)?;
+    disk.remove(&staging.join(MOVE_IN)).map_err(at(&staging))?;
+    sync_marker()
+}
+
+/// Moves the log, the snapshots and the cluster file, durably.
+fn move_node(disk: &dyn Disk, from: &Path, to: &Path) -> Result<(), StartError> {
+    for part in PARTS {
+        move_files(disk, &from.join(part), &to.join(part), |_| true)?;
+    }
+    move_files(disk, from, to, |name| name == CLUSTER_FILE)
+}
+
+fn move_files(
+    disk: &dyn Disk,
+    from: &Path,
+    to: &Path,
+    moves: fn(&str) -> bool,
+) -> Result<(), StartError> {
+    for name in disk.list(from).map_err(at(from))?.iter().filter(|name| moves(name)) {
+        disk.rename(&from.join(name), &to.join(name)).map_err(at(&from.join(name)))?;
+    }
+    disk.sync_directory(to).map_err(at(to))?;
+    disk.sync_directory(from).map_err(at(from))
+}
+
+fn write(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), StartError> {
+    let file = disk.open(path, Open::CreateNew).map_err(at(path))?;
+    file.write_at(bytes, 0).and_then(|()| file.sync()).map_err(at(path))
+}
+
+fn at(path: &Path) -> impl Fn(io::Error) -> StartError + '_ {
+    |error| StartError::Io { path: path.to_path_buf(), error }
+}
