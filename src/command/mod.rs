@@ -6,6 +6,7 @@
 //! checked before they enter the log and applied from it, on every node, by [`apply_batch`]. Check and
 //! application use one parser, so an entry never holds what applying would refuse as malformed.
 
+pub mod admission;
 pub mod apply;
 pub mod arakoon;
 pub mod batch;

@@ -6,11 +6,14 @@
 
 use resp::Reply;
 
-use super::{ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, spec_of, unknown};
+use super::{
+    ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, admit_from_log, spec_of, unknown,
+};
+use crate::command::admission::Action;
 use crate::command::batch::{Call, Watch};
 use crate::command::limits::{is_limit_error, over_budget, rolled_back};
 use crate::command::scripting::LuaCall;
-use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::command::spec::Behaviour;
 use crate::keyspace::{ITEM_BYTES_MAX, Limit};
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::store::StoreError;
@@ -22,14 +25,9 @@ const STEPS_OF_LIBRARY: u64 = 40_000;
 type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
-    pub(super) fn command(
-        &mut self,
-        call: &Call,
-        spec: Option<&'static Spec>,
-    ) -> Result<Reply, ApplyError> {
-        let spec = spec.ok_or_else(|| unknown(call))?;
+    pub(super) fn command(&mut self, call: &Call) -> Result<Reply, ApplyError> {
         self.part = 0;
-        self.atomically(|applying| applying.run(call, spec))
+        self.atomically(|applying| applying.run(call))
     }
 
     /// An ordinary error of one command, such as WRONGTYPE, does not stop the others, as in Redis.
@@ -52,7 +50,7 @@ impl Applying<'_> {
                     // After SWAPDB, a key must not get the version that its namesake in the other database has.
                     applying.keyspace.next_item();
                 }
-                match applying.run(call, spec)? {
+                match applying.run(call)? {
                     Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
                     Ok(reply) => replies.push(reply),
                     Err(error) => return Ok(Err(rolled_back(position, spec.name, &error))),
@@ -77,10 +75,12 @@ impl Applying<'_> {
         Ok(verdict.unwrap_or_else(|error| error))
     }
 
-    fn run(&mut self, call: &Call, spec: &'static Spec) -> Result<Verdict, ApplyError> {
-        if let Err(reply) = spec.check_arity(&call.args) {
-            return Ok(Ok(reply));
-        }
+    fn run(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
+        let admitted = match admit_from_log(call)? {
+            Ok(admitted) => admitted,
+            Err(reply) => return Ok(Ok(reply)),
+        };
+        let spec = admitted.spec();
         let keyspace = &mut self.keyspace;
         keyspace.select(call.db);
         let (changes, script) = (keyspace.changes(), LuaCall::of(spec, &call.args));
@@ -94,14 +94,14 @@ impl Applying<'_> {
         if spec.does(Behaviour::Scans) {
             keyspace.budget().spend_for_scan();
         }
-        let result = match spec.kind {
-            Kind::Write { apply, .. } => apply(keyspace, &call.args),
-            Kind::Read(read) => {
+        let result = match admitted.action() {
+            Action::Write { apply, .. } => apply(keyspace, &call.args),
+            Action::Read(read) => {
                 keyspace.note_read(spec.keys_of(&call.args));
                 read(&keyspace.view(), &call.args)
             }
-            Kind::Connection(command) => {
-                keyspace.publish(command.message(&call.args).ok_or_else(|| unknown(call))?);
+            Action::Connection(_) => {
+                keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);
                 Ok(NOT_COUNTED)
             }
         };

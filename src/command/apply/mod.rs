@@ -16,12 +16,13 @@ use bytes::Bytes;
 use resp::Reply;
 
 use self::version_1::SharedBudget;
+use super::admission::{Admitted, Origin, Reason, Resolved, admit};
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
 use super::outcome::{HALF_DONE, NOT_COUNTED};
 use super::scripting::LuaCall;
 use super::spec::Spec;
-use super::table;
+
 use crate::keyspace::{
     Changed, ClusterRecord, EventClasses, Filled, Keyspace, Published, ReadError, V2, Version,
 };
@@ -210,7 +211,7 @@ pub fn apply_batch_observed(
     let mut first = true;
     let mut next = Next::default();
     'items: while next.read(&mut batch, &mut applying.keyspace)? {
-        for NextItem { level, script_seed, item, spec } in next.items.drain(..) {
+        for NextItem { level, script_seed, item } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
                 if has_budgets && applying.is_entry_full() {
                     break 'items;
@@ -235,8 +236,8 @@ pub fn apply_batch_observed(
                     (changes_skips, head_requested) = (true, true);
                     Reply::OK
                 }
-                Item::Command(call) if has_budgets => applying.command(&call, spec)?,
-                Item::Command(call) => applying.command_v1(&call, spec)?,
+                Item::Command(call) if has_budgets => applying.command(&call)?,
+                Item::Command(call) => applying.command_v1(&call)?,
                 Item::Transaction { watches, calls } if has_budgets => {
                     applying.transaction(&watches, &calls)?
                 }
@@ -308,8 +309,6 @@ struct NextItem {
     level: u8,
     script_seed: Option<u64>,
     item: Item,
-    /// Of a command by itself, if it is known.
-    spec: Option<&'static Spec>,
 }
 
 impl Next {
@@ -318,16 +317,16 @@ impl Next {
         self.rows.clear();
         while self.rows.len() < EXPECTED_AT_ONCE && self.items.len() < EXPECTED_AT_ONCE {
             let Some(item) = batch.next_item()? else { break };
-            let spec = spec_of_item(&item);
+
             match &item {
-                Item::Command(call) => self.add(call, spec, keyspace),
+                Item::Command(call) => self.add(call, keyspace),
                 Item::Transaction { calls, .. } => {
-                    calls.iter().for_each(|call| self.add(call, spec_of(call), keyspace));
+                    calls.iter().for_each(|call| self.add(call, keyspace));
                 }
                 _ => {}
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
-            self.items.push(NextItem { level, script_seed, item, spec });
+            self.items.push(NextItem { level, script_seed, item });
         }
         if self.rows.len() > 1 {
             keyspace.expect(&self.rows);
@@ -335,8 +334,8 @@ impl Next {
         Ok(!self.items.is_empty())
     }
 
-    fn add(&mut self, call: &Call, spec: Option<&Spec>, keyspace: &Keyspace) {
-        let Some(spec) = spec.filter(|spec| spec.is_write()) else { return };
+    fn add(&mut self, call: &Call, keyspace: &Keyspace) {
+        let Some(spec) = spec_of(call).filter(|spec| spec.is_write()) else { return };
         let room = EXPECTED_AT_ONCE.saturating_sub(self.rows.len());
         for key in spec.keys_of(&call.args).take(room) {
             keyspace.add_expected(&mut self.rows, call.db, key);
@@ -344,18 +343,17 @@ impl Next {
     }
 }
 
-/// See [`NextItem`].
-fn spec_of_item(item: &Item) -> Option<&'static Spec> {
-    let Item::Command(call) = item else { return None };
-    spec_of(call)
+fn spec_of(call: &Call) -> Option<&'static Spec> {
+    Resolved::find(&call.args).map(|call| call.spec())
 }
 
-fn spec_of(call: &Call) -> Option<&'static Spec> {
-    #[cfg(test)]
-    if call.args[0] == tests::HALF_DONE.name {
-        return Some(&tests::HALF_DONE);
+/// Admits a call from the log. The inner error is the call's reply. An unknown command stops the
+/// node, because other nodes may know it.
+fn admit_from_log(call: &Call) -> Result<Result<Admitted<'_>, Reply>, ApplyError> {
+    match admit(&call.args, Origin::Log) {
+        Err(rejection) if rejection.reason == Reason::Unknown => Err(unknown(call)),
+        admitted => Ok(admitted.map_err(|rejection| rejection.reply)),
     }
-    table::find_call(&call.args)
 }
 
 fn unknown(call: &Call) -> ApplyError {

@@ -6,14 +6,16 @@
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, Replies, spec_of, unknown,
+    ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, Replies, admit_from_log, spec_of,
+    unknown,
 };
+use crate::command::admission::Action;
 use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
 use crate::command::limits::in_version_1;
 use crate::command::outcome::{ASSERT_FAILED, run_read};
 use crate::command::scripting::LuaCall;
 use crate::command::size_estimate::{ENTRY_CHARGE_MAX, of_values};
-use crate::command::spec::{Kind, Spec};
+use crate::command::spec::Spec;
 use crate::keyspace::{Allowance, ReadError};
 use crate::planted::panic_if_planted;
 
@@ -65,16 +67,12 @@ enum Ran {
 }
 
 impl Applying<'_> {
-    pub(super) fn command_v1(
-        &mut self,
-        call: &Call,
-        spec: Option<&'static Spec>,
-    ) -> Result<Reply, ApplyError> {
+    pub(super) fn command_v1(&mut self, call: &Call) -> Result<Reply, ApplyError> {
         self.part = 0;
         if self.shared.in_parts {
             self.keyspace.begin_part();
         }
-        let ran = self.run_v1(call, spec, &mut Allowance::UNLIMITED.to_owned())?;
+        let ran = self.run_v1(call, &mut Allowance::UNLIMITED.to_owned())?;
         match ran {
             Ran::HalfDone => self.keyspace.undo_part(),
             _ if self.shared.in_parts => self.keyspace.keep_part(),
@@ -117,7 +115,7 @@ impl Applying<'_> {
                 // that the other's has.
                 self.keyspace.next_item();
             }
-            match self.run_v1(call, spec_of(call), &mut room)? {
+            match self.run_v1(call, &mut room)? {
                 Ran::Replied(reply) if asserts(call) && self.undoes(&reply) => {
                     refusal = Some(reply);
                     break;
@@ -158,20 +156,16 @@ impl Applying<'_> {
         }
     }
 
-    fn run_v1(
-        &mut self,
-        call: &Call,
-        spec: Option<&'static Spec>,
-        room: &mut Allowance,
-    ) -> Result<Ran, ApplyError> {
-        let spec = spec.ok_or_else(|| unknown(call))?;
-        if let Err(reply) = spec.check_arity(&call.args) {
-            return Ok(Ran::Replied(reply));
-        }
+    fn run_v1(&mut self, call: &Call, room: &mut Allowance) -> Result<Ran, ApplyError> {
+        let admitted = match admit_from_log(call)? {
+            Ok(admitted) => admitted,
+            Err(reply) => return Ok(Ran::Replied(reply)),
+        };
+        let spec = admitted.spec();
         let keyspace = &mut self.keyspace;
         keyspace.select(call.db);
-        match spec.kind {
-            Kind::Write { apply, .. } => {
+        match admitted.action() {
+            Action::Write { apply, .. } => {
                 if self.level >= LEVEL_BOUNDED {
                     let view = keyspace.view();
                     let bytes =
@@ -206,7 +200,7 @@ impl Applying<'_> {
                 }
             }
             // It decides what becomes of its transaction, so it must be the same everywhere.
-            Kind::Read(read) if spec.is_assertion() => {
+            Action::Read(read) if spec.is_assertion() => {
                 let mut allowance = Allowance::UNLIMITED;
                 if self.level >= LEVEL_BOUNDED {
                     allowance.steps = ASSERTION_STEPS_MAX;
@@ -214,16 +208,16 @@ impl Applying<'_> {
                 let view = keyspace.view().allowing(allowance);
                 Ok(Ran::Replied(read(&view, &call.args)?))
             }
-            Kind::Read(_) if self.wanted == Replies::Unwanted => Ok(Ran::Replied(Reply::Null)),
-            Kind::Read(read) => {
+            Action::Read(_) if self.wanted == Replies::Unwanted => Ok(Ran::Replied(Reply::Null)),
+            Action::Read(read) => {
                 keyspace.note_read(spec.keys_of(&call.args));
                 let view = keyspace.view().allowing(*room);
                 let reply = run_read(read, &view, &call.args)?;
                 *room = view.left();
                 Ok(Ran::Replied(reply))
             }
-            Kind::Connection(command) => {
-                keyspace.publish(command.message(&call.args).ok_or_else(|| unknown(call))?);
+            Action::Connection(_) => {
+                keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);
                 Ok(Ran::Replied(NOT_COUNTED))
             }
         }

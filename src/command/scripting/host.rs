@@ -7,18 +7,20 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::trace;
+use crate::command::admission::{
+    Action, Admitted, NOT_ALLOWED, Origin, Reason, Rejection, ScriptMode, admit,
+};
 use crate::command::connection::Connection;
 use crate::command::limits::{in_version_1, is_limit_error};
 use crate::command::outcome::{Failure, HALF_DONE, NOT_COUNTED, Read, run_read};
 use crate::command::parse::{
-    NOT_AN_INTEGER, SYNTAX, check_command, command_bytes, integer, parse_db, shown, wrong_arity,
+    NOT_AN_INTEGER, check_command, command_bytes, integer, parse_db, wrong_arity,
 };
-use crate::command::spec::{Behaviour, Flag, Kind, Spec};
-use crate::command::stream::reading::blocks_in_v1;
-use crate::command::{table, v1_texts};
-use crate::keyspace::{Allowance, CLUSTER_VERSION, Keyspace, LogClock, ScriptLimits, V1, V2, View};
+use crate::command::spec::{Behaviour, Spec};
+use crate::command::v1_texts;
+use crate::keyspace::{Allowance, Keyspace, LogClock, ScriptLimits, V2, View};
 use crate::lua::{Host, Stopped};
-use crate::planted::{Bug, noise, plants};
+use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
 /// What a step of a command in the log counts as, in instructions: so many of the slowest take as long.
@@ -27,46 +29,25 @@ pub(super) const STEP_COST: u64 = 25;
 /// entries it steps over differs between nodes.
 const DELETED_ROW_COST: u64 = 2;
 
-/// The row of a command that a script may call.
-fn find(args: &[Bytes], is_v2: bool) -> Result<&'static Spec, Reply> {
-    let spec = table::find_call(args);
-    let spec = spec.ok_or_else(|| Reply::error(UNKNOWN))?;
-    if !spec.more.subcommands.is_empty() && args.len() > 1 {
-        // No such subcommand. Of those that a session answers, scripts get none anyway.
-        let is_of_session = matches!(spec.kind, Kind::Connection(_));
-        return Err(Reply::error(if is_of_session { NOT_ALLOWED } else { UNKNOWN }));
-    }
-    if spec.check_arity(args).is_err() {
-        return Err(Reply::error("ERR Wrong number of args calling Redis command from script"));
-    }
-    if spec.has(Flag::NoScript) || spec.does(Behaviour::AnswersLater) {
-        return Err(Reply::error(NOT_ALLOWED));
-    }
-    if !is_v2 && blocks_in_v1(spec, args) {
-        let name = shown(&args[0]);
-        return Err(Reply::error(format!(
-            "ERR {name} command is not allowed with BLOCK option from scripts"
-        )));
-    }
-    Ok(spec)
+/// Admits a call of a script that runs from the log.
+fn admit_from_log<'a>(
+    keyspace: &Keyspace,
+    args: &'a [Bytes],
+) -> Result<Admitted<'a>, Rejection<'a>> {
+    let is_at_least = |version| keyspace.is_at_least(version);
+    admit(args, Origin::Script(ScriptMode { is_at_least: &is_at_least, is_from_log: true }))
 }
 
-/// Returns the error that a node of the entry's cluster version gives for a call that it does not know, if this is one.
-/// Scripts exist since version 1, so only later commands and options are concerned.
-fn too_new(keyspace: &Keyspace, args: &[Bytes]) -> Option<Reply> {
-    if keyspace.is_at_least(CLUSTER_VERSION) {
-        return None;
-    }
-    let spec = table::find_call(args).filter(|_| !plants(Bug::ScriptPassesGate))?;
-    let is_too_new = |version| version > V1 && !keyspace.is_at_least(version);
-    if is_too_new(spec.min_version(&args[..1])) {
-        return Some(Reply::error(UNKNOWN));
-    }
-    (spec.check_arity(args).is_ok() && is_too_new(spec.min_version(args))).then_some(SYNTAX)
+/// Admits a call of a script that runs on a view.
+fn admit_on_view<'a>(view: &View, args: &'a [Bytes]) -> Result<Admitted<'a>, Rejection<'a>> {
+    let is_at_least = |version| view.is_at_least(version);
+    admit(args, Origin::Script(ScriptMode { is_at_least: &is_at_least, is_from_log: false }))
 }
 
-const UNKNOWN: &str = "ERR Unknown Redis command called from script";
-const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
+fn is_known(admitted: &Result<Admitted, Rejection>) -> bool {
+    !matches!(admitted, Err(Rejection { reason: Reason::Unknown, .. }))
+}
+
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
 /// What a session would answer, where that is the same on every node.
@@ -91,7 +72,7 @@ fn of_session(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
         (Connection::Info, _) => {
             Reply::bulk("# Server\r\nredis_version:7.2.6\r\nredis_mode:standalone\r\n")
         }
-        _ => Reply::error(NOT_ALLOWED),
+        _ => NOT_ALLOWED,
     }
 }
 
@@ -184,22 +165,23 @@ impl<'k, 'a> FromLog<'k, 'a> {
     }
 
     /// Runs a command. From cluster version 2 on, a limit error stops the script, so that all of it is undone.
-    fn run_within_limits(&mut self, spec: &Spec, args: &[Bytes]) -> Result<Reply, Failure> {
+    fn run_within_limits(&mut self, call: Admitted) -> Result<Reply, Failure> {
         if !self.keyspace.is_at_least(V2) {
-            return self.run(spec, args).map(in_version_1);
+            return self.run(call).map(in_version_1);
         }
-        if spec.publishes() {
-            check_command(command_bytes(args))?;
+        if call.spec().publishes() {
+            check_command(command_bytes(call.args()))?;
         }
-        let reply = self.run(spec, args)?;
+        let reply = self.run(call)?;
         self.keyspace.budget().check()?;
         if is_limit_error(&reply) { Err(reply.into()) } else { Ok(reply) }
     }
 
-    fn run(&mut self, spec: &Spec, args: &[Bytes]) -> Result<Reply, Failure> {
-        match spec.kind {
-            Kind::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
-            Kind::Write { check, apply } => {
+    fn run(&mut self, call: Admitted) -> Result<Reply, Failure> {
+        let (spec, args) = (call.spec(), call.args());
+        match call.action() {
+            Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
+            Action::Write { check, apply } => {
                 if let Err(reply) = check(args) {
                     return Ok(reply);
                 }
@@ -207,7 +189,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 self.keyspace.next_item();
                 Ok(apply(self.keyspace, args)?)
             }
-            Kind::Read(read) => {
+            Action::Read(read) => {
                 self.keyspace.note_read(spec.keys_of(args));
                 let (steps, reply_bytes) =
                     (self.limits.instructions / STEP_COST, self.limits.memory_bytes);
@@ -217,8 +199,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
                     view.for_script(self.commands, || read_for_script(spec, read, &view, args))?;
                 view.exceeded().map_or(Ok(reply), |what| Err(Failure::Exceeded(what)))
             }
-            Kind::Connection(Connection::Select) => Ok(select(args, |db| self.keyspace.select(db))),
-            Kind::Connection(command) => Ok(match command.message(args) {
+            Action::Connection(Connection::Select) => {
+                Ok(select(args, |db| self.keyspace.select(db)))
+            }
+            Action::Connection(command) => Ok(match call.message() {
                 Some(_) if self.read_only => Reply::error(READ_ONLY),
                 Some(message) => {
                     self.keyspace.publish(message);
@@ -232,8 +216,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 
 impl Host for FromLog<'_, '_> {
     fn knows(&self, args: &[Bytes]) -> bool {
-        table::find_call(args).is_some()
-            && too_new(self.keyspace, args) != Some(Reply::error(UNKNOWN))
+        is_known(&admit_from_log(self.keyspace, args))
     }
 
     fn seed(&self) -> u64 {
@@ -245,17 +228,15 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        if let Some(reply) = too_new(self.keyspace, &args) {
-            return Ok(reply);
-        }
-        let spec = match find(&args, self.keyspace.is_at_least(V2)) {
-            Ok(spec) => spec,
-            Err(reply) => return Ok(reply),
+        let call = match admit_from_log(self.keyspace, &args) {
+            Ok(call) => call,
+            Err(rejection) => return Ok(rejection.reply),
         };
+        let spec = call.spec();
         self.commands += 1;
         trace::record(Some(self.keyspace.selected()), &args);
         let (changes, steps) = (self.keyspace.changes(), self.keyspace.steps());
-        let reply = self.run_within_limits(spec, &args).map_err(|error| {
+        let reply = self.run_within_limits(call).map_err(|error| {
             self.failure = Some(error);
             Stopped
         })?;
@@ -345,7 +326,7 @@ impl<'v, 'a> OnView<'v, 'a> {
 
 impl Host for OnView<'_, '_> {
     fn knows(&self, args: &[Bytes]) -> bool {
-        table::find_call(args).is_some()
+        is_known(&admit_on_view(self.view, args))
     }
 
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
@@ -357,30 +338,31 @@ impl Host for OnView<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        let spec = match find(&args, self.view.is_at_least(V2)) {
-            Ok(spec) => spec,
-            Err(reply) => return Ok(reply),
+        let call = match admit_on_view(self.view, &args) {
+            Ok(call) => call,
+            Err(rejection) => return Ok(rejection.reply),
         };
+        let spec = call.spec();
         self.commands += 1;
         trace::record(self.database, &args);
-        match spec.kind {
-            Kind::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
-            Kind::Write { check, .. } => {
+        match call.action() {
+            Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
+            Action::Write { check, .. } => {
                 if let Err(reply) = check(&args) {
                     return Ok(reply);
                 }
                 self.view.note_write();
-                self.look(|view| spec.more.idle.map_or(Ok(None), |idle| idle(view, &args)))
+                self.look(|view| call.dry_run().map_or(Ok(None), |idle| idle(view, &args)))
             }
-            Kind::Read(read) => {
+            Action::Read(read) => {
                 self.view.note_read(spec.keys_of(&args));
                 self.look(|view| Ok(Some(read_for_script(spec, read, view, &args)?)))
             }
-            Kind::Connection(Connection::Select) => {
+            Action::Connection(Connection::Select) => {
                 Ok(select(&args, |db| self.database = Some(db)))
             }
-            Kind::Connection(command) => {
-                let Some(message) = command.message(&args) else {
+            Action::Connection(command) => {
+                let Some(message) = call.message() else {
                     // The last entry may be long ago.
                     let clock = LogClock { now_ms: self.view.now_ms(), ..self.view.clock() };
                     return Ok(of_session(command, &args, clock));

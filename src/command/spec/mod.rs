@@ -216,6 +216,18 @@ impl Spec {
         matches!(self.kind, Kind::Connection(Connection::Publish | Connection::SPublish))
     }
 
+    /// Returns whether it is SUBSCRIBE, UNSUBSCRIBE or one of their pattern and shard variants.
+    pub fn changes_subscriptions(&self) -> bool {
+        use Connection::{
+            PSubscribe, PUnsubscribe, SSubscribe, SUnsubscribe, Subscribe, Unsubscribe,
+        };
+        let Kind::Connection(command) = self.kind else { return false };
+        matches!(
+            command,
+            Subscribe | PSubscribe | SSubscribe | Unsubscribe | PUnsubscribe | SUnsubscribe
+        )
+    }
+
     /// Whether it has a flag that is stated in its row.
     pub fn has(&self, flag: Flag) -> bool {
         self.flags.contains(&flag)

@@ -1,0 +1,115 @@
+//! The checks for a request from a client.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::Reason;
+use crate::command::connection::{Connection, Server};
+use crate::command::parse::is;
+use crate::command::spec::{Flag, Kind, Spec};
+use crate::keyspace::V1;
+
+/// The state of a connection that restricts its commands.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClientMode {
+    /// The client has subscriptions and uses RESP2, in which a reply looks like a message.
+    pub is_resp2_subscriber: bool,
+    /// The client has sent MONITOR.
+    pub is_monitor: bool,
+    /// The client has sent MULTI.
+    pub in_transaction: bool,
+}
+
+/// What admission needs to know about the node. It asks only for commands that depend on it.
+pub trait NodePolicy {
+    /// Returns whether the configuration lets this client use DEBUG.
+    fn allows_debug(&self) -> bool;
+
+    /// Returns whether the cluster has reached this version.
+    fn has_cluster_version(&self, version: u16) -> bool;
+}
+
+pub(super) fn check(
+    spec: &Spec,
+    args: &[Bytes],
+    mode: ClientMode,
+    node: &dyn NodePolicy,
+) -> Result<(), (Reason, Reply)> {
+    spec.check_arity(args).map_err(|reply| (Reason::Malformed, reply))?;
+    if mode.is_resp2_subscriber && !is_allowed_for_subscribers(spec) {
+        let text = format!(
+            "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET \
+             are allowed in this context",
+            spec.name
+        );
+        return Err((Reason::Subscribed, Reply::error(text)));
+    }
+    check_allowed(spec, args, mode, node).map_err(|reply| (Reason::Forbidden, reply))?;
+    // This check is last, because a command that is refused anyway must not raise the version.
+    let needed = spec.min_version(args);
+    // The log holds all commands of a transaction that writes. Other reads affect no other node.
+    let affects_other_nodes = spec.is_write() || spec.publishes() || mode.in_transaction;
+    if (needed > V1 || affects_other_nodes) && !node.has_cluster_version(needed) {
+        let text = format!("TRYAGAIN {} needs cluster version {needed}", spec.name.to_uppercase());
+        return Err((Reason::NeedsVersion(needed), Reply::error(text)));
+    }
+    Ok(())
+}
+
+fn is_allowed_for_subscribers(spec: &Spec) -> bool {
+    use Connection::{Ping, Quit, Reset};
+    spec.changes_subscriptions() || matches!(spec.kind, Kind::Connection(Ping | Quit | Reset))
+}
+
+fn check_allowed(
+    spec: &Spec,
+    args: &[Bytes],
+    mode: ClientMode,
+    node: &dyn NodePolicy,
+) -> Result<(), Reply> {
+    match spec.kind {
+        Kind::Read(_) | Kind::Write { .. } if mode.is_monitor => {
+            Err(Reply::error("ERR Replica can't interact with the keyspace"))
+        }
+        Kind::Connection(Connection::Server(Server::Debug)) if !node.allows_debug() => {
+            Err(disabled("DEBUG", "enable-debug-command"))
+        }
+        Kind::Connection(Connection::Server(Server::Module)) if spec.has(Flag::Protected) => {
+            Err(disabled("MODULE", "enable-module-command"))
+        }
+        _ if !mode.in_transaction => Ok(()),
+        _ if spec.has(Flag::NoMulti) => {
+            Err(Reply::error("ERR Command not allowed inside a transaction"))
+        }
+        // It would suppress a part of EXEC's reply.
+        Kind::Connection(Connection::Client) if args.get(1).is_some_and(|it| is(it, "REPLY")) => {
+            Err(Reply::error("ERR CLIENT REPLY is not allowed in transactions"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn disabled(command: &str, option: &str) -> Reply {
+    Reply::error(format!(
+        "ERR {command} command not allowed. If the {option} option is set to \"local\", you can run \
+         it from a local connection, otherwise you need to set this option in the configuration \
+         file, and then restart the server."
+    ))
+}
+
+/// Returns Redis' error for an unknown command, which quotes up to 128 bytes of the arguments.
+pub(super) fn unknown_command(args: &[Bytes]) -> Reply {
+    let shown = |bytes: &[u8], limit: usize| {
+        let text = String::from_utf8_lossy(&bytes[..bytes.len().min(limit)]).into_owned();
+        text.replace(['\r', '\n'], " ")
+    };
+    let mut list = String::new();
+    for argument in &args[1..] {
+        if list.len() >= 128 {
+            break;
+        }
+        list.push_str(&format!("'{}' ", shown(argument, 128 - list.len())));
+    }
+    let name = shown(&args[0], 128);
+    Reply::error(format!("ERR unknown command '{name}', with args beginning with: {list}"))
+}

@@ -1,0 +1,280 @@
+//! The single entrance for commands.
+//!
+//! [`admit`] resolves a request to its command spec and checks that the caller may run it. It is
+//! the only way to get an [`Admitted`], and only an `Admitted` gives access to the functions that
+//! run a command ([`Admitted::action`]). So every execution path passes through it:
+//!
+//! | Path | Origin |
+//! |---|---|
+//! | a client's request, also one that a pipeline reads or publishes ahead of its turn | [`Origin::Client`] |
+//! | a command in MULTI, or of a blocked client; it is kept as an [`OwnedCall`] | [`Origin::Client`] |
+//! | `redis.call` in a script or function | [`Origin::Script`] |
+//! | an item of the log, which includes transactions and the commands of blocked clients | [`Origin::Log`] |
+//!
+//! Access control belongs in [`admit`], with the user as a part of the origin. A check for
+//! `Origin::Script` or `Origin::Log` may depend only on replicated state, because all nodes must
+//! come to the same result.
+//!
+//! Conditions that pass with time (CLIENT PAUSE, a busy script, a lost lease) are not checked here.
+//! The session handles them.
+
+mod client;
+mod script;
+
+use std::ops::Deref;
+
+use bytes::Bytes;
+use resp::Reply;
+
+pub use self::client::{ClientMode, NodePolicy};
+pub(super) use self::script::NOT_ALLOWED;
+pub use self::script::ScriptMode;
+use super::connection::Connection;
+use super::outcome::{Apply, Check, Idle, Read};
+use super::spec::{Kind, Spec};
+use super::table;
+use crate::keyspace::ChannelMessage;
+
+/// Where a request comes from. The origin decides which checks apply and how errors are worded.
+#[derive(Clone, Copy)]
+pub enum Origin<'a> {
+    /// A client's connection.
+    Client(ClientMode, &'a dyn NodePolicy),
+    /// A script or function.
+    Script(ScriptMode<'a>),
+    /// An entry of the log that is being applied.
+    Log,
+}
+
+/// Resolves a request to its command and checks its arity, the cluster version that it needs, and
+/// whether the origin may call it. `args` begins with the command's name and must not be empty.
+///
+/// It allocates nothing for an admitted request.
+pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Rejection<'a>> {
+    let Some(call) = Resolved::find(args) else {
+        let reply = match origin {
+            Origin::Script(_) => script::UNKNOWN,
+            Origin::Client(..) | Origin::Log => client::unknown_command(args),
+        };
+        return Err(Rejection { call: None, reason: Reason::Unknown, reply });
+    };
+    let checked = match origin {
+        Origin::Client(mode, node) => client::check(call.spec, args, mode, node),
+        Origin::Script(mode) => script::check(call.spec, args, mode),
+        Origin::Log => call.spec.check_arity(args).map_err(|reply| (Reason::Malformed, reply)),
+    };
+    match checked {
+        Ok(()) => Ok(Admitted(call)),
+        Err((reason, reply)) => Err(Rejection { call: Some(call), reason, reply }),
+    }
+}
+
+/// A request that [`admit`] has refused.
+pub struct Rejection<'a> {
+    /// The request with its command; `None` if no command has that name.
+    pub call: Option<Resolved<'a>>,
+    /// The check that failed.
+    pub reason: Reason,
+    /// The error for the caller.
+    pub reply: Reply,
+}
+
+/// Why a request was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// No command has this name, or a script calls one that the cluster version does not have yet.
+    Unknown,
+    /// The number of arguments is wrong, or the subcommand does not exist.
+    Malformed,
+    /// The client is a RESP2 subscriber, which may use only a few commands.
+    Subscribed,
+    /// The origin may not call this command.
+    Forbidden,
+    /// The call needs this cluster version, which the cluster has not reached.
+    NeedsVersion(u16),
+}
+
+/// A request whose command is known. It describes the call, but cannot run it.
+#[derive(Clone, Copy)]
+pub struct Resolved<'a> {
+    spec: &'static Spec,
+    table_index: usize,
+    args: &'a [Bytes],
+}
+
+impl<'a> Resolved<'a> {
+    /// Looks up the command of a request, without any check.
+    pub(super) fn find(args: &'a [Bytes]) -> Option<Resolved<'a>> {
+        let name = args.first()?;
+        #[cfg(test)]
+        if name == super::apply::tests::HALF_DONE.name {
+            return Some(Resolved { spec: &super::apply::tests::HALF_DONE, table_index: 0, args });
+        }
+        let (table_index, command) = table::find_place(name)?;
+        Some(Resolved { spec: command.of_call(args), table_index, args })
+    }
+
+    /// Returns the spec of the call: that of its subcommand, if it names one.
+    pub fn spec(&self) -> &'static Spec {
+        self.spec
+    }
+
+    /// Returns the command's name and its arguments.
+    pub fn args(&self) -> &'a [Bytes] {
+        self.args
+    }
+
+    /// Returns the index of the top-level command in the command table.
+    pub fn table_index(&self) -> usize {
+        self.table_index
+    }
+
+    /// Returns the index under which statistics count the call. Subcommands have their own.
+    pub fn stats_index(&self) -> usize {
+        let index = self.table_index;
+        table::at(index).map_or(index, |command| table::place_of_call(index, command, self.args))
+    }
+}
+
+/// A call that has passed [`admit`].
+#[derive(Clone, Copy)]
+pub struct Admitted<'a>(Resolved<'a>);
+
+/// What running an admitted call means.
+#[derive(Clone, Copy)]
+pub enum Action {
+    /// Run this function on a view.
+    Read(Read),
+    /// Check the arguments, then apply the call from the log.
+    Write {
+        /// Runs before the call enters the log.
+        check: Check,
+        /// Runs on every node.
+        apply: Apply,
+    },
+    /// The session handles the command.
+    Connection(Connection),
+}
+
+impl<'a> Admitted<'a> {
+    /// Returns the functions that run the call.
+    pub fn action(&self) -> Action {
+        match self.spec.kind {
+            Kind::Read(read) => Action::Read(read),
+            Kind::Write { check, apply } => Action::Write { check, apply },
+            Kind::Connection(command) => Action::Connection(command),
+        }
+    }
+
+    /// Returns the function that tries a write on a view, if the command has one.
+    pub fn dry_run(&self) -> Option<Idle> {
+        self.spec.more.idle
+    }
+
+    /// Returns the message of a PUBLISH or SPUBLISH, and `None` for any other command.
+    pub fn message(&self) -> Option<ChannelMessage> {
+        let Kind::Connection(command) = self.spec.kind else { return None };
+        command.message(self.args)
+    }
+
+    /// Returns the keys among the arguments.
+    pub fn keys(&self) -> impl Iterator<Item = &'a Bytes> + use<'a> {
+        self.spec.keys_of(self.args)
+    }
+
+    /// Returns the first key, whose hash slot a MOVED error names.
+    pub fn first_key(&self) -> Option<&'a [u8]> {
+        self.keys().next().map(|key| &key[..])
+    }
+
+    /// Makes statistics count this call as `original`, which it replaces.
+    pub fn counted_as(self, original: Admitted) -> Admitted<'a> {
+        Admitted(Resolved { table_index: original.table_index, ..self.0 })
+    }
+}
+
+impl<'a> Deref for Admitted<'a> {
+    type Target = Resolved<'a>;
+
+    fn deref(&self) -> &Resolved<'a> {
+        &self.0
+    }
+}
+
+/// An admitted call that is kept for later: in a transaction, or for a blocked client.
+pub struct OwnedCall {
+    spec: &'static Spec,
+    table_index: usize,
+    args: Vec<Bytes>,
+}
+
+impl OwnedCall {
+    /// Copies the arguments, so that the call does not keep the connection's input buffer alive.
+    pub fn new(call: Admitted) -> OwnedCall {
+        let args = call.args.iter().map(|arg| Bytes::copy_from_slice(arg)).collect();
+        OwnedCall { spec: call.spec, table_index: call.table_index, args }
+    }
+
+    /// Returns the call.
+    pub fn get(&self) -> Admitted<'_> {
+        Admitted(Resolved { spec: self.spec, table_index: self.table_index, args: &self.args })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::keyspace::{CLUSTER_VERSION, V1};
+
+    /// A node at this cluster version that does not allow DEBUG.
+    struct Node(u16);
+
+    impl NodePolicy for Node {
+        fn allows_debug(&self) -> bool {
+            false
+        }
+
+        fn has_cluster_version(&self, version: u16) -> bool {
+            self.0 >= version
+        }
+    }
+
+    fn reason(line: &str, origin: Origin) -> Option<Reason> {
+        let args: Vec<Bytes> = line.split(' ').map(|word| word.to_owned().into()).collect();
+        admit(&args, origin).err().map(|rejection| rejection.reason)
+    }
+
+    #[test]
+    fn every_origin_rejects_unknown_and_malformed_requests() {
+        let client = Origin::Client(ClientMode::default(), &Node(CLUSTER_VERSION));
+        let script = Origin::Script(ScriptMode { is_at_least: &|_| true, is_from_log: true });
+        for origin in [client, script, Origin::Log] {
+            assert_eq!(reason("GET k", origin), None);
+            assert_eq!(reason("nosuch k", origin), Some(Reason::Unknown));
+            assert_eq!(reason("get", origin), Some(Reason::Malformed));
+            assert_eq!(reason("object nosuch k", origin), Some(Reason::Malformed));
+        }
+        assert_eq!(reason("multi", script), Some(Reason::Forbidden));
+    }
+
+    #[test]
+    fn a_client_is_checked_for_arity_then_mode_then_version() {
+        let plain = ClientMode::default();
+        let subscriber = ClientMode { is_resp2_subscriber: true, ..plain };
+        let monitor = ClientMode { is_monitor: true, ..plain };
+        let in_transaction = ClientMode { in_transaction: true, ..plain };
+        for (line, mode, expected) in [
+            ("lpush k", subscriber, Some(Reason::Malformed)),
+            ("lpush k a", subscriber, Some(Reason::Subscribed)),
+            ("ping", subscriber, None),
+            ("lpush k a", monitor, Some(Reason::Forbidden)),
+            ("lpush k a", plain, Some(Reason::NeedsVersion(V1))),
+            ("llen k", plain, None),
+            ("llen k", in_transaction, Some(Reason::NeedsVersion(V1))),
+            ("client reply off", in_transaction, Some(Reason::Forbidden)),
+            ("debug sleep 0", plain, Some(Reason::Forbidden)),
+        ] {
+            assert_eq!(reason(line, Origin::Client(mode, &Node(0))), expected, "{line} {mode:?}");
+        }
+    }
+}

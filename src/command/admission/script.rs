@@ -1,0 +1,70 @@
+//! The checks for a call from a script. Scripts can catch these errors, so their texts and their
+//! order are replicated state.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::Reason;
+use crate::command::parse::{SYNTAX, shown};
+use crate::command::spec::{Behaviour, Flag, Kind, Spec};
+use crate::command::stream::reading::blocks_in_v1;
+use crate::keyspace::{CLUSTER_VERSION, V1, V2};
+use crate::planted::{Bug, plants};
+
+pub(super) const UNKNOWN: Reply =
+    Reply::Error(Cow::Borrowed("ERR Unknown Redis command called from script"));
+
+/// The error for a command that scripts may not call.
+pub(in crate::command) const NOT_ALLOWED: Reply =
+    Reply::Error(Cow::Borrowed("ERR This Redis command is not allowed from script"));
+
+/// The circumstances in which a script runs.
+#[derive(Clone, Copy)]
+pub struct ScriptMode<'a> {
+    /// Returns whether the state that the script sees has reached a cluster version.
+    pub is_at_least: &'a dyn Fn(u16) -> bool,
+    /// Every node runs the script from the log, so it must not use what some nodes may lack.
+    pub is_from_log: bool,
+}
+
+pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (Reason, Reply)> {
+    if mode.is_from_log {
+        check_version(spec, args, mode)?;
+    }
+    if !spec.more.subcommands.is_empty() && args.len() > 1 {
+        // The subcommand does not exist. A session command is not allowed in any case.
+        let is_session_command = matches!(spec.kind, Kind::Connection(_));
+        return Err((Reason::Malformed, if is_session_command { NOT_ALLOWED } else { UNKNOWN }));
+    }
+    if spec.check_arity(args).is_err() {
+        let text = "ERR Wrong number of args calling Redis command from script";
+        return Err((Reason::Malformed, Reply::error(text)));
+    }
+    if spec.has(Flag::NoScript) || spec.does(Behaviour::AnswersLater) {
+        return Err((Reason::Forbidden, NOT_ALLOWED));
+    }
+    if !(mode.is_at_least)(V2) && blocks_in_v1(spec, args) {
+        let name = shown(&args[0]);
+        let text = format!("ERR {name} command is not allowed with BLOCK option from scripts");
+        return Err((Reason::Forbidden, Reply::error(text)));
+    }
+    Ok(())
+}
+
+/// Refuses a command or option that is newer than the cluster version, with the error that an older
+/// node gives. Scripts exist since version 1, so only later additions are affected.
+fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (Reason, Reply)> {
+    if (mode.is_at_least)(CLUSTER_VERSION) || plants(Bug::ScriptPassesGate) {
+        return Ok(());
+    }
+    let is_too_new = |version| version > V1 && !(mode.is_at_least)(version);
+    if is_too_new(spec.min_version(&args[..1])) {
+        return Err((Reason::Unknown, UNKNOWN));
+    }
+    match spec.check_arity(args).map(|()| spec.min_version(args)) {
+        Ok(needed) if is_too_new(needed) => Err((Reason::NeedsVersion(needed), SYNTAX)),
+        _ => Ok(()),
+    }
+}
