@@ -9,26 +9,15 @@
 //! Left out, or compared more loosely, is only what `docs/compatibility.md` lists, and what depends
 //! on the moment: the order of KEYS and SCAN; remaining lifetimes by a few seconds.
 
-use std::io::{self, Read, Write};
+use std::io;
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use bytes::{Bytes, BytesMut};
-use resp::{Reply, ReplyDecoder, encode_request};
-
-#[path = "../../tests/commands/support/compared.rs"]
-mod compared;
-#[allow(dead_code)]
-#[path = "../../tests/cluster/harness.rs"]
-mod harness;
-#[path = "../../tests/commands/support/random.rs"]
-mod random;
-#[path = "../../tests/commands/support/text.rs"]
-mod text;
-
-use compared::Comparison;
-use harness::{Cluster, free_ports};
+use bytes::Bytes;
+use resp::Reply;
+use test_support::differential::{comparison::Comparison, random};
+use test_support::{Client, Cluster, eventually, free_ports, text};
 
 /// Commands of one round.
 const ROUND: u64 = 1000;
@@ -38,6 +27,7 @@ const PIPELINE_MAX: usize = 16;
 const ATTEMPTS: usize = 5;
 /// Commands shown when replies differ.
 const SHOWN: usize = 60;
+const PIPELINE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A real Redis on a port of its own.
 struct Redis {
@@ -57,7 +47,7 @@ impl Redis {
             .spawn()
             .expect("redis-server is needed for this test: install it");
         let address = format!("127.0.0.1:{port}");
-        harness::eventually("redis-server answers", || TcpStream::connect(&address).ok());
+        eventually("redis-server answers", || TcpStream::connect(&address).ok());
         Redis { child, address, _directory: directory }
     }
 }
@@ -70,58 +60,25 @@ impl Drop for Redis {
     }
 }
 
-struct Connection {
-    stream: TcpStream,
-    decoder: ReplyDecoder,
-    buffer: BytesMut,
-}
-
-impl Connection {
-    fn open(address: &str) -> io::Result<Connection> {
-        let stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-        Ok(Connection { stream, decoder: ReplyDecoder::default(), buffer: BytesMut::new() })
-    }
-
-    /// Sends all at once.
-    fn ask(&mut self, commands: &[Vec<Bytes>]) -> io::Result<Vec<Reply>> {
-        let mut out = BytesMut::new();
-        commands.iter().for_each(|args| encode_request(args, &mut out));
-        self.stream.write_all(&out)?;
-        let mut replies = Vec::new();
-        while replies.len() < commands.len() {
-            match self.decoder.decode(&mut self.buffer).map_err(io::Error::other)? {
-                Some(reply) => replies.push(reply),
-                None => {
-                    let mut chunk = [0; 16 << 10];
-                    match self.stream.read(&mut chunk)? {
-                        0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-                        count => self.buffer.extend_from_slice(&chunk[..count]),
-                    }
-                }
-            }
-        }
-        Ok(replies)
-    }
-}
-
 fn words(line: &str) -> Vec<Bytes> {
     line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes())).collect()
 }
 
 /// The same client at both servers.
-struct Client {
-    theirs: Connection,
-    ours: Connection,
+struct ClientPair {
+    theirs: Client,
+    ours: Client,
     comparison: Comparison,
     watches: bool,
 }
 
-impl Client {
-    fn open(redis: &str, cluster: &str) -> io::Result<Client> {
-        let (theirs, ours) = (Connection::open(redis)?, Connection::open(cluster)?);
-        Ok(Client { theirs, ours, comparison: Comparison::default(), watches: false })
+impl ClientPair {
+    fn open(redis: &str, cluster: &str) -> io::Result<ClientPair> {
+        let (theirs, ours) = (
+            Client::connect(redis, PIPELINE_TIMEOUT)?,
+            Client::connect(cluster, PIPELINE_TIMEOUT)?,
+        );
+        Ok(ClientPair { theirs, ours, comparison: Comparison::default(), watches: false })
     }
 
     fn same(&mut self, args: &[Bytes], theirs: &Reply, ours: &Reply) -> bool {
@@ -198,14 +155,14 @@ fn is_about_cluster(reply: &Reply) -> bool {
 /// One round; an error when the cluster's master was lost.
 fn round(seed: u64, commands: u64, redis: &str, cluster: &str) -> io::Result<u64> {
     let mut random = fastrand::Rng::with_seed(seed);
-    let mut clients = [Client::open(redis, cluster)?, Client::open(redis, cluster)?];
+    let mut clients = [ClientPair::open(redis, cluster)?, ClientPair::open(redis, cluster)?];
     for client in &mut clients {
         let first = [words("flushall")];
-        client.theirs.ask(&first)?;
-        client.ours.ask(&first)?;
+        client.theirs.pipeline(&first)?;
+        client.ours.pipeline(&first)?;
         if seed % 2 == 1 {
-            client.theirs.ask(&[words("hello 3")])?;
-            client.ours.ask(&[words("hello 3")])?;
+            client.theirs.pipeline(&[words("hello 3")])?;
+            client.ours.pipeline(&[words("hello 3")])?;
         }
     }
     let mut history: Vec<String> = Vec::new();
@@ -222,8 +179,10 @@ fn round(seed: u64, commands: u64, redis: &str, cluster: &str) -> io::Result<u64
         }
         sent += pipeline.len() as u64;
         let client = &mut clients[who];
-        let theirs = client.theirs.ask(&pipeline).expect("Redis answers");
-        let ours = client.ours.ask(&pipeline)?;
+        client.theirs.set_timeout(PIPELINE_TIMEOUT);
+        let theirs = client.theirs.pipeline(&pipeline).expect("Redis replies");
+        client.ours.set_timeout(PIPELINE_TIMEOUT);
+        let ours = client.ours.pipeline(&pipeline)?;
         if ours.iter().any(is_about_cluster) {
             return Err(io::Error::other("the cluster has another master"));
         }

@@ -1,8 +1,9 @@
 //! All nodes of a run, their network, and what they say of themselves.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
+use test_support::{ClusterConfig, NodeConfig};
 
 use crate::monitor::Monitor;
 use crate::network::{self, Network};
@@ -28,8 +29,6 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     pub network: Network,
     pub monitor: Monitor,
-    program: PathBuf,
-    config: PathBuf,
 }
 
 impl Cluster {
@@ -40,31 +39,27 @@ impl Cluster {
         rng: &mut fastrand::Rng,
     ) -> anyhow::Result<Cluster> {
         let network = Network::make(count).context("the network")?;
-        let mut text = format!("[cluster]\nid = \"chaos\"\n{SETTINGS}\n");
-        let mut nodes = Vec::new();
-        for seat in 0..count {
-            let node = Node::new(seat, directory, rng)?;
-            text += &format!(
-                "[[node]]\nname = \"{}\"\nclient = \"{}\"\npeer = \"{}\"\ndir = \"{}\"\n\
-                 cache = \"4MiB\"\nengine = \"{}\"\n\n",
-                node.name,
-                network::client_address(seat),
-                network::peer_address(seat),
-                node.data().display(),
-                // A node's own choice, so they mix.
-                if seat % 2 == 1 { "fjall" } else { "sled" },
-            );
-            nodes.push(node);
-        }
-        let config = directory.join("cluster.toml");
-        std::fs::write(&config, text)?;
+        let file = directory.join("cluster.toml");
+        let nodes = (0..count).map(|seat| Node::new(seat, directory, &file, rng));
+        let nodes = nodes.collect::<anyhow::Result<Vec<Node>>>()?;
+        let node_config = |(seat, node): (usize, &Node)| NodeConfig {
+            dir: node.data(),
+            settings: "cache = \"4MiB\"".to_owned(),
+            ..NodeConfig::new(seat, network::client_address(seat), network::peer_address(seat))
+        };
+        let config = ClusterConfig {
+            id: "chaos".to_owned(),
+            settings: SETTINGS.to_owned(),
+            nodes: nodes.iter().enumerate().map(node_config).collect(),
+        };
+        config.write(&file)?;
         let monitor = Monitor::start((0..count).map(network::client_address).collect());
-        Ok(Cluster { nodes, network, monitor, program: program(), config })
+        Ok(Cluster { nodes, network, monitor })
     }
 
     /// Starts a node that does not run; says how its clock drifts.
     pub fn start(&mut self, seat: usize, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
-        self.nodes[seat].start(&self.program, &self.config, rng)
+        self.nodes[seat].start(rng)
     }
 
     /// What is wrong with a process, its log lines or what it says.
@@ -79,12 +74,4 @@ impl Cluster {
     pub fn read_logs(&mut self) -> Result<(), String> {
         self.nodes.iter_mut().try_for_each(Node::read_log)
     }
-}
-
-/// The program under test: `ARAKOON_PROGRAM`, or the one that was built with the tests.
-fn program() -> PathBuf {
-    let built = || PathBuf::from(env!("CARGO_BIN_EXE_arakoon"));
-    let given = std::env::var_os("ARAKOON_PROGRAM").map(PathBuf::from);
-    // The nodes start elsewhere.
-    given.map_or_else(built, |path| std::path::absolute(&path).unwrap_or(path))
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use arakoon::cli::info::Report;
+use test_support::Report;
 
 const ASKED_EVERY: Duration = Duration::from_millis(200);
 const ANSWER_WITHIN: Duration = Duration::from_millis(800);
@@ -30,7 +30,7 @@ impl Monitor {
             let (said, stop, mismatch) = (said.clone(), stop.clone(), mismatch.clone());
             std::thread::spawn(move || {
                 while !stop.load(Ordering::Relaxed) {
-                    let report = Report::ask(&address, ANSWER_WITHIN).ok();
+                    let report = Report::fetch(&address, ANSWER_WITHIN).ok();
                     let differs = report.as_ref().map(|report| report.text("head_mismatch"));
                     if let Some(at) = differs.filter(|text| !matches!(*text, "" | "0")) {
                         let what = format!("n{} reports HEAD MISMATCH at {at}", seat + 1);

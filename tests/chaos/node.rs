@@ -4,10 +4,11 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 
 use anyhow::Context;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use test_support::{NodeConfig, NodeProcess};
 
 use crate::clocks::Clocks;
 use crate::disk::SmallDisk;
@@ -32,6 +33,8 @@ pub enum Life {
 
 /// A node and what surrounds it.
 pub struct Node {
+    /// The first field, so that the process is killed before its disk is unmounted.
+    process: NodeProcess,
     pub name: String,
     pub disk: SmallDisk,
     pub clocks: Clocks,
@@ -39,23 +42,25 @@ pub struct Node {
     /// Its disk is full, or was when it last wrote: it may stop because of it.
     pub may_stop_for_disk: bool,
     seat: usize,
-    log: PathBuf,
     log_read_bytes: u64,
-    process: Option<Child>,
 }
 
 impl Node {
     /// Not running yet. `directory` is where its log lines and its disk go.
-    pub fn new(seat: usize, directory: &Path, rng: &mut fastrand::Rng) -> anyhow::Result<Node> {
-        let name = format!("n{}", seat + 1);
+    pub fn new(
+        seat: usize,
+        directory: &Path,
+        config: &Path,
+        rng: &mut fastrand::Rng,
+    ) -> anyhow::Result<Node> {
+        let name = NodeConfig::name_of(seat);
         Ok(Node {
             disk: SmallDisk::mount(directory.join(&name))?,
             clocks: Clocks::new(directory.join(format!("{name}.clock")), rng)?,
-            log: directory.join(format!("{name}.log")),
             log_read_bytes: 0,
             life: Life::Down,
             may_stop_for_disk: false,
-            process: None,
+            process: NodeProcess::new(&name, config),
             seat,
             name,
         })
@@ -67,52 +72,31 @@ impl Node {
     }
 
     /// Starts it; returns by how much its boot clock drifts in this life, in millionths.
-    pub fn start(
-        &mut self,
-        program: &Path,
-        config: &Path,
-        rng: &mut fastrand::Rng,
-    ) -> anyhow::Result<i64> {
-        assert!(self.process.is_none(), "{} runs already", self.name);
+    pub fn start(&mut self, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
         let drift_ppm = self.clocks.new_rate(rng)?;
-        let log = File::options().create(true).append(true).open(&self.log)?;
-        // Each of these becomes the next in the same process, so the child's pid is the node's.
-        let process = Command::new("nsenter")
-            .arg(format!("--net={}", network::namespace_file(self.seat)))
-            .args(self.clocks.wrapper())
-            .arg(program)
-            .args(["serve", "--node", &self.name, "--config"])
-            .arg(config)
-            .args(["--exit-with-parent", &std::process::id().to_string()])
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .context("nsenter does not start")?;
-        self.process = Some(process);
+        let network = format!("--net={}", network::namespace_file(self.seat));
+        let wrapper = [vec!["nsenter".to_owned(), network], self.clocks.wrapper()].concat();
+        let mut command = self.process.command(&wrapper)?;
+        command.args(["--exit-with-parent", &std::process::id().to_string()]);
+        self.process.start(&mut command).context("cannot start nsenter")?;
         self.life = Life::Running;
         Ok(drift_ppm)
     }
 
     fn signal(&self, signal: Signal) {
-        if let Some(process) = &self.process {
-            // In vain if it ended by itself; `poll` looks into that.
-            let _ = kill_process(Pid::from_child(process), signal);
-        }
+        // This fails if the node has exited by itself, which `poll` reports.
+        let _ = self.process.signal(signal);
     }
 
-    /// SIGKILL, and waits until it is gone.
+    /// Kills the node with SIGKILL, and waits until it has exited.
     pub fn kill(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        self.process.kill();
         self.life = Life::Down;
     }
 
     pub fn terminate(&mut self) {
-        if let Some(process) = &self.process {
-            self.life = match handles_sigterm(process.id()) {
+        if let Some(pid) = self.process.pid() {
+            self.life = match handles_sigterm(pid) {
                 true => Life::Stopping,
                 false => Life::StoppingEarly,
             };
@@ -121,7 +105,7 @@ impl Node {
     }
 
     pub fn pause(&mut self) {
-        if self.process.is_some() {
+        if self.process.pid().is_some() {
             self.life = Life::Paused;
             self.signal(Signal::STOP);
         }
@@ -136,13 +120,12 @@ impl Node {
 
     /// Looks whether it has ended by itself; an error is an end that no fault explains.
     pub fn poll(&mut self) -> Result<(), String> {
-        let Some(process) = &mut self.process else { return Ok(()) };
-        let exit = match process.try_wait() {
+        let exit = match self.process.exit_status() {
             Ok(None) => return Ok(()),
             Ok(Some(exit)) => exit,
             Err(error) => return Err(format!("{}: {error}", self.name)),
         };
-        self.process = None;
+        self.process.kill();
         let life = std::mem::replace(&mut self.life, Life::Down);
         let explained = match life {
             Life::Stopping => exit.success() || self.stopped_for_disk(exit),
@@ -161,7 +144,7 @@ impl Node {
 
     /// Reads on in what the node has logged; an error is a line that must not be there.
     pub fn read_log(&mut self) -> Result<(), String> {
-        let Ok(mut file) = File::open(&self.log) else { return Ok(()) };
+        let Ok(mut file) = File::open(self.process.log_path()) else { return Ok(()) };
         if file.seek(SeekFrom::Start(self.log_read_bytes)).is_err() {
             return Ok(());
         }
@@ -179,12 +162,6 @@ impl Node {
                 return Err(format!("{} logs: {}", self.name, text.trim_end()));
             }
         }
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.kill();
     }
 }
 

@@ -6,10 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{ANSWER_WITHIN, Cluster, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually};
 
 const WRITERS: usize = 4;
 /// Before a writer tries again what it could not do.
@@ -42,16 +40,16 @@ pub struct Written {
 impl Load {
     /// Starts writing.
     pub fn start(cluster: &Cluster) -> Load {
-        Load::start_with(cluster, WRITERS, ANSWER_WITHIN)
+        Load::start_with(cluster, WRITERS, REPLY_TIMEOUT)
     }
 
     /// The same with so many writers.
     pub fn start_many(cluster: &Cluster, writers: usize) -> Load {
-        Load::start_with(cluster, writers, ANSWER_WITHIN)
+        Load::start_with(cluster, writers, REPLY_TIMEOUT)
     }
 
     /// The same; a writer that gets no answer for `patience` goes to the next node. From
-    /// [`ANSWER_WITHIN`] on that is an error.
+    /// [`REPLY_TIMEOUT`] on that is an error.
     pub fn start_patient(cluster: &Cluster, patience: Duration) -> Load {
         Load::start_with(cluster, WRITERS, patience)
     }
@@ -149,10 +147,10 @@ impl Written {
         let master = cluster.master();
         let values = |keys: &[String]| -> Vec<Reply> {
             let mut client =
-                Client::connect(cluster.address(master), ANSWER_WITHIN).expect("it answers");
+                Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it answers");
             let mut values = Vec::new();
             for keys in keys.chunks(KEYS_AT_ONCE) {
-                client.set_timeout(ANSWER_WITHIN);
+                client.set_timeout(REPLY_TIMEOUT);
                 let mut arguments = vec!["MGET"];
                 arguments.extend(keys.iter().map(String::as_str));
                 let answer = client.call(&arguments).expect("it answers");
@@ -219,7 +217,7 @@ impl Writer {
                 Err(error)
                     if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) =>
                 {
-                    if self.patience >= ANSWER_WITHIN {
+                    if self.patience >= REPLY_TIMEOUT {
                         written.unexpected.push(format!("no answer within {:?}", self.patience));
                     }
                     written.unknown.push(Instant::now());

@@ -6,7 +6,6 @@
 
 mod commands;
 mod connections;
-mod harness;
 mod load;
 mod operations;
 mod replication;

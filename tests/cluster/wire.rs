@@ -5,8 +5,7 @@ use std::net::TcpStream;
 
 use bytes::BytesMut;
 use resp::{Reply, ReplyDecoder, encode_request};
-
-use crate::harness::{Cluster, EVENTUALLY, eventually};
+use test_support::{Cluster, WAIT_TIMEOUT, eventually};
 
 pub struct Wire {
     pub stream: TcpStream,
@@ -17,8 +16,8 @@ pub struct Wire {
 impl Wire {
     pub fn connect(cluster: &Cluster, seat: usize) -> Wire {
         let stream = TcpStream::connect(cluster.address(seat)).expect("the node accepts");
-        stream.set_read_timeout(Some(EVENTUALLY)).expect("a socket");
-        stream.set_write_timeout(Some(EVENTUALLY)).expect("a socket");
+        stream.set_read_timeout(Some(WAIT_TIMEOUT)).expect("a socket");
+        stream.set_write_timeout(Some(WAIT_TIMEOUT)).expect("a socket");
         stream.set_nodelay(true).expect("a socket");
         Wire { stream, decoder: ReplyDecoder::new(64 << 20, 1 << 20), received: BytesMut::new() }
     }

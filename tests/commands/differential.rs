@@ -15,12 +15,12 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use arakoon::server::{Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request, encode_request};
+use test_support::differential::comparison::{Comparison, same};
+use test_support::differential::random::random_command;
+use test_support::text;
 
 use crate::support::client::turn;
-use crate::support::compared::{Comparison, same};
 use crate::support::node::OneNode;
-use crate::support::random::random_command;
-use crate::support::text;
 
 const SOCKET: &str = "redis.sock";
 

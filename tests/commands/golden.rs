@@ -31,10 +31,10 @@ use arakoon::server::{Refusal, Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};
 use resp::{ReplyDecoder, Request};
+use test_support::text;
 
 use crate::support::client::turn;
 use crate::support::node::OneNode;
-use crate::support::text;
 
 /// By how much the clock advances before a session that waits is looked at again, at most.
 const PARKED_MS_MAX: u64 = 10;

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use resp::Reply;
+use test_support::text;
 
 use crate::differential::{Ours, Redis};
 use crate::support::client::Client;
-use crate::support::text;
 
 const FUNCTIONS: &str = "assert error getmetatable ipairs next pairs rawequal rawget rawset select setmetatable \
     tonumber type unpack loadstring xpcall coroutine.wrap coroutine.resume \

@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use goldenscript::{Argument, Command, Context, Runner};
 use resp::Reply;
+use test_support::text;
 
 use crate::differential::{Ours, Redis};
 use crate::golden::bytes_of;
-use crate::support::text;
 
 struct Course {
     redis: Redis,

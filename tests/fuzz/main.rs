@@ -6,9 +6,6 @@
 
 mod calls;
 mod dumps;
-#[expect(dead_code, reason = "the cluster tests use the rest")]
-#[path = "../cluster/harness.rs"]
-mod harness;
 mod nodes;
 mod scripts;
 mod sender;
@@ -21,8 +18,8 @@ use std::time::{Duration, Instant};
 
 use fastrand::Rng;
 use parking_lot::Mutex;
+use test_support::{env_number, released_program, report_skipped};
 
-use harness::{released_program, times};
 use nodes::Nodes;
 use sender::{ANSWER_WITHIN, Record, Sender};
 use values::{Inputs, Values};
@@ -46,15 +43,15 @@ fn no_command_harms_the_cluster() {
 fn old_and_new_nodes_keep_the_same_state() {
     match released_program() {
         Some(released) => fuzz(Inputs::Moderate, Some(&released)),
-        None => println!("SKIPPED: ARAKOON_RELEASED names no program of the last release"),
+        None => report_skipped("set ARAKOON_RELEASED to the program of the last release"),
     }
 }
 
 /// Runs one seed, and further ones until `ARAKOON_SECONDS` have passed.
 fn fuzz(inputs: Inputs, released: Option<&Path>) {
-    let until = Instant::now() + Duration::from_secs(times("ARAKOON_SECONDS", 0) as u64);
+    let until = Instant::now() + Duration::from_secs(env_number("ARAKOON_SECONDS", 0) as u64);
     let mut outcomes = BTreeMap::<&str, (u64, u64)>::new();
-    for seed in times("ARAKOON_SEED", 1) as u64.. {
+    for seed in env_number("ARAKOON_SEED", 1) as u64.. {
         let mut run = Run::start(seed, inputs, released);
         (0..ROUNDS).for_each(|round| run.round(round));
         let mut calls = 0;

@@ -9,8 +9,8 @@ use arakoon::head::HeadReader;
 use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;
+use test_support::{Cluster, env_number, program};
 
-use crate::harness::{Cluster, program, times};
 use crate::sender::{ANSWER_WITHIN, abbreviated_bytes};
 
 const NODES: usize = 3;
@@ -38,7 +38,7 @@ impl Nodes {
                 cluster.switch_program(seat, &program());
             }
         }
-        Nodes { cluster, memory_cap_mib: times("ARAKOON_MEMORY_MIB", 4096) }
+        Nodes { cluster, memory_cap_mib: env_number("ARAKOON_MEMORY_MIB", 4096) }
     }
 
     /// Polls until `probe` has a value. Fails if a node ends or exceeds the memory cap meanwhile.

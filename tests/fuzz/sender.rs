@@ -5,10 +5,10 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use arakoon::command::Spec;
 use parking_lot::Mutex;
 use resp::{Reply, ReplyDecodeError};
+use test_support::Client;
 
 use crate::calls::{self, Call};
 use crate::scripts;

@@ -47,7 +47,7 @@ impl LyingDisk {
                 return Some(disk);
             }
         }
-        eprintln!("SKIPPED: no file system can be mounted on a file here");
+        test_support::report_skipped("cannot mount a loop device; this needs root");
         None
     }
 

@@ -5,10 +5,9 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
+use test_support::{Client, Cluster, eventually};
 
-use crate::harness::{Cluster, eventually};
 use crate::wire::Wire;
 
 /// A field of INFO.
@@ -90,7 +89,7 @@ fn debug_sleep_holds_up_its_own_connection_alone() {
 /// Six reads of some seconds each stand in line, and nobody waits for them any more.
 #[test]
 fn a_stop_does_not_wait_for_long_reads() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     cluster.master();
     for (key, letter) in [("long", "x"), ("longer", "y")] {
         let value = letter.repeat(11_000);
@@ -187,7 +186,7 @@ fn client_kill_ends_a_read_that_takes_long() {
 
 #[test]
 fn a_monitor_sees_each_call_of_a_script_once() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     let mut monitor = wire.another(&cluster);
     monitor.ask("MONITOR");

@@ -1,8 +1,8 @@
 //! Blocked clients beside each other, beside pipelines, and when they leave.
 
 use resp::Reply;
+use test_support::Cluster;
 
-use crate::harness::Cluster;
 use crate::wire::Wire;
 
 fn popped(key: &'static str, element: &'static str) -> Reply {
@@ -19,7 +19,7 @@ fn block(cluster: &Cluster, wire: &mut Wire, command: &str, number: usize) -> Wi
 
 #[test]
 fn idle_consumers_write_nothing_and_time_out() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     assert_eq!(wire.ask("XGROUP CREATE jobs workers $ MKSTREAM"), Reply::OK);
     let read = |name, ms| format!("XREADGROUP GROUP workers {name} BLOCK {ms} STREAMS jobs >");
@@ -37,7 +37,7 @@ fn idle_consumers_write_nothing_and_time_out() {
 
 #[test]
 fn a_waiter_is_woken_only_by_its_own_type() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     let mut scored = block(&cluster, &mut wire, "BZPOPMIN other jobs 0", 1);
     let mut listed = block(&cluster, &mut wire, "BLPOP jobs 0", 2);
@@ -77,7 +77,7 @@ fn no_write_behind_a_push_overtakes_a_waiter() {
 
 #[test]
 fn a_waiter_that_leaves_behind_unread_requests_takes_nothing() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     let mut worker = block(&cluster, &mut wire, "BRPOP jobs 0", 1);
     (0..100).for_each(|_| worker.send_words(&["SET", "state", &"s".repeat(100_000)]));

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{ANSWER_WITHIN, Cluster, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually};
 
 const WORKERS: usize = 8;
 const JOBS: usize = 300;
@@ -27,7 +25,7 @@ fn work(addresses: &[String], taken: &Taken) {
     while !taken.no_more.load(Ordering::Relaxed) {
         let Some(open) = &mut client else {
             let seat = seats.next().expect("they go round");
-            client = Client::connect(&addresses[seat], ANSWER_WITHIN).ok();
+            client = Client::connect(&addresses[seat], REPLY_TIMEOUT).ok();
             continue;
         };
         match open.call(&["BLPOP", "jobs", "0.5"]) {
@@ -78,7 +76,7 @@ fn each_job_is_given_to_one_worker_whatever_becomes_of_the_master() {
                 cluster.kill(master);
                 cluster.master();
                 cluster.start_node(master);
-                cluster.wait_until_whole();
+                cluster.wait_until_healthy();
             }
             if job == JOBS * 2 / 3 {
                 assert_eq!(cluster.redis_cli(cluster.master(), &["failover"]), "OK");
@@ -109,7 +107,7 @@ fn each_job_is_given_to_one_worker_whatever_becomes_of_the_master() {
 fn a_reader_on_a_replica_gets_entries_times_out_and_hears_when_the_master_is_lost() {
     let mut cluster = Cluster::start();
     let (master, replica) = (cluster.master(), cluster.replica());
-    let mut reader = Client::connect(cluster.address(replica), ANSWER_WITHIN).expect("connects");
+    let mut reader = Client::connect(cluster.address(replica), REPLY_TIMEOUT).expect("connects");
     assert_eq!(reader.call(&["READONLY"]).expect("a reply"), Reply::OK);
     let mut read = |timeout_ms| {
         reader.call(&["XREAD", "BLOCK", timeout_ms, "STREAMS", "events", "$"]).expect("a reply")

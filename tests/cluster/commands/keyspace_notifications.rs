@@ -1,12 +1,10 @@
 //! Keyspace notifications: all nodes tell their subscribers, and the setting outlives masters and restarts.
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{Cluster, EVENTUALLY, eventually};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
 fn listener(cluster: &Cluster, seat: usize) -> Client {
-    let mut client = Client::connect(cluster.address(seat), EVENTUALLY).expect("it listens");
+    let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
     client.call(&["PSUBSCRIBE", "__key*"]).expect("an answer");
     client
 }
@@ -46,7 +44,7 @@ fn all_nodes_tell_of_events_whoever_is_master() {
     cluster.call(next, &["DEL", "b"]).expect("an answer");
     expect(&mut listeners[next], "__keyspace@0__:b", "del");
     cluster.start_node(master);
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     eventually("the node that was killed has the setting", || {
         (classes(&cluster, master).lines().last() == Some("gK")).then_some(())
     });
@@ -57,7 +55,7 @@ fn a_deposed_master_tells_of_the_events_that_replace_its_tail() {
     let mut cluster = Cluster::start_with("notify_keyspace_events = \"E$\"\nlease = \"2s\"\n");
     let deposed = crate::operations::recover::depose_master_with_a_tail(&mut cluster);
     cluster.start_node(deposed);
-    cluster.wait_until_current(deposed);
+    cluster.wait_until_caught_up(deposed);
     let mut listener = listener(&cluster, deposed);
     for key in ["a", "b"] {
         crate::operations::recover::set(&cluster, key);

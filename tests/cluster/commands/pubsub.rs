@@ -2,15 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{ANSWER_WITHIN, Cluster, EVENTUALLY, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually};
 
 const CHANNEL: &str = "news";
 
 fn subscriber(cluster: &Cluster, seat: usize) -> Client {
-    let mut client = Client::connect(cluster.address(seat), EVENTUALLY).expect("it listens");
+    let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
     let reply = client.call(&["SUBSCRIBE", CHANNEL]).expect("an answer");
     assert_eq!(reply, push(&["subscribe", CHANNEL], Some(1)));
     client
@@ -41,7 +39,7 @@ fn subscribers_of_all_nodes_get_what_any_master_publishes() {
 
     assert_eq!(publish(&cluster, master, "one").expect("an answer"), Reply::Integer(3));
     // From the log: the entry is applied on all nodes, and only the master publishes.
-    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("it listens");
+    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it listens");
     let calls: [&[&str]; 4] =
         [&["MULTI"], &["SET", "key", "value"], &["PUBLISH", CHANNEL, "two"], &["EXEC"]];
     let replies = calls.map(|call| client.call(call).expect("an answer"));
@@ -64,7 +62,7 @@ fn subscribers_of_all_nodes_get_what_any_master_publishes() {
 
     // A node that comes back gets what is published from then on.
     cluster.start_node(master);
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     let mut again = subscriber(&cluster, master);
     eventually("the node is reached again", || {
         let reply = publish(&cluster, cluster.master(), "five").expect("an answer");
@@ -80,7 +78,7 @@ fn a_deposed_master_publishes_nothing() {
     let others: Vec<usize> = (0..3).filter(|seat| *seat != stalled).collect();
     let mut subscribers = [subscriber(&cluster, others[0]), subscriber(&cluster, stalled)];
     let mut publisher =
-        Client::connect(cluster.address(stalled), EVENTUALLY).expect("it takes connections");
+        Client::connect(cluster.address(stalled), WAIT_TIMEOUT).expect("it takes connections");
     assert_eq!(publisher.call(&["PUBLISH", CHANNEL, "old"]).expect("an answer"), Reply::Integer(2));
 
     cluster.stall(stalled);
@@ -92,7 +90,7 @@ fn a_deposed_master_publishes_nothing() {
     // It reads this when it goes on, with a lease that is long over.
     let asked = std::thread::spawn(move || publisher.call(&["PUBLISH", CHANNEL, "never"]));
     std::thread::sleep(Duration::from_millis(100));
-    cluster.go_on(stalled);
+    cluster.resume(stalled);
     match asked.join().expect("the publisher does not panic") {
         Ok(Reply::Error(text)) => {
             let word = text.split(' ').next().unwrap_or_default();
@@ -109,7 +107,7 @@ fn a_deposed_master_publishes_nothing() {
     });
     for subscriber in &mut subscribers {
         expect(subscriber, "old");
-        let deadline = Instant::now() + EVENTUALLY;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             assert!(Instant::now() < deadline, "{last} does not come");
             let received = subscriber.receive().expect("a message");
@@ -123,10 +121,10 @@ fn a_deposed_master_publishes_nothing() {
 
 #[test]
 fn who_does_not_read_is_parted_from_and_costs_others_nothing() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let _silent = subscriber(&cluster, 0);
     let mut reader = subscriber(&cluster, 0);
-    let mut publisher = Client::connect(cluster.address(0), EVENTUALLY).expect("it listens");
+    let mut publisher = Client::connect(cluster.address(0), WAIT_TIMEOUT).expect("it listens");
     let message = "m".repeat(1 << 20);
     // What the sockets take, then what waits at the node.
     let mut published = 0;
@@ -151,7 +149,7 @@ fn a_crowd_of_subscribers_gets_all_messages_in_order() {
     let master = cluster.master();
     let mut crowd: Vec<Client> = (0..450).map(|_| subscriber(&cluster, master)).collect();
     let messages: Vec<String> = (0..20).map(|number| number.to_string()).collect();
-    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("it listens");
+    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it listens");
     for message in &messages {
         let reply = client.call(&["PUBLISH", CHANNEL, message]).expect("an answer");
         assert_eq!(reply, Reply::Integer(450));

@@ -6,10 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{Cluster, eventually};
+use test_support::{Client, Cluster, eventually};
 
 const KEYS: usize = 30_000;
 /// Of 100 bytes.

@@ -2,10 +2,8 @@
 
 use std::thread::{self, JoinHandle};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{ANSWER_WITHIN, Cluster, EVENTUALLY, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually};
 
 const LIBRARY: &str = "#!lua name=library
     redis.register_function('spin', function() while true do pcall(redis.call, 'ping') end end)
@@ -13,7 +11,7 @@ const LIBRARY: &str = "#!lua name=library
     redis.register_function('count', function() return redis.call('incr', 'count') end)";
 
 fn ask(client: &mut Client, call: &[&str]) -> Reply {
-    client.set_timeout(ANSWER_WITHIN);
+    client.set_timeout(REPLY_TIMEOUT);
     client.call(call).expect("an answer")
 }
 
@@ -23,13 +21,13 @@ fn assert_error(reply: Reply, begin: &str) {
 }
 
 fn connect(cluster: &Cluster, seat: usize) -> Client {
-    Client::connect(cluster.address(seat), ANSWER_WITHIN).expect("it listens")
+    Client::connect(cluster.address(seat), REPLY_TIMEOUT).expect("it listens")
 }
 
 /// A cluster whose endless scripts outlast a test, its master, and a client there.
 fn start() -> (Cluster, usize, Client) {
     let cluster = Cluster::start();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     let master = cluster.master();
     let mut client = connect(&cluster, master);
     eventually("the library is loaded", || {
@@ -44,7 +42,7 @@ fn start() -> (Cluster, usize, Client) {
 }
 
 fn begin(cluster: &Cluster, seat: usize, call: [&'static str; 3]) -> JoinHandle<Option<Reply>> {
-    let mut client = Client::connect(cluster.address(seat), EVENTUALLY).expect("it listens");
+    let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
     thread::spawn(move || client.call(&call).ok())
 }
 
@@ -116,7 +114,7 @@ fn scripts_and_functions_outlive_the_master_and_its_disk() {
     let mut client = connect(&cluster, cluster.master());
     assert_eq!(ask(&mut client, &["FCALL", "count", "0"]), Reply::Integer(1));
     cluster.start_node(first);
-    cluster.wait_until_current(first);
+    cluster.wait_until_caught_up(first);
     let mut client = connect(&cluster, first);
     assert_eq!(ask(&mut client, &["READONLY"]), Reply::OK);
     for command in ["EVALSHA", "EVALSHA_RO"] {
@@ -133,7 +131,7 @@ fn a_text_that_takes_long_to_compile_holds_up_no_heartbeat() {
     let scope = format!("local b{} return function() ", ",b".repeat(190));
     let text = format!("{}{}{}", scope.repeat(90), "a() ".repeat(100_000), " end".repeat(90));
     let library = format!("#!lua name=slow\n{text}");
-    let mut compiling = Client::connect(cluster.address(master), EVENTUALLY).expect("it listens");
+    let mut compiling = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("it listens");
     let calls = thread::spawn(move || {
         for call in
             [["EVAL_RO", &text, "0"], ["SCRIPT", "LOAD", &text], ["FUNCTION", "LOAD", &library]]

@@ -1,8 +1,8 @@
 //! The time that clients and scripts see, and scripts after READONLY.
 
 use resp::Reply;
+use test_support::{Cluster, eventually};
 
-use crate::harness::{Cluster, eventually};
 use crate::wire::Wire;
 
 const SCRIPT_TIME: &str = "EVAL \"return redis.call('time')\" 0";
@@ -25,7 +25,7 @@ fn times_ms(reply: &Reply) -> Vec<u64> {
 
 #[test]
 fn time_never_goes_back_between_commands() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     let commands = [
         "TIME",
@@ -46,7 +46,7 @@ fn time_never_goes_back_between_commands() {
 
 #[test]
 fn a_key_that_expires_is_read_as_its_value_or_nil() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     for _ in 0..300 {
         assert_eq!(wire.ask("SET key value PX 3"), Reply::OK);

@@ -3,7 +3,7 @@
 
 use std::process::{Child, Command, Stdio};
 
-use crate::harness::{Cluster, eventually, free_ports, program, redis_cli, take_turn};
+use test_support::{Cluster, eventually, free_ports, lock_machine, program, redis_cli};
 
 #[test]
 fn without_a_redis_cluster_every_client_sees_all_databases() {
@@ -26,7 +26,7 @@ fn without_a_redis_cluster_every_client_sees_all_databases() {
 
 #[test]
 fn a_flag_of_serve_and_dev_switches_the_redis_cluster_off() {
-    let _turn = take_turn();
+    let _lock = lock_machine();
     for command in ["serve", "dev"] {
         let (dir, port) = (tempfile::tempdir().expect("a directory"), free_ports(3).to_string());
         let process = Command::new(program())

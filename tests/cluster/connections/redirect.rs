@@ -1,6 +1,6 @@
 //! What redis-cli sees at a node that is not the master.
 
-use crate::harness::Cluster;
+use test_support::Cluster;
 
 #[test]
 fn replicas_name_the_master_and_redis_cli_follows() {

@@ -2,10 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{Cluster, EVENTUALLY, eventually};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
 /// One who listens to everything, and what was heard so far under the name `mymaster`, or under none.
 struct Listener {
@@ -15,14 +13,14 @@ struct Listener {
 
 impl Listener {
     fn at(cluster: &Cluster, seat: usize) -> Listener {
-        let mut client = Client::connect(cluster.address(seat), EVENTUALLY).expect("it listens");
+        let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
         client.call(&["PSUBSCRIBE", "*"]).expect("an answer");
         Listener { client, heard: Vec::new() }
     }
 
     /// Listens until such an event has come; returns its message.
     fn hear(&mut self, channel: &str, part: &str) -> String {
-        let deadline = Instant::now() + EVENTUALLY;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             self.client.set_timeout(deadline.saturating_duration_since(Instant::now()));
             let event = self.client.receive().unwrap_or_else(|error| {

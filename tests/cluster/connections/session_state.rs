@@ -1,10 +1,8 @@
 //! What a connection has asked for at a node that could not answer: it is never served later as if it had
 //! not asked.
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{Cluster, EVENTUALLY, eventually};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
 /// A connection to a replica, which then becomes the master.
 struct Stayed {
@@ -17,7 +15,7 @@ impl Stayed {
     fn connect() -> Stayed {
         let cluster = Cluster::start();
         let replica = cluster.replica();
-        let client = Client::connect(cluster.address(replica), EVENTUALLY).expect("it listens");
+        let client = Client::connect(cluster.address(replica), WAIT_TIMEOUT).expect("it listens");
         Stayed { cluster, replica, client }
     }
 

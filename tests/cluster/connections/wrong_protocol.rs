@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually};
 
 /// Sends, and returns all that comes until the node closes the connection.
 fn until_closed(address: &str, bytes: &[u8]) -> String {
@@ -22,7 +22,7 @@ fn until_closed(address: &str, bytes: &[u8]) -> String {
 
 #[test]
 fn http_tls_and_garbage_are_answered_with_an_error_and_closed() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let address = cluster.address(0);
     let hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03aaaaaaaaaaaaaaaaaaaaaaaa";
     for (what, bytes) in [

@@ -5,8 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use tempfile::TempDir;
-
-use crate::harness::{eventually, program, run};
+use test_support::{eventually, program, report_skipped, run};
 
 struct Node {
     process: Child,
@@ -63,7 +62,7 @@ fn a_node_whose_name_does_not_resolve_waits_and_can_be_stopped() {
 #[test]
 fn a_node_starts_once_its_address_is_there() {
     if !geteuid().is_root() {
-        eprintln!("SKIPPED: an address can be added by root only");
+        report_skipped("only root can add a network address");
         return;
     }
     let dir = TempDir::new().expect("a directory");

@@ -6,8 +6,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-
-use crate::harness::{eventually, free_ports, program, redis_cli, take_turn};
+use test_support::{eventually, free_ports, lock_machine, program, redis_cli};
 
 struct Dev {
     process: Child,
@@ -74,7 +73,7 @@ fn runs(pid: u32) -> bool {
 
 #[test]
 fn dev_killed_with_9_leaves_no_process_and_has_its_data_again() {
-    let _turn = take_turn();
+    let _lock = lock_machine();
     let dir = TempDir::new().expect("a directory");
     let port = free_ports(3);
     let any = port.to_string();
@@ -108,7 +107,7 @@ fn dev_killed_with_9_leaves_no_process_and_has_its_data_again() {
 /// As in a terminal that is held with Ctrl-S, or in a pager.
 #[test]
 fn dev_stops_its_nodes_though_nobody_reads_what_it_says() {
-    let _turn = take_turn();
+    let _lock = lock_machine();
     let dir = TempDir::new().expect("a directory");
     let port = free_ports(3);
     let mut dev = Dev::start(port, dir.path());

@@ -3,7 +3,8 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Cluster, eventually, program, run};
+use test_support::{Cluster, eventually, program, run};
+
 use crate::operations::recover::set;
 
 #[test]
@@ -17,7 +18,7 @@ fn a_healthy_start_logs_no_warning() {
         eventually("n1 says that it waits", || cluster.log(0).contains(waits).then_some(()));
         cluster.start_node(1);
         cluster.start_node(2);
-        cluster.wait_until_whole();
+        cluster.wait_until_healthy();
         // The nodes of a new cluster may greet each other again after ten seconds.
         let until =
             Instant::now() + Duration::from_secs(if waits == "waits for " { 11 } else { 0 });
@@ -40,7 +41,7 @@ fn a_healthy_start_logs_no_warning() {
 fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     let mut cluster = Cluster::start();
     set(&cluster, "a");
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     cluster.stop_all();
     let copy = cluster.dir(1).with_file_name("copy");
     assert!(run(Command::new("cp").arg("-a").arg(cluster.dir(1)).arg(&copy)).status.success());
@@ -74,6 +75,6 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     cluster.kill(0);
     std::fs::remove_dir_all(cluster.dir(0)).expect("it can be removed");
     cluster.start_node(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     assert!(status(&cluster).status.success());
 }

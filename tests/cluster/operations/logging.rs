@@ -6,8 +6,7 @@ use std::process::{Command, Stdio};
 
 use resp::Reply;
 use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
-
-use crate::harness::{Cluster, eventually, program};
+use test_support::{Cluster, eventually, program};
 
 fn set(cluster: &Cluster, value: &str) {
     let reply = cluster.call(0, &["SET", "key", value]).expect("it answers");
@@ -28,11 +27,11 @@ fn log_and_write(cluster: &Cluster) {
 
 #[test]
 fn a_log_that_nobody_reads_holds_no_client_up() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     cluster.stop(0);
     let (reader, writer) = pipe().expect("a pipe");
     cluster.start_node_logging(0, "info", writer.into());
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     eventually("the pipe is full", || {
         log_and_write(&cluster);
         lines_waiting(&cluster).filter(|lines| *lines > 0)
@@ -53,11 +52,11 @@ fn a_log_that_nobody_reads_holds_no_client_up() {
 
 #[test]
 fn a_log_on_a_full_disk_holds_no_client_up() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     cluster.stop(0);
     let full = File::options().write(true).open("/dev/full").expect("Linux has it");
     cluster.start_node_logging(0, "info", full.into());
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     set(&cluster, "value");
     assert!(lines_waiting(&cluster).is_some_and(|lines| lines > 0), "it could write them");
     assert!(cluster.stop(0).success(), "a stop in order");
@@ -65,11 +64,11 @@ fn a_log_on_a_full_disk_holds_no_client_up() {
 
 #[test]
 fn the_last_lines_before_the_end_are_there() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     cluster.stop(0);
     let (mut reader, writer) = pipe().expect("a pipe");
     cluster.start_node_logging(0, "info", writer.into());
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     assert!(cluster.stop(0).success(), "a stop in order");
     let mut said = String::new();
     reader.read_to_string(&mut said).expect("it is text");
@@ -78,11 +77,11 @@ fn the_last_lines_before_the_end_are_there() {
 
 #[test]
 fn a_node_whose_disk_fails_says_so_before_it_ends() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     cluster.stop(0);
     let (mut reader, writer) = pipe().expect("a pipe");
     cluster.start_node_logging(0, "info", writer.into());
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     // From now on no file takes anything.
     let none = Rlimit { current: Some(0), maximum: Some(0) };
     let pid = Pid::from_raw(cluster.pid(0) as i32);
@@ -97,7 +96,7 @@ fn a_node_whose_disk_fails_says_so_before_it_ends() {
 
 #[test]
 fn status_has_its_exit_code_though_nobody_reads_it() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let (reader, writer) = pipe().expect("a pipe");
     drop(reader);
     let output = Command::new(program())

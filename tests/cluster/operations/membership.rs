@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use resp::Reply;
 use tempfile::TempDir;
-
-use crate::harness::{Cluster, eventually, program, run};
+use test_support::{Client, Cluster, eventually, program, run};
 
 /// The config with the nodes that `order` names, in that order, each once.
 fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
@@ -53,7 +52,7 @@ fn a_config_that_lists_other_nodes_is_refused_with_both_lists() {
         write_config(&cluster, &whole);
     }
     cluster.start_node(lone);
-    cluster.wait_until_current(lone);
+    cluster.wait_until_caught_up(lone);
 }
 
 fn name(seat: usize) -> String {
@@ -73,7 +72,7 @@ fn the_order_of_the_nodes_may_change_also_for_one_that_lost_its_disk() {
             std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed");
         }
         cluster.start_node(seat);
-        cluster.wait_until_current(seat);
+        cluster.wait_until_caught_up(seat);
     }
     assert_eq!(cluster.redis_cli(cluster.master(), &["get", "a"]), "1");
 }
@@ -83,14 +82,14 @@ fn a_directory_of_another_cluster_answers_nothing_and_says_why() {
     let mut cluster = Cluster::start();
     wait_until_known(&cluster);
     assert_eq!(cluster.redis_cli(cluster.master(), &["set", "a", "of the first"]), "OK");
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     cluster.stop_all();
     let kept = TempDir::new().expect("a directory");
     copy(cluster.dir(2), &kept.path().join("n3"));
     (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed"));
     // The same config, and so the same id and names: another cluster all the same.
     cluster.start_all();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     wait_until_known(&cluster);
     cluster.stop(2);
     std::fs::remove_dir_all(cluster.dir(2)).expect("it can be removed");
@@ -104,8 +103,7 @@ fn a_directory_of_another_cluster_answers_nothing_and_says_why() {
     });
     assert!(trouble.starts_with("follows no master: "), "{trouble}");
     let mut client =
-        arakoon::cli::client::Client::connect(cluster.address(2), Duration::from_secs(5))
-            .expect("it listens");
+        Client::connect(cluster.address(2), Duration::from_secs(5)).expect("it listens");
     assert_eq!(client.call(&["READONLY"]).expect("an answer"), Reply::OK);
     let Reply::Error(text) = client.call(&["GET", "a"]).expect("an answer") else {
         panic!("answered from data of another cluster")
@@ -128,7 +126,7 @@ fn nodes_that_wait_for_their_cluster_say_for_whom() {
     });
     eventually("the log says it, too", || cluster.log(2).contains("waits for n2: ").then_some(()));
     cluster.start_node(1);
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
 }
 
 /// Three racks, one node each; one is gone.
@@ -145,7 +143,7 @@ fn a_zone_without_a_node_is_named_wherever_one_looks() {
     cluster.stop_all();
     write_config(&cluster, &text);
     cluster.start_all();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
     let dead = cluster.replica();
@@ -188,7 +186,7 @@ fn one_node_that_is_left_becomes_the_start_of_a_new_cluster() {
     let mut cluster = Cluster::start();
     wait_until_known(&cluster);
     assert_eq!(cluster.redis_cli(cluster.master(), &["set", "a", "1"]), "OK");
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     let (done, told) = recover_n3(&cluster, &["--yes"]);
     assert!(!done && told.contains("nothing to recover"), "{told}");
 
@@ -201,7 +199,7 @@ fn one_node_that_is_left_becomes_the_start_of_a_new_cluster() {
     let (done, told) = recover_n3(&cluster, &["--yes"]);
     assert!(done && told.contains("start of a new cluster of n1, n2, n3"), "{told}");
     cluster.start_all();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1");
     assert_eq!(cluster.redis_cli(master, &["set", "a", "2"]), "OK");

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually};
 
 #[test]
 fn a_new_cluster_raises_no_alarm() {
@@ -38,7 +38,7 @@ fn timer(node: u16, client: u16) -> Option<(u8, u64)> {
 
 #[test]
 fn silent_connections_are_kept_alive_as_by_redis() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let port = cluster.port(0).parse().expect("a port");
     let expect = |seconds: std::ops::RangeInclusive<u64>| {
         let client = TcpStream::connect(cluster.address(0)).expect("it listens");

@@ -6,8 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
 use resp::Reply;
-
-use crate::harness::{Cluster, eventually, program, run};
+use test_support::{Cluster, eventually, program, run};
 
 /// Whether `arakoon recover` succeeded, and what it printed.
 fn recover(cluster: &Cluster, seat: usize, arguments: &[&str]) -> (bool, String) {
@@ -29,7 +28,7 @@ pub fn set(cluster: &Cluster, key: &str) {
 }
 
 fn assert_has(cluster: &Cluster, key: &str) {
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     assert_eq!(cluster.redis_cli(cluster.master(), &["get", key]), "yes");
 }
 
@@ -91,7 +90,7 @@ fn a_deposed_master_with_the_longer_log_is_refused() {
 fn recovered_n3() -> Cluster {
     let mut cluster = Cluster::start();
     set(&cluster, "paid");
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     cluster.kill_all();
     wipe(&cluster, 1);
     let inode = || cluster.dir(2).metadata().expect("it is there").ino();
@@ -161,7 +160,7 @@ fn a_damaged_first_snapshot_is_replaced_before_the_cluster_is_founded() {
 #[cfg(feature = "planted-bugs")]
 #[test]
 fn a_command_that_panics_in_the_replay_is_skipped_only_on_request() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     ["poison", "paid"].iter().for_each(|key| set(&cluster, key));
     cluster.kill(0);
     std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it can be removed");

@@ -1,12 +1,11 @@
 //! Signals that operators' tools send.
 
 use rustix::process::Signal;
-
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually};
 
 #[test]
 fn a_node_goes_on_after_signals_that_ask_for_no_end() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     for (signal, name) in
         [(Signal::HUP, "SIGHUP"), (Signal::USR1, "SIGUSR1"), (Signal::USR2, "SIGUSR2")]
     {

@@ -8,8 +8,7 @@ use std::process::Command;
 
 use arakoon::keyspace::CLUSTER_VERSION;
 use tempfile::TempDir;
-
-use crate::harness::{Cluster, eventually, program, released_program, run};
+use test_support::{Cluster, eventually, program, released_program, report_skipped, run};
 
 /// Waits until a node has applied this cluster version.
 pub fn wait_for_version(cluster: &Cluster, seat: usize, version: u16) {
@@ -36,7 +35,7 @@ struct Upgrading {
 impl Upgrading {
     fn start() -> Option<Upgrading> {
         let Some(released) = released_program() else {
-            println!("SKIPPED: ARAKOON_RELEASED names no program of an earlier release");
+            report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
             return None;
         };
         let dir = TempDir::new().expect("a directory");
@@ -90,7 +89,7 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
         it.cluster.kill(master);
         it.write();
         it.cluster.start_node(master);
-        it.cluster.wait_until_whole();
+        it.cluster.wait_until_healthy();
         it.write();
     }
     // Even a cluster of version 0 reaches version 1 without waiting. Version 2 waits for ten minutes.
@@ -105,7 +104,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let Some(mut it) = Upgrading::start() else { return };
     let report = eventually("a report", || it.cluster.report(0));
     // A cluster of version 0 moves to version 1 with its last old node, so only the others can go back.
-    let is_version_0 = report.fields().all(|(name, _)| name != "cluster_identity");
+    let is_version_0 = !report.has("cluster_identity");
     let upgraded = if is_version_0 { 0..2 } else { 0..3 };
     it.roll(upgraded.clone(), program());
     it.roll(upgraded, it.released.clone());

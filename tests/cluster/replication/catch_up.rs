@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
+use test_support::{Cluster, eventually};
 
-use crate::harness::{Cluster, eventually};
 use crate::load::{Load, Written};
 
 /// Keys of 64 KiB in a head, so that sending it takes a while.
@@ -51,7 +51,7 @@ fn a_node_that_lags_catches_up_and_counts_again() {
     let load = Load::start(&cluster);
     load.wait_for(2000);
     cluster.start_node(replica);
-    cluster.wait_until_current(replica);
+    cluster.wait_until_caught_up(replica);
     leave_it_with_one_other(&mut cluster, replica);
     load.wait_for(100);
     load.stop().check(&cluster);
@@ -77,7 +77,7 @@ fn a_wiped_node_comes_back_under_load_as_a_new_incarnation() {
     std::fs::remove_dir_all(cluster.dir(replica)).expect("it can be deleted");
     load.wait_for(200);
     cluster.start_node(replica);
-    cluster.wait_until_current(replica);
+    cluster.wait_until_caught_up(replica);
     load.wait_for(100);
     let current_at = Instant::now();
     assert_ne!(incarnation(&cluster), before, "the node without its log is a new one");
@@ -119,7 +119,7 @@ fn a_wiped_node_that_took_a_head_is_a_node_like_others() {
         cluster.kill(seat);
         std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be deleted");
         cluster.start_node(seat);
-        cluster.wait_until_current(seat);
+        cluster.wait_until_caught_up(seat);
         let log = cluster.log(seat);
         assert!(log.contains("caught up by a head"), "{log}");
         const SCHED_OTHER: &str = "0";

@@ -2,10 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
+use test_support::{Client, Cluster, REPLY_TIMEOUT, env_number, eventually};
 
-use crate::harness::{ANSWER_WITHIN, Cluster, eventually, times};
 use crate::load::Load;
 
 #[test]
@@ -13,14 +12,14 @@ fn acknowledged_writes_survive_kills_of_the_master() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     let mut killed_at = Vec::new();
-    for _ in 0..times("ARAKOON_KILLS", 3) {
+    for _ in 0..env_number("ARAKOON_KILLS", 3) {
         load.wait_for(200);
         let master = cluster.master();
         killed_at.push(Instant::now());
         cluster.kill(master);
         load.wait_for(200);
         cluster.start_node(master);
-        cluster.wait_until_whole();
+        cluster.wait_until_healthy();
     }
     load.wait_for(200);
     let written = load.stop();
@@ -44,9 +43,9 @@ fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
         cluster.kill(master);
         load.wait_for(writes);
         cluster.start_node(master);
-        cluster.wait_until_whole();
+        cluster.wait_until_healthy();
     };
-    for _ in 0..times("ARAKOON_KILLS", 2) {
+    for _ in 0..env_number("ARAKOON_KILLS", 2) {
         kill(&mut cluster, &crowd, 20_000);
     }
     let of_crowd = crowd.stop();
@@ -81,7 +80,7 @@ fn a_master_that_stalled_answers_nothing_old() {
     load.wait_for(200);
     let stalled = cluster.master();
     let mut reader =
-        Client::connect(cluster.address(stalled), ANSWER_WITHIN).expect("it takes connections");
+        Client::connect(cluster.address(stalled), REPLY_TIMEOUT).expect("it takes connections");
     assert_eq!(reader.call(&["SET", "x", "old"]).expect("it answers"), Reply::OK);
     assert_eq!(reader.call(&["GET", "x"]).expect("it answers"), Reply::bulk("old"));
 
@@ -94,11 +93,11 @@ fn a_master_that_stalled_answers_nothing_old() {
     });
     let took = stalled_at.elapsed();
     // Asked after the new value was acknowledged: the old one would be stale.
-    reader.set_timeout(ANSWER_WITHIN);
+    reader.set_timeout(REPLY_TIMEOUT);
     let asked = std::thread::spawn(move || reader.call(&["GET", "x"]));
     load.wait_for(200);
     std::thread::sleep(Duration::from_secs(2).saturating_sub(stalled_at.elapsed()));
-    cluster.go_on(stalled);
+    cluster.resume(stalled);
 
     // It reads the question now, with a lease that is long over.
     match asked.join().expect("the reader does not panic") {
@@ -110,7 +109,7 @@ fn a_master_that_stalled_answers_nothing_old() {
         Err(_) => {}
         Ok(answer) => panic!("a stalled master answered {answer:?}"),
     }
-    cluster.wait_until_current(stalled);
+    cluster.wait_until_caught_up(stalled);
     let answer = cluster.redis_cli(stalled, &["-c", "get", "x"]);
     assert_eq!(answer, "new", "whoever is the master now");
     load.wait_for(100);

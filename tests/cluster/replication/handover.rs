@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
+use test_support::{Client, Cluster, env_number, eventually};
 
-use crate::harness::{Cluster, eventually, times};
 use crate::load::Load;
 
 /// Clients are promised 50 ms; the rest is for a machine that builds and tests at once. It stays
@@ -18,11 +18,11 @@ fn the_master_hands_over_to_whom_it_is_told() {
     let cluster = Cluster::start();
     let load = Load::start(&cluster);
     let mut asked = Vec::new();
-    for turn in 0..times("ARAKOON_HANDOVERS", 5) {
+    for turn in 0..env_number("ARAKOON_HANDOVERS", 5) {
         load.wait_for(200);
         let master = cluster.master();
         let target = (master + 1 + turn % 2) % 3;
-        cluster.wait_until_current(target);
+        cluster.wait_until_caught_up(target);
         asked.push(Instant::now());
         // By turns the master is told, and the replica asked.
         let answer = match turn % 3 {
@@ -60,7 +60,7 @@ fn a_handover_to_a_stalled_replica_is_given_up() {
     let port = cluster.port(target).to_owned();
     // By force it may lack something, but it has to answer.
     for force in [&[][..], &["force"]] {
-        cluster.wait_until_current(target);
+        cluster.wait_until_caught_up(target);
         cluster.stall(target);
         load.wait_for(100);
         let to = [&["failover", "to", "127.0.0.1", &port][..], force, &["timeout", "700"]].concat();
@@ -77,8 +77,8 @@ fn a_handover_to_a_stalled_replica_is_given_up() {
         }
         load.wait_for(100);
         assert_eq!(cluster.master(), master, "it went on");
-        cluster.go_on(target);
-        cluster.wait_until_whole();
+        cluster.resume(target);
+        cluster.wait_until_healthy();
     }
     load.stop().check(&cluster);
 }
@@ -183,8 +183,6 @@ fn every_node_names_the_master_in_every_way() {
 
 #[test]
 fn a_replica_reads_its_own_state_only_in_readonly_mode() {
-    use arakoon::cli::client::Client;
-
     let cluster = Cluster::start();
     let (master, replica) = (cluster.master(), cluster.replica());
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");

@@ -3,10 +3,8 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
-
-use crate::harness::{ANSWER_WITHIN, Cluster, eventually, program, run};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, program, run};
 
 /// Two leases, but at least 1 s, and some for a busy machine.
 const BOUND: Duration = Duration::from_millis(1500);
@@ -59,7 +57,7 @@ fn one_node_alone_refuses_and_resumes_with_a_second_one() {
 /// What a master answers to three updates at once when it has just lost its quorum.
 fn answers_without_quorum(cluster: &Cluster, master: usize) -> Vec<String> {
     let mut clients: Vec<Client> = (0..3)
-        .map(|_| Client::connect(cluster.address(master), ANSWER_WITHIN).expect("it is there"))
+        .map(|_| Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it is there"))
         .collect();
     for client in &mut clients {
         assert_eq!(client.call(&["SET", "before", "1"]).expect("an answer"), Reply::OK);
@@ -100,7 +98,7 @@ fn updates_already_proposed_are_uncertain_within_the_bound() {
         }
         attempts += 1;
         assert!(attempts < 5, "no update came before the lease ended: {answers:?}");
-        (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.go_on(seat));
+        (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.resume(seat));
     };
     for command in [&["SET", "after", "1"][..], &["GET", "before"]] {
         let started = Instant::now();
@@ -110,7 +108,7 @@ fn updates_already_proposed_are_uncertain_within_the_bound() {
         assert!(started.elapsed() < BOUND, "answered after {:?}", started.elapsed());
     }
 
-    (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.go_on(seat));
+    (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.resume(seat));
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["get", "after"]), "", "a refused write is not there");
     assert_eq!(cluster.redis_cli(master, &["set", "after", "2"]), "OK");

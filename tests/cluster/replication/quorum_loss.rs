@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually};
 
 /// Two leases, but at least 1 s, and some for a busy machine.
 const BOUND: Duration = Duration::from_millis(1500);
@@ -37,7 +37,7 @@ fn ask_the_last_one(master_is_left: bool, take_away: fn(&mut Cluster, usize)) {
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
     let last = if master_is_left { master } else { cluster.replica() };
-    cluster.wait_until_current(last);
+    cluster.wait_until_caught_up(last);
     let (port, master_port) = (cluster.port(last).to_owned(), cluster.port(master).to_owned());
     for seat in (0..3).filter(|seat| *seat != last) {
         take_away(&mut cluster, seat);

@@ -4,8 +4,8 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
+use test_support::{Cluster, eventually};
 
-use crate::harness::{Cluster, eventually};
 use crate::load::Load;
 
 #[test]
@@ -16,7 +16,7 @@ fn all_killed_at_once_lose_nothing_acknowledged() {
     cluster.kill_all();
     let written = load.stop();
     cluster.start_all();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     written.check(&cluster);
 }
 
@@ -31,7 +31,7 @@ fn all_killed_at_once_lose_nothing_when_every_engine_is_deleted() {
         std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("it is there");
     }
     cluster.start_all();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     written.check(&cluster);
 }
 
@@ -51,7 +51,7 @@ fn what_a_kill_leaves_of_the_store_does_no_harm() {
         }
     }
     cluster.start_all();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     written.check(&cluster);
 }
 
@@ -68,7 +68,7 @@ fn all_stopped_in_order_lose_nothing_and_are_back_at_once() {
     cluster.start_all();
     cluster.master();
     let took = started_at.elapsed();
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     written.check(&cluster);
     eprintln!("a master {took:?} after three nodes were started");
     assert!(took < Duration::from_secs(5), "{took:?} until there was a master");
@@ -89,7 +89,7 @@ fn a_node_that_is_not_open_yet_stops_at_once() {
 /// A service manager may give a node less time than its store takes to be rebuilt.
 #[test]
 fn a_store_that_is_rebuilt_goes_on_after_a_stop() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     let value = "x".repeat(100);
     for thousand in 0..100 {
         let keys: Vec<String> = (0..1000).map(|key| format!("{thousand}:{key}")).collect();
@@ -112,7 +112,7 @@ fn a_store_that_is_rebuilt_goes_on_after_a_stop() {
         cluster.log(0).contains(stopped).then_some(())
     });
     cluster.start_node(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     assert!(cluster.log(0).contains("goes on where the last start was stopped"));
     assert_eq!(cluster.call(0, &["DBSIZE"]).expect("it answers"), Reply::Integer(100_000));
     for key in ["0:0", "50:500", "99:999"] {

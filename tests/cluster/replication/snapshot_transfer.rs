@@ -3,8 +3,7 @@
 use std::os::unix::fs::FileExt;
 
 use resp::Reply;
-
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually};
 
 const SHORT_LOG: &str = "head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
 
@@ -61,7 +60,7 @@ fn a_damaged_snapshot_is_replaced_by_its_sender() {
     let master = cluster.master();
     damage_newest_snapshot(&cluster, master);
     cluster.start_node(replica);
-    cluster.wait_until_current(replica);
+    cluster.wait_until_caught_up(replica);
     assert!(cluster.log(master).contains("a snapshot is damaged"));
 }
 
@@ -82,8 +81,8 @@ fn a_slow_transfer_survives_newer_snapshots() {
         write(&cluster, 8);
         save(&cluster);
     }
-    cluster.go_on(replica);
-    cluster.wait_until_current(replica);
+    cluster.resume(replica);
+    cluster.wait_until_caught_up(replica);
     let log = cluster.log(replica);
     let installed: Vec<&str> =
         log.lines().filter(|line| line.contains("caught up by a head")).collect();

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use resp::Reply;
-
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually, report_skipped};
 
 const AHEAD_SECONDS: u64 = 5 * 3600;
 
@@ -22,7 +21,7 @@ fn now_s() -> u64 {
 #[test]
 fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     let Some(library) = libfaketime() else {
-        println!("SKIPPED: libfaketime is not installed");
+        report_skipped("libfaketime is not installed");
         return;
     };
     let mut cluster = Cluster::start();

@@ -3,14 +3,13 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
-use arakoon::cli::client::Client;
 use resp::Reply;
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
-use crate::harness::{Cluster, EVENTUALLY, eventually};
 use crate::storage::released_formats::open;
 
 fn connect(cluster: &Cluster) -> Client {
-    Client::connect(cluster.address(cluster.master()), EVENTUALLY).expect("it listens")
+    Client::connect(cluster.address(cluster.master()), WAIT_TIMEOUT).expect("it listens")
 }
 
 fn call(client: &mut Client, line: &str) -> Reply {
@@ -45,11 +44,11 @@ fn concurrent_transactions_get_the_results_that_each_gets_alone() {
 
 #[test]
 fn a_pipeline_of_writes_with_large_replies_holds_bounded_memory() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut client = connect(&cluster);
     client.call(&[&b"RPUSH"[..], b"ring", &vec![b'x'; 8 << 20]]).expect("an answer");
     let mut socket = TcpStream::connect(cluster.address(0)).expect("it listens");
-    socket.set_read_timeout(Some(EVENTUALLY)).expect("a time above 0");
+    socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("a time above 0");
     socket.write_all(&b"RPOPLPUSH ring ring\r\n".repeat(500)).expect("it is sent");
     let mut lines = BufReader::new(socket).lines().map(|line| line.expect("a reply"));
     let refusal = lines.by_ref().take(2 * 100).find(|line| line.starts_with('-'));

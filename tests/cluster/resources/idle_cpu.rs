@@ -3,8 +3,7 @@
 use std::time::{Duration, Instant};
 
 use rustix::param::clock_ticks_per_second;
-
-use crate::harness::Cluster;
+use test_support::Cluster;
 
 /// The time that a process has used the processor.
 fn processor_time(pid: u32) -> Duration {

@@ -4,11 +4,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use arakoon::cli::client::Client;
 use resp::Reply;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_reduced};
 
-use crate::harness::{ANSWER_WITHIN, Cluster, eventually};
 use crate::load::Load;
 
 /// A node's memory, in MiB.
@@ -24,15 +23,15 @@ fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
     // Three nodes on one disk: 16 MiB each must be synced within the bound, two leases.
     let cluster = Cluster::start_with("lease = \"2s\"");
     let master = cluster.master();
-    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("it is there");
+    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it is there");
 
     let most = "v".repeat((16 << 20) - 2);
-    client.set_timeout(ANSWER_WITHIN);
+    client.set_timeout(REPLY_TIMEOUT);
     assert_eq!(client.call(&["SET", "k", &most]).expect("an answer"), Reply::OK);
-    client.set_timeout(ANSWER_WITHIN);
+    client.set_timeout(REPLY_TIMEOUT);
     assert_eq!(client.call(&["GET", "k"]).expect("an answer"), Reply::bulk(most.clone()));
 
-    client.set_timeout(ANSWER_WITHIN);
+    client.set_timeout(REPLY_TIMEOUT);
     let answer = client.call(&["SET", "kk", &most]).expect("an answer");
     let expected = "ERR key and value are 16777216 bytes together, the limit is below 16777216";
     assert_eq!(answer, Reply::error(expected));
@@ -55,11 +54,11 @@ fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
 fn keys_of_megabytes_are_read_written_drained_and_read_again() {
     let cluster = Cluster::start_with("lease = \"2s\"");
     let master = cluster.master();
-    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("it is there");
+    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it is there");
     let keys: Vec<String> = (2..8).map(|mib| "k".repeat(mib << 20)).collect();
     for value in ["first", "second"] {
         for key in &keys {
-            client.set_timeout(ANSWER_WITHIN);
+            client.set_timeout(REPLY_TIMEOUT);
             let before = if value == "first" { Reply::Null } else { Reply::bulk("first") };
             assert_eq!(client.call(&["GET", key]).expect("an answer"), before);
             assert_eq!(client.call(&["SET", key, value]).expect("an answer"), Reply::OK);
@@ -68,7 +67,7 @@ fn keys_of_megabytes_are_read_written_drained_and_read_again() {
         assert_eq!(client.call(&["SAVE"]).expect("an answer"), Reply::OK);
     }
     for key in &keys {
-        client.set_timeout(ANSWER_WITHIN);
+        client.set_timeout(REPLY_TIMEOUT);
         assert_eq!(client.call(&["GET", key]).expect("an answer"), Reply::bulk("second"));
     }
     for seat in 0..3 {
@@ -78,14 +77,14 @@ fn keys_of_megabytes_are_read_written_drained_and_read_again() {
 
 #[test]
 fn a_header_alone_takes_no_memory() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let before = memory_mib(cluster.pid(0));
     let mut announced: Vec<TcpStream> = (0..20)
         .map(|_| {
             let mut stream = TcpStream::connect(cluster.address(0)).expect("it is there");
             let header = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1073741824\r\n";
             stream.write_all(header).expect("it is sent");
-            stream.set_read_timeout(Some(ANSWER_WITHIN)).expect("a time above 0");
+            stream.set_read_timeout(Some(REPLY_TIMEOUT)).expect("a time above 0");
             stream
         })
         .collect();
@@ -122,7 +121,7 @@ fn connections() -> usize {
     let current = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let count = WANTED.min(current.saturating_sub(OTHER_FILES));
     if count < WANTED {
-        eprintln!("REDUCED to {count} connections: the system allows {current} open files");
+        report_reduced(&format!("{count} connections, because the open file limit is {current}"));
     }
     count as usize
 }
@@ -172,17 +171,17 @@ fn a_burst_of_connections_waits_in_the_queue_until_the_node_accepts_them() {
     let queue_max = std::fs::read_to_string("/proc/sys/net/core/somaxconn").expect("Linux has it");
     let queue_max: usize = queue_max.trim().parse().expect("it is a number");
     let count = BURST.min(queue_max);
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let address = cluster.address(0).parse().expect("an address with a port");
     cluster.stall(0);
     let clients: Vec<_> = (0..count)
         .map_while(|_| TcpStream::connect_timeout(&address, BEFORE_ASKING_AGAIN).ok())
         .collect();
-    cluster.go_on(0);
+    cluster.resume(0);
     assert_eq!(clients.len(), count, "connected while the node stood still");
     for mut client in clients {
         client.write_all(b"PING\r\n").expect("it is open");
-        client.set_read_timeout(Some(ANSWER_WITHIN)).expect("it is a socket");
+        client.set_read_timeout(Some(REPLY_TIMEOUT)).expect("it is a socket");
         let mut answer = [0; 7];
         client.read_exact(&mut answer).expect("an answer");
         assert_eq!(&answer, b"+PONG\r\n");
@@ -193,7 +192,7 @@ fn a_burst_of_connections_waits_in_the_queue_until_the_node_accepts_them() {
 /// processor to pass a point of rest: up to a second until there is room for 1,000 clients.
 #[test]
 fn the_table_of_open_files_has_room_for_all_clients_from_the_start() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let allowed = cluster.redis_cli(0, &["config", "get", "maxclients"]);
     let allowed: u64 = allowed.lines().last().and_then(|it| it.parse().ok()).expect("a number");
     let status =
@@ -205,7 +204,7 @@ fn the_table_of_open_files_has_room_for_all_clients_from_the_start() {
 
 #[test]
 fn freed_memory_is_kept_for_a_while_and_the_process_stays_the_same() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let file = |name: &str| {
         std::fs::read(format!("/proc/{}/{name}", cluster.pid(0)))
             .expect("it runs under its first id")

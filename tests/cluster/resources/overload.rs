@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use resp::Reply;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+use test_support::{Cluster, eventually};
 
-use crate::harness::{Cluster, eventually};
 use crate::wire::Wire;
 
 /// Starts three nodes whose threads all share one processor.
@@ -66,7 +66,7 @@ fn heavy_reads_on_one_processor_leave_the_master_and_other_clients_alone() {
 
 #[test]
 fn any_number_of_long_reads_waits_for_its_turn() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     for (key, first) in [("a", 0), ("b", 9_999)] {
         wire.send_words(&numbered(&["SADD", key], first..first + 10_000));

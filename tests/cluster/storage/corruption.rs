@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use arakoon::store::{Engine, FjallEngine, Ingest};
 use bytes::Bytes;
+use test_support::{Cluster, eventually};
 
-use crate::harness::{Cluster, eventually};
 use crate::load::Load;
 
 /// The newest segment of a node's log, and how many bytes of it are written.
@@ -46,7 +46,7 @@ fn refuses_and_recovers(damage: impl Fn(&Path, u64)) {
 
     std::fs::rename(&log, log.with_extension("damaged")).expect("it can be moved");
     cluster.start_node(replica);
-    cluster.wait_until_current(replica);
+    cluster.wait_until_caught_up(replica);
     load.wait_for(100);
     load.stop().check(&cluster);
 }
@@ -79,12 +79,12 @@ fn a_directory_belongs_to_one_process() {
         cluster.dir(replica).display()
     );
     assert!(output.contains(&reason), "{output}");
-    cluster.wait_until_current(replica);
+    cluster.wait_until_caught_up(replica);
 }
 
 #[test]
 fn what_cannot_be_opened_is_named_once_with_its_cause() {
-    let mut cluster = Cluster::alone();
+    let mut cluster = Cluster::single_node();
     cluster.stop(0);
     for name in ["lock", "log", "heads", "store", "store.journal", "log/store.trust"] {
         let path = cluster.dir(0).join(name);
@@ -113,7 +113,7 @@ fn what_cannot_be_opened_is_named_once_with_its_cause() {
         }
     }
     cluster.start_node(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
 }
 
 /// Only fjall's own threads meet it, and they would again after each start.
@@ -156,6 +156,6 @@ fn damage_that_only_a_compaction_reads_leads_to_another_store() {
     let exit = cluster.wait_for_exit(fjall);
     assert_eq!(exit.code(), Some(3), "{}", cluster.log(fjall));
     cluster.start_node(fjall);
-    cluster.wait_until_current(fjall);
+    cluster.wait_until_caught_up(fjall);
     load.stop().check(&cluster);
 }

@@ -3,12 +3,11 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use arakoon::cli::client::Client;
 use resp::Reply;
 use rustix::process::geteuid;
 use tempfile::TempDir;
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_skipped, run};
 
-use crate::harness::{ANSWER_WITHIN, Cluster, eventually, run};
 use crate::load::Load;
 
 /// What the nodes may use of it at first.
@@ -25,7 +24,7 @@ struct SmallDisk {
 
 impl SmallDisk {
     /// None, which is said, without the right to mount.
-    fn mount(test: &str, mib: usize) -> Option<SmallDisk> {
+    fn mount(mib: usize) -> Option<SmallDisk> {
         let directory = TempDir::new().expect("a directory to mount on");
         let size = format!("size={mib}m");
         let mounted = run(Command::new("mount")
@@ -38,7 +37,7 @@ impl SmallDisk {
             !geteuid().is_root() || std::env::var_os("ARAKOON_NO_MOUNT").is_some(),
             "root cannot mount a tmpfs here; ARAKOON_NO_MOUNT=1 skips this test"
         );
-        eprintln!("SKIPPED: {test} needs root, to mount a tmpfs");
+        report_skipped("only root can mount a tmpfs");
         None
     }
 
@@ -60,7 +59,7 @@ impl Drop for SmallDisk {
 
 #[test]
 fn a_full_disk_is_announced_and_reads_go_on() {
-    let Some(disk) = SmallDisk::mount("a_full_disk_is_announced_and_reads_go_on", 512) else {
+    let Some(disk) = SmallDisk::mount(512) else {
         return;
     };
     let ballast = disk.ballast();
@@ -101,7 +100,7 @@ fn a_full_disk_is_announced_and_reads_go_on() {
         let answer = cluster.call(master, &[command, &format!("fill:{deleted}")]);
         assert_eq!(answer.expect("an answer"), Reply::Integer(1), "{command}");
     }
-    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("connects");
+    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connects");
     let mut call =
         |line: &str| client.call(&line.split(' ').collect::<Vec<_>>()).expect("an answer");
     assert_eq!([call("MULTI"), call("LTRIM list 1 1")], [Reply::OK, Reply::QUEUED]);
@@ -124,8 +123,7 @@ fn a_full_disk_is_announced_and_reads_go_on() {
 /// fit stays in memory.
 #[test]
 fn nodes_that_share_a_disk_stay_when_it_is_full() {
-    let name = "nodes_that_share_a_disk_stay_when_it_is_full";
-    let Some(disk) = SmallDisk::mount(name, 1024) else { return };
+    let Some(disk) = SmallDisk::mount(1024) else { return };
     let ballast = disk.ballast();
     let dir = TempDir::new_in(disk.directory.path()).expect("a directory for the cluster");
     let cluster = Cluster::start_in(dir, 3, "disk_reserve = \"128MiB\"\nlog_segment = \"4MiB\"");
@@ -136,7 +134,7 @@ fn nodes_that_share_a_disk_stay_when_it_is_full() {
     };
     // Much faster than it is drained.
     let fill = |writer: usize| {
-        let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("connects");
+        let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connects");
         for batch in 0.. {
             let keys: Vec<String> = keys(writer, batch).collect();
             let pairs = keys.iter().flat_map(|key| [key.as_str(), value.as_str()]);
@@ -167,7 +165,7 @@ fn nodes_that_share_a_disk_stay_when_it_is_full() {
         let answer = cluster.call(master, &["SET", "again", "1"]).ok()?;
         (answer == Reply::OK).then_some(())
     });
-    let mut client = Client::connect(cluster.address(master), ANSWER_WITHIN).expect("connects");
+    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connects");
     for (writer, batches) in written.into_iter().enumerate() {
         for batch in 0..batches {
             let keys: Vec<String> = keys(writer, batch).collect();

@@ -2,8 +2,7 @@
 #![cfg(feature = "planted-bugs")]
 
 use resp::Reply;
-
-use crate::harness::{Cluster, eventually};
+use test_support::{Cluster, eventually};
 
 const POISON: [(&str, &str); 1] = [("ARAKOON_PLANTED_PANIC", "poison")];
 
@@ -15,7 +14,7 @@ fn cluster_that_panics_on(seats: &[usize]) -> Cluster {
     for &seat in seats {
         cluster.stop(seat);
         cluster.start_node(seat);
-        cluster.wait_until_whole();
+        cluster.wait_until_healthy();
     }
     cluster
 }
@@ -41,7 +40,7 @@ fn assert_recovered(cluster: &Cluster, is_applied: bool) {
     assert_eq!(keys, if is_applied { "after\nbefore\npoison" } else { "after\nbefore" });
     eventually("all nodes have the same snapshot", || {
         (cluster.call(cluster.master_now()?, &["SAVE"]).ok()? == Reply::OK).then_some(())?;
-        cluster.wait_until_whole();
+        cluster.wait_until_healthy();
         let hash = |seat| Some(cluster.report(seat)?.text("head_hash").to_owned());
         (hash(0)? == hash(1)? && hash(1)? == hash(2)?).then_some(())
     });

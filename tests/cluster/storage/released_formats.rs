@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
+use test_support::{Cluster, eventually, run};
 
-use crate::harness::{Cluster, eventually, run};
 use crate::operations::upgrade::wait_for_version;
 
 const VERSION_1: &str = "cluster-version-1-fjall";
@@ -22,7 +22,7 @@ pub fn open(fixture: &str, engine: &'static str) -> Cluster {
 }
 
 fn start(dir: TempDir, engine: &'static str, settings: &str) -> Cluster {
-    Cluster::start_of(dir, 1, settings, |_| engine, "fixture")
+    Cluster::start_custom(dir, 1, settings, |_| engine, "fixture")
 }
 
 /// Returns a directory that has the fixture as the data of `n1`.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::text;
+use crate::text;
 
 /// Milliseconds between asking one server and the other.
 const APART_MS: u64 = 10_000;

@@ -1,0 +1,363 @@
+//! A cluster of real processes on loopback ports. Its processes are killed when the test ends.
+//!
+//! Methods identify a node by its member id, counted from 0.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use resp::Reply;
+use rustix::process::Signal;
+use tempfile::TempDir;
+
+use crate::{
+    Client, ClusterConfig, NodeConfig, NodeProcess, PEER_PORT_OFFSET, POLL_INTERVAL, REPLY_TIMEOUT,
+    Report, WAIT_TIMEOUT, eventually, free_ports, redis_cli,
+};
+
+/// How many lines from the end of each node's log a failed test prints.
+const LOG_LINES_SHOWN: usize = 60;
+
+static MACHINE: Mutex<()> = Mutex::new(());
+
+/// Waits until no other test of this process runs a cluster, so that tests do not disturb each
+/// other's timing. [`Cluster`] takes this lock itself.
+pub fn lock_machine() -> MutexGuard<'static, ()> {
+    MACHINE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A cluster with one process for each node.
+pub struct Cluster {
+    // Fields are dropped in order, so the processes are gone before their directory is removed.
+    nodes: Vec<Node>,
+    file: PathBuf,
+    /// Variables that are added to the environment of each node when it starts.
+    environment: Vec<(String, String)>,
+    _dir: TempDir,
+    _lock: MutexGuard<'static, ()>,
+}
+
+struct Node {
+    process: NodeProcess,
+    address: String,
+    dir: PathBuf,
+}
+
+impl Cluster {
+    /// Starts three nodes, and waits until the cluster is healthy.
+    pub fn start() -> Cluster {
+        Cluster::start_with("")
+    }
+
+    /// Like [`Cluster::start`], with further lines in the `[cluster]` table.
+    pub fn start_with(settings: &str) -> Cluster {
+        Cluster::start_in(TempDir::new().expect("create a directory"), 3, settings)
+    }
+
+    /// Starts a cluster of one node.
+    pub fn single_node() -> Cluster {
+        Cluster::start_in(TempDir::new().expect("create a directory"), 1, "")
+    }
+
+    /// Starts `count` nodes with their data directories in `dir`.
+    pub fn start_in(dir: TempDir, count: u16, settings: &str) -> Cluster {
+        Cluster::start_custom(dir, count, settings, NodeConfig::engine_of, "test")
+    }
+
+    /// Like [`Cluster::start_in`], with the given engines and cluster id.
+    pub fn start_custom(
+        dir: TempDir,
+        count: u16,
+        settings: &str,
+        engine: impl Fn(usize) -> &'static str,
+        id: &str,
+    ) -> Cluster {
+        let mut cluster = Cluster::prepare(dir, count, settings, engine, id);
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        cluster
+    }
+
+    /// Like [`Cluster::start_in`], but runs `program` instead of the program under test.
+    pub fn start_with_program(dir: TempDir, count: u16, settings: &str, program: &Path) -> Cluster {
+        let mut cluster = Cluster::prepare(dir, count, settings, |_| "sled", "test");
+        (0..cluster.nodes.len()).for_each(|member| cluster.set_program(member, program));
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        cluster
+    }
+
+    fn prepare(
+        dir: TempDir,
+        count: u16,
+        settings: &str,
+        engine: impl Fn(usize) -> &'static str,
+        id: &str,
+    ) -> Cluster {
+        let lock = lock_machine();
+        let first = free_ports(count);
+        let address = |port: u16| format!("127.0.0.1:{port}");
+        let node_config = |(member, port): (usize, u16)| NodeConfig {
+            engine: engine(member),
+            ..NodeConfig::new(member, address(port), address(port + PEER_PORT_OFFSET))
+        };
+        let config = ClusterConfig {
+            id: id.to_owned(),
+            settings: settings.to_owned(),
+            nodes: (first..first + count).enumerate().map(node_config).collect(),
+        };
+        let file = dir.path().join("cluster.toml");
+        config.write(&file).expect("write the config");
+        let node = |config: NodeConfig| Node {
+            process: NodeProcess::new(&config.name, &file),
+            address: config.client,
+            dir: dir.path().join(config.dir),
+        };
+        let nodes = config.nodes.into_iter().map(node).collect();
+        Cluster { nodes, file, environment: Vec::new(), _dir: dir, _lock: lock }
+    }
+
+    /// Sets environment variables for all nodes that are started from now on.
+    pub fn set_environment(&mut self, variables: &[(&str, &str)]) {
+        let owned = |(name, value): &(&str, &str)| (name.to_string(), value.to_string());
+        self.environment = variables.iter().map(owned).collect();
+    }
+
+    /// Returns the program that a node runs.
+    pub fn program(&self, member: usize) -> &Path {
+        &self.nodes[member].process.program
+    }
+
+    /// Sets the program that a node runs from its next start on.
+    pub fn set_program(&mut self, member: usize, program: &Path) {
+        self.nodes[member].process.program = program.to_path_buf();
+    }
+
+    /// Stops a node gracefully, starts it with another program, and waits until it has caught up.
+    pub fn switch_program(&mut self, member: usize, program: &Path) {
+        self.stop(member);
+        self.set_program(member, program);
+        self.start_node(member);
+        self.wait_until_caught_up(member);
+    }
+
+    /// Starts every node. All must be stopped.
+    pub fn start_all(&mut self) {
+        for member in 0..self.nodes.len() {
+            self.start_node(member);
+        }
+    }
+
+    /// Returns the path of the config file.
+    pub fn file(&self) -> &Path {
+        &self.file
+    }
+
+    /// Returns the client addresses of all nodes, by member id.
+    pub fn addresses(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.address.clone()).collect()
+    }
+
+    /// Returns a node's client address.
+    pub fn address(&self, member: usize) -> &str {
+        &self.nodes[member].address
+    }
+
+    /// Returns a node's client port.
+    pub fn port(&self, member: usize) -> &str {
+        self.address(member).rsplit_once(':').expect("an address has a port").1
+    }
+
+    /// Returns a node's data directory.
+    pub fn dir(&self, member: usize) -> &Path {
+        &self.nodes[member].dir
+    }
+
+    /// Starts a stopped node.
+    pub fn start_node(&mut self, member: usize) {
+        self.spawn(member, &mut self.serve(member));
+    }
+
+    /// Starts a stopped node that logs at `level` to `log` instead of its log file.
+    pub fn start_node_logging(&mut self, member: usize, level: &str, log: Stdio) {
+        self.spawn(member, self.serve(member).args(["--log", level]).stderr(log));
+    }
+
+    /// Starts a stopped node with one more command-line flag.
+    pub fn start_node_with_flag(&mut self, member: usize, flag: &str) {
+        self.spawn(member, self.serve(member).arg(flag));
+    }
+
+    fn spawn(&mut self, member: usize, command: &mut Command) {
+        self.nodes[member].process.start(command).expect("start the node");
+    }
+
+    fn serve(&self, member: usize) -> Command {
+        let mut command = self.nodes[member].process.command(&[]).expect("open the log file");
+        command.envs(self.environment.iter().map(|(name, value)| (name, value)));
+        command
+    }
+
+    /// Runs a node that is expected to refuse to start. Returns its exit status and its stderr.
+    pub fn refuses_to_start(&self, member: usize) -> (ExitStatus, String) {
+        let mut command = self.serve(member);
+        command.stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut process = command.spawn().expect("start the node");
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while process.try_wait().expect("poll the process").is_none() {
+            if Instant::now() >= deadline {
+                process.kill().expect("kill the process");
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        let output = process.wait_with_output().expect("read the output");
+        (output.status, String::from_utf8_lossy(&output.stderr).to_string())
+    }
+
+    /// Returns the process id of a running node.
+    pub fn pid(&self, member: usize) -> u32 {
+        self.nodes[member].process.pid().expect("the node is running")
+    }
+
+    /// Returns the exit status of a node that was started and has exited by itself.
+    pub fn exit_status(&mut self, member: usize) -> Option<ExitStatus> {
+        self.nodes[member].process.exit_status().expect("poll the process")
+    }
+
+    /// Returns everything that a node has logged, across restarts.
+    pub fn log(&self, member: usize) -> String {
+        std::fs::read_to_string(self.nodes[member].process.log_path()).expect("read the log file")
+    }
+
+    /// Freezes a node with SIGSTOP, as when its machine stalls.
+    pub fn stall(&self, member: usize) {
+        self.signal(member, Signal::STOP);
+    }
+
+    /// Resumes a stalled node with SIGCONT. The node is not told that it was stalled.
+    pub fn resume(&self, member: usize) {
+        self.signal(member, Signal::CONT);
+    }
+
+    /// Sends a signal to a running node.
+    pub fn signal(&self, member: usize, signal: Signal) {
+        self.nodes[member].process.signal(signal).expect("signal the node");
+    }
+
+    /// Kills a running node with SIGKILL.
+    pub fn kill(&mut self, member: usize) {
+        let process = &mut self.nodes[member].process;
+        assert!(process.pid().is_some(), "{} is not running", process.name());
+        process.kill();
+    }
+
+    /// Kills all nodes with SIGKILL, without waiting in between.
+    pub fn kill_all(&mut self) {
+        (0..self.nodes.len()).for_each(|member| self.signal(member, Signal::KILL));
+        (0..self.nodes.len()).for_each(|member| self.kill(member));
+    }
+
+    /// Stops a node gracefully with SIGTERM, and waits until it exits.
+    pub fn stop(&mut self, member: usize) -> ExitStatus {
+        self.signal(member, Signal::TERM);
+        self.wait_for_exit(member)
+    }
+
+    /// Sends SIGTERM to all nodes at once, and waits until they exit.
+    pub fn stop_all(&mut self) -> Vec<ExitStatus> {
+        (0..self.nodes.len()).for_each(|member| self.signal(member, Signal::TERM));
+        (0..self.nodes.len()).map(|member| self.wait_for_exit(member)).collect()
+    }
+
+    /// Waits until a node exits. It can then be started again.
+    pub fn wait_for_exit(&mut self, member: usize) -> ExitStatus {
+        let condition = format!("{} exits", self.nodes[member].process.name());
+        let exit = eventually(&condition, || self.exit_status(member));
+        self.kill(member);
+        exit
+    }
+
+    /// Returns a node's `INFO arakoon`, or `None` if it is stopped or does not reply.
+    pub fn report(&self, member: usize) -> Option<Report> {
+        self.nodes[member].process.pid()?;
+        Report::fetch(self.address(member), Duration::from_secs(2)).ok()
+    }
+
+    /// Returns the node that is master and has a quorum right now, if any.
+    pub fn master_now(&self) -> Option<usize> {
+        (0..self.nodes.len()).find(|member| {
+            self.report(*member).is_some_and(|report| report.is_master() && report.has_quorum())
+        })
+    }
+
+    /// Waits for a master, and returns it.
+    pub fn master(&self) -> usize {
+        eventually("a master is elected", || self.master_now())
+    }
+
+    /// Returns a running node that is not the master.
+    pub fn replica(&self) -> usize {
+        let master = self.master();
+        (0..self.nodes.len())
+            .find(|member| *member != master && self.nodes[*member].process.pid().is_some())
+            .expect("a second node is running")
+    }
+
+    /// Waits until a node votes and has applied every entry that was chosen before the wait.
+    pub fn wait_until_caught_up(&self, member: usize) {
+        let name = self.nodes[member].process.name();
+        let mut chosen = None;
+        eventually(&format!("{name} votes and has caught up"), || {
+            let report = self.report(member)?;
+            let votes = matches!(report.text("part"), "master" | "replica");
+            (votes && self.has_applied(&report, &mut chosen)?).then_some(())
+        });
+    }
+
+    /// Returns whether the reporting node has applied the log up to `chosen`.
+    ///
+    /// The first call sets `chosen` to the master's chosen index. The target must stay fixed, because
+    /// under a write load a replica is always slightly behind the master.
+    pub fn has_applied(&self, report: &Report, chosen: &mut Option<u64>) -> Option<bool> {
+        let target = match *chosen {
+            Some(chosen) => chosen,
+            None => *chosen.insert(self.report(self.master_now()?)?.number("chosen_index")?),
+        };
+        Some(report.number("applied_index")? >= target)
+    }
+
+    /// Waits until all nodes vote and have caught up.
+    pub fn wait_until_healthy(&self) {
+        for member in 0..self.nodes.len() {
+            self.wait_until_caught_up(member);
+        }
+    }
+
+    /// Sends one command to a node on a new connection, and returns the reply.
+    pub fn call(&self, member: usize, arguments: &[&str]) -> std::io::Result<Reply> {
+        Client::connect(self.address(member), REPLY_TIMEOUT)?.call(arguments)
+    }
+
+    /// Sends one command to a node with redis-cli, and returns what it prints.
+    pub fn redis_cli(&self, member: usize, arguments: &[&str]) -> String {
+        redis_cli(self.port(member), arguments)
+    }
+}
+
+impl Drop for Cluster {
+    /// Kills the nodes, and prints the end of each log if the test has failed.
+    fn drop(&mut self) {
+        for Node { process, .. } in &mut self.nodes {
+            process.kill();
+            if std::thread::panicking()
+                && let Ok(log) = std::fs::read_to_string(process.log_path())
+            {
+                let lines: Vec<&str> = log.lines().collect();
+                for line in &lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..] {
+                    eprintln!("{} | {line}", process.name());
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! Differential testing: generates random commands, and compares our replies with those of Redis.
+
+pub mod comparison;
+pub mod random;

@@ -1,0 +1,88 @@
+//! Code that several test suites share.
+//!
+//! [`ClusterConfig`] writes the config file of a cluster and [`NodeProcess`] runs one node. [`Cluster`]
+//! combines them into a cluster on loopback ports. The chaos test uses the two parts directly, because
+//! it runs each node in its own namespaces.
+//!
+//! This crate sees nodes only from the outside, through their command line and sockets. It therefore
+//! works with the programs of earlier releases too.
+
+mod client;
+mod cluster;
+mod config;
+pub mod differential;
+mod process;
+pub mod text;
+
+use std::io::Write;
+use std::net::TcpListener;
+use std::time::{Duration, Instant};
+
+pub use client::{Client, Report};
+pub use cluster::{Cluster, lock_machine};
+pub use config::{ClusterConfig, NodeConfig};
+pub use process::{NodeProcess, program, redis_cli, released_program, run};
+
+/// How long a test waits for a condition before it fails.
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a test waits for the reply to one command.
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(6);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// A node's peer port is its client port plus this offset, as in `arakoon dev`.
+const PEER_PORT_OFFSET: u16 = 500;
+
+/// Polls until `probe` returns a value. Panics after [`WAIT_TIMEOUT`], naming `condition`.
+#[track_caller]
+pub fn eventually<T>(condition: &str, mut probe: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + WAIT_TIMEOUT;
+    loop {
+        if let Some(value) = probe() {
+            return value;
+        }
+        assert!(Instant::now() < deadline, "timed out after {WAIT_TIMEOUT:?}: {condition}");
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Returns the number in an environment variable, or `default` if the variable is not set.
+pub fn env_number(variable: &str, default: usize) -> usize {
+    match std::env::var(variable) {
+        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{variable} must be a number")),
+        Err(_) => default,
+    }
+}
+
+/// Returns the first of `count` consecutive free ports whose peer ports are free too.
+///
+/// The ports are below the ephemeral range, so no outgoing connection takes the port of a node
+/// while that node is down.
+pub fn free_ports(count: u16) -> u16 {
+    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    for _ in 0..1000 {
+        let first = fastrand::u16(10_000..31_000);
+        if (first..first + count).all(|port| is_free(port) && is_free(port + PEER_PORT_OFFSET)) {
+            return first;
+        }
+    }
+    panic!("cannot find {count} consecutive free ports");
+}
+
+/// Reports that the current test cannot run here. The caller then returns early.
+pub fn report_skipped(reason: &str) {
+    report("SKIPPED", reason);
+}
+
+/// Reports that the current test checks less than it normally does.
+pub fn report_reduced(reason: &str) {
+    report("REDUCED", reason);
+}
+
+/// Prints a line that `.ci/summarize-skips` collects.
+fn report(label: &str, reason: &str) {
+    // The test runner names each thread after its test.
+    let thread = std::thread::current();
+    let line = format!("{label}: {}: {reason}\n", thread.name().unwrap_or("unnamed test"));
+    // The runner captures `eprintln!` and hides it when the test passes. A direct write stays visible.
+    std::io::stderr().write_all(line.as_bytes()).expect("write to stderr");
+}

@@ -1,0 +1,128 @@
+//! Locates the program under test, and runs it and other programs.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+/// Returns the program under test: `ARAKOON_PROGRAM`, or else the one that Cargo built with the tests.
+pub fn program() -> PathBuf {
+    let named = ["ARAKOON_PROGRAM", "CARGO_BIN_EXE_arakoon"].into_iter().find_map(path_from_env);
+    named.unwrap_or_else(|| {
+        // The test was started without Cargo. It is in `deps/`, one level below the program.
+        let test = std::env::current_exe().expect("locate the test executable");
+        test.parent().expect("an executable is in a directory").with_file_name("arakoon")
+    })
+}
+
+/// Returns the program of an earlier release, if `ARAKOON_RELEASED` names one.
+pub fn released_program() -> Option<PathBuf> {
+    path_from_env("ARAKOON_RELEASED")
+}
+
+/// Makes the path absolute, because a node may start in another working directory.
+fn path_from_env(variable: &str) -> Option<PathBuf> {
+    let path = PathBuf::from(std::env::var_os(variable)?);
+    Some(std::path::absolute(&path).unwrap_or(path))
+}
+
+/// Runs a program until it exits, and returns its output.
+pub fn run(command: &mut Command) -> Output {
+    command
+        .stdin(Stdio::null())
+        .output()
+        .unwrap_or_else(|error| panic!("cannot start {}: {error}", command.get_program().display()))
+}
+
+/// Runs redis-cli against a local port, and returns what it prints.
+pub fn redis_cli(port: &str, arguments: &[&str]) -> String {
+    let output = run(Command::new("redis-cli").args(["-p", port]).args(arguments));
+    String::from_utf8_lossy(&output.stdout).trim_end().to_string()
+}
+
+/// The `arakoon serve` process of one node. It can be started repeatedly, and is killed on drop.
+pub struct NodeProcess {
+    /// The program that the next start runs.
+    pub program: PathBuf,
+    name: String,
+    config: PathBuf,
+    log: PathBuf,
+    child: Option<Child>,
+}
+
+impl NodeProcess {
+    /// Returns a node that is not running yet. It logs to `NAME.log` beside the config file.
+    pub fn new(name: &str, config: &Path) -> NodeProcess {
+        NodeProcess {
+            program: program(),
+            name: name.to_owned(),
+            config: config.to_owned(),
+            log: config.with_file_name(format!("{name}.log")),
+            child: None,
+        }
+    }
+
+    /// Returns the node's name in the config.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the path of the log file, to which every start appends.
+    pub fn log_path(&self) -> &Path {
+        &self.log
+    }
+
+    /// Returns the command that runs the node with its output appended to the log file.
+    ///
+    /// `wrapper` is a command prefix such as `nsenter ...`, or empty. It must `exec` the program, so
+    /// that signals reach the node itself.
+    pub fn command(&self, wrapper: &[String]) -> io::Result<Command> {
+        let mut words = wrapper.iter().map(OsStr::new).chain([self.program.as_os_str()]);
+        let mut command = Command::new(words.next().expect("the program is always a word"));
+        command.args(words).args(["serve", "--node", &self.name, "--config"]).arg(&self.config);
+        let log = File::options().create(true).append(true).open(&self.log)?;
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        Ok(command)
+    }
+
+    /// Starts the node with a command from [`NodeProcess::command`]. Panics if it is already started.
+    pub fn start(&mut self, command: &mut Command) -> io::Result<()> {
+        assert!(self.child.is_none(), "{} is already running", self.name);
+        self.child = Some(command.spawn()?);
+        Ok(())
+    }
+
+    /// Returns the process id, from [`NodeProcess::start`] until [`NodeProcess::kill`].
+    pub fn pid(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
+    /// Sends a signal. Fails if the node is not running.
+    pub fn signal(&self, signal: Signal) -> io::Result<()> {
+        let child = self.child.as_ref().ok_or(io::Error::other("the node is not running"))?;
+        Ok(kill_process(Pid::from_child(child), signal)?)
+    }
+
+    /// Returns the exit status if the node was started and has exited. Does not block.
+    pub fn exit_status(&mut self) -> io::Result<Option<ExitStatus>> {
+        self.child.as_mut().map_or(Ok(None), Child::try_wait)
+    }
+
+    /// Kills the process unless it has already exited, and reaps it. The node can then be started again.
+    pub fn kill(&mut self) {
+        if let Some(mut child) = self.child.take() {
+            // Neither call fails for a child of this process, and `drop` must not panic.
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+impl Drop for NodeProcess {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
