@@ -26,7 +26,19 @@ const IMPORTS: [(&str, &[&str]); 15] = [
     ),
     (
         "server",
-        &["node", "command", "peers", "keyspace", "store", "paxos", "config", "disk", "lua", "net"],
+        &[
+            "node",
+            "command",
+            "peers",
+            "transaction_log",
+            "keyspace",
+            "store",
+            "paxos",
+            "config",
+            "disk",
+            "lua",
+            "net",
+        ],
     ),
     (
         "cli",

@@ -83,7 +83,7 @@ pub fn last_words(text: &str) {
 }
 
 /// For a panic hook: what the standard one prints, which could wait for the log's reader for ever.
-pub fn tell_of_panic(panic: &PanicHookInfo) {
+pub fn log_panic(panic: &PanicHookInfo) {
     let thread = std::thread::current();
     let mut text = format!("thread '{}' {panic}", thread.name().unwrap_or("without a name"));
     let backtrace = Backtrace::capture();

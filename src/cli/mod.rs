@@ -187,9 +187,9 @@ pub fn main() -> ExitCode {
         allocator::keep_freed_memory();
     }
     let result = match program.command {
-        Command::Serve(args) => logging::start(program.log.as_deref())
-            .and_then(|()| serve::options(&args))
-            .and_then(serve::run),
+        Command::Serve(args) => {
+            logging::start(program.log.as_deref()).and_then(|()| serve::run(&args))
+        }
         Command::Dev(args) => dev::run(&args, program.log.as_deref()),
         Command::Status(args) => status::run(&args),
         Command::Recover(args) => {

@@ -40,7 +40,7 @@ fn needed(clients: usize) -> u64 {
 /// Makes the table of open files as large as it may become with so many clients. To be called before
 /// there are any: each growth waits until every processor has passed a point of rest, tens of
 /// milliseconds and more, for which a thread that accepts clients stands still.
-pub fn make_room(clients: usize) {
+pub fn reserve_descriptors(clients: usize) {
     // Without it all works, only slower.
     let last = i32::try_from(needed(clients) - 1).unwrap_or(i32::MAX);
     drop(fcntl_dupfd_cloexec(std::io::stderr().as_fd(), last));

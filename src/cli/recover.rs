@@ -11,14 +11,13 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use anyhow::{Context, bail};
 
 use self::survivors::Others;
-use super::serve::{self, Belonging, ServeOptions};
 use super::{RecoverArgs, print};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::Identity;
-use crate::node::clock;
 use crate::node::disaster::{self, NewCluster, Progress, Survivor};
-use crate::paxos::{Incarnation, Index};
+use crate::paxos::Index;
+use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory, open};
 use crate::transaction_log;
 
 /// How often progress is logged.
@@ -28,7 +27,7 @@ const TIME_MS_MAX: u64 = 253_402_300_799_000;
 
 /// Compares the survivors, and with `--yes` recovers this one unless another has more.
 pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
-    let options = serve::options_of(Config::load(&args.config)?, &args.node, &args.config)?;
+    let options = ServerOptions::for_node(Config::load(&args.config)?, &args.node, &args.config)?;
     let (config, name) = (&options.config, &args.node);
     let members: Vec<String> = config.nodes.iter().map(|node| node.name.clone()).collect();
     let names = members.join(", ");
@@ -41,7 +40,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let no_data = || format!("{}: no data is here to go on with", dir.display());
     let surveyed = dir.is_dir().then_some(()).with_context(no_data).and_then(|()| {
-        let lock = serve::lock(dir)?;
+        let lock = data_directory::lock(dir)?;
         Ok((lock, disaster::survey(&disk, dir, &config.cluster.id, name)?.with_context(no_data)?))
     });
     if let (Err(_), Ok((_, own))) = (&beside_master, &surveyed) {
@@ -50,16 +49,16 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     }
     beside_master?;
     let (_lock, own) = surveyed?;
-    let belonging = Belonging::read(dir)?;
+    let stored = ClusterIdentity::read(dir)?;
     let next = format!(
         "Now start {name}, and the others with empty directories: they fetch all from it, and the cluster \
          serves once all of them run.\n"
     );
-    if own.seats == 0 && belonging.as_ref().is_some_and(|it| it.members == members) {
+    if own.seats == 0 && stored.as_ref().is_some_and(|it| it.members == members) {
         print(&format!("{name} is the start of a new cluster of {names} already.\n{next}"))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let others = Others::find(&options, reports, &own, belonging.as_ref(), &args.without);
+    let others = Others::find(&options, reports, &own, stored.as_ref(), &args.without);
     print(&format!("{}{}", describe(name, &own), others.describe()))?;
     if let Some(objection) = others.objection(name) {
         bail!("{objection}. Nothing was changed");
@@ -75,7 +74,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         ))?;
         return Ok(ExitCode::FAILURE);
     }
-    let opened = serve::open_as_it_was(&options)?;
+    let opened = open::open_offline(&options)?;
     let cluster = new_cluster(&options, members, args.skip_failed_commands);
     let kept = disaster::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
         .context(
@@ -104,18 +103,18 @@ fn describe(name: &str, own: &Survivor) -> String {
 }
 
 fn new_cluster(
-    options: &ServeOptions,
+    options: &ServerOptions,
     members: Vec<String>,
     skips_failed_commands: bool,
 ) -> NewCluster {
     let identity = Identity(fastrand::u128(..));
     NewCluster {
         identity,
-        cluster_file: Belonging { identity, members: members.clone() }.encode(),
+        cluster_file: ClusterIdentity { identity, members: members.clone() }.encode(),
         members,
         seat: options.seat,
         skips_failed_commands,
-        incarnation: Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20)),
+        incarnation: open::new_incarnation(),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
     }
 }

@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arakoon::config::Config;
-use arakoon::node::{Handle, Input, Outcome, Submission};
+use arakoon::node::{Handle, Input, Outcome};
 use arakoon::paxos::NodeId;
+use arakoon::server::backend::node::{NodeBackend, NodeServices};
 use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
-use arakoon::server::node::NodeBackend;
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::{
     Backend, HandOver, HandOverRefused, NodeInfo, Refusal, Session, Shared, Step, Synced,
@@ -103,7 +103,14 @@ impl Sessions {
             failed.lock().get_or_insert(why.to_owned());
         });
         let config = config(seats);
-        let backend = NodeBackend::new(handle.clone(), config, NodeId(node as u8), 1000, fail);
+        let backend = NodeBackend::new(
+            handle.clone(),
+            config,
+            NodeId(node as u8),
+            1000,
+            fail,
+            NodeServices::default(),
+        );
         let (session_clock, for_waiting) = (clock_us.clone(), Arc::<Mutex<Vec<_>>>::default());
         let shared = Shared::new(seed);
         let shared = shared.with_clocks(move || session_clock.load(Ordering::SeqCst), || 0);
@@ -442,11 +449,8 @@ impl World {
         }
         for (submission, respond) in proposals {
             self.proposed_for_idle += usize::from(is_for_idle_client(&submission.items));
-            let arakoon::server::Submission { items, count, charge, keepers } = submission;
             let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));
-            let submission =
-                Submission { items, count, charge, read_at_us, remainder: None, keepers, respond };
-            self.input(node, Input::Submission(submission));
+            self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
         }
         self.submit_admitted(node);
     }
@@ -507,19 +511,7 @@ impl World {
             respond(outcome);
             drop(permit);
         });
-        let arakoon::server::Submission { items, count, charge, keepers } = submission;
-        self.input(
-            node,
-            Input::Submission(Submission {
-                items,
-                count,
-                charge,
-                read_at_us,
-                remainder: None,
-                keepers,
-                respond,
-            }),
-        );
+        self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
     }
 
     /// The outcome of a submission reaches its session.

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use anyhow::bail;
 
 use crate::cli::info::Report;
-use crate::cli::serve::{self, Belonging, ServeOptions};
 use crate::cli::status;
 use crate::config::{Config, NodeConfig};
 use crate::disk::{Disk, RealDisk};
 use crate::node::disaster::{self, Survivor};
 use crate::node::recovery::StartError;
 use crate::paxos::{Index, Rank};
+use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory};
 use crate::transaction_log::{LogError, TransactionLog};
 
 /// What is known about another node of the old cluster.
@@ -66,17 +66,17 @@ pub(super) fn rank_text(rank: Rank) -> String {
 impl Others {
     /// Looks at every node of the config that was a member. `reports` are those of [`ask`].
     pub fn find(
-        options: &ServeOptions,
+        options: &ServerOptions,
         reports: Vec<Option<Report>>,
         own: &Survivor,
-        belonging: Option<&Belonging>,
+        stored: Option<&ClusterIdentity>,
         without: &[String],
     ) -> Others {
         let (config, here) = (&options.config, options.config.node(options.seat));
-        let identity = belonging.map(|belonging| belonging.identity.to_string());
+        let identity = stored.map(|stored| stored.identity.to_string());
         let (mut nodes, mut voters) = (Vec::new(), Vec::new());
         for (node, report) in config.nodes.iter().zip(reports) {
-            let was_member = belonging.is_none_or(|it| it.members.contains(&node.name));
+            let was_member = stored.is_none_or(|it| it.members.contains(&node.name));
             if node.name == here.name || !was_member {
                 continue;
             }
@@ -99,7 +99,7 @@ impl Others {
             }
             nodes.push((node.name.clone(), found));
         }
-        let members = belonging.iter().flat_map(|belonging| &belonging.members);
+        let members = stored.iter().flat_map(|stored| &stored.members);
         let removed = members.filter(|name| config.seat(name).is_none());
         nodes.extend(removed.map(|name| (name.clone(), nothing("no longer in the config"))));
         Others { own: own.rank, seats: own.seats, nodes, voters }
@@ -187,7 +187,7 @@ fn read_directory(
         let same_machine = machine(node) == machine(here);
         return (if same_machine { nothing("no data") } else { Found::Silent }, None);
     }
-    let _lock = match serve::lock(&node.dir) {
+    let _lock = match data_directory::lock(&node.dir) {
         Ok(lock) => lock,
         Err(error) => return (Found::Unclear(format!("{error:#}")), None),
     };
@@ -200,8 +200,8 @@ fn read_directory(
         )),
         Err(error) => Found::Unclear(error.to_string()),
     };
-    let belonging = Belonging::read(&node.dir).ok().flatten();
-    (found, belonging.map(|belonging| belonging.identity.to_string()))
+    let stored = ClusterIdentity::read(&node.dir).ok().flatten();
+    (found, stored.map(|stored| stored.identity.to_string()))
 }
 
 /// The host of a node's peer address; the same for all loopback addresses.

@@ -12,7 +12,7 @@ use crate::cli::logging;
 const RUNNING: &str = "/proc/self/exe";
 
 /// Returns only if that cannot be.
-pub fn start_anew() -> std::io::Error {
+pub fn exec_self() -> std::io::Error {
     logging::finish();
     let mut arguments = std::env::args_os();
     let mut command = Command::new(program(Path::new(RUNNING)));
@@ -31,7 +31,7 @@ fn program(running: &Path) -> PathBuf {
 }
 
 /// A program started by that name is called `exe` in `ps` and `top`, where nobody would find it.
-pub fn keep_name() {
+pub fn keep_process_name() {
     if thread::name().is_ok_and(|name| name.as_bytes() == b"exe") {
         // Without it only the name is wrong.
         let _ = thread::set_name(c"arakoon");

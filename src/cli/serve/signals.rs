@@ -1,29 +1,32 @@
-//! SIGTERM and Ctrl-C, from a node's first moment on: rebuilding a store takes minutes, and the first
-//! process of a container does not even end by a signal that it has no handler for.
+//! Signal handling of a node.
+//!
+//! The handlers are installed before anything else. Rebuilding a store can take minutes, and the first process of a
+//! container ignores every signal for which it has no handler.
 
 use anyhow::Context;
+use rustix::process;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
 
 use crate::cli::logging;
 use crate::node::EarlyStop;
 
-/// Keeps what comes between two looks.
+/// Receives SIGTERM and SIGINT. A signal that arrives between two calls of [`StopSignals::next`] is kept.
 pub struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
 }
 
 impl StopSignals {
-    /// Hears what comes from now on.
+    /// Installs the handlers.
     pub fn new() -> anyhow::Result<StopSignals> {
         Ok(StopSignals {
-            terminate: signal(SignalKind::terminate()).context("cannot wait for SIGTERM")?,
-            interrupt: signal(SignalKind::interrupt()).context("cannot wait for Ctrl-C")?,
+            terminate: signal(SignalKind::terminate()).context("cannot handle SIGTERM")?,
+            interrupt: signal(SignalKind::interrupt()).context("cannot handle SIGINT")?,
         })
     }
 
-    /// Waits for the next one.
+    /// Waits for the next signal.
     pub async fn next(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
@@ -32,32 +35,55 @@ impl StopSignals {
     }
 }
 
-/// While it lives, a signal ends the process: at once, or as soon as what was rebuilt is laid down.
-pub struct EndsEarly(JoinHandle<()>);
+/// While this guard exists, a stop signal ends the process. A rebuild of the store saves its progress first.
+pub struct ExitWhileLoading(JoinHandle<()>);
 
-impl EndsEarly {
-    /// Whoever else has [`StopSignals`] hears them too.
-    pub fn start(stop: EarlyStop) -> anyhow::Result<EndsEarly> {
+impl ExitWhileLoading {
+    /// Starts watching for signals. Other [`StopSignals`] still receive them.
+    pub fn start(stop: EarlyStop) -> anyhow::Result<ExitWhileLoading> {
         let mut signals = StopSignals::new()?;
-        Ok(EndsEarly(tokio::spawn(async move {
+        Ok(ExitWhileLoading(tokio::spawn(async move {
             signals.next().await;
             while !stop.ask() {
-                tracing::info!("stops once it has laid down what is rebuilt");
+                tracing::info!("shutting down after saving the progress of the store rebuild");
                 signals.next().await;
             }
-            end_early();
+            exit_while_loading();
         })))
     }
 }
 
-/// Ends the process of a node that is not open yet.
-pub fn end_early() -> ! {
-    tracing::info!("stops before it is open");
-    logging::exit(0)
-}
-
-impl Drop for EndsEarly {
+impl Drop for ExitWhileLoading {
     fn drop(&mut self) {
         self.0.abort();
     }
+}
+
+/// Ends the process of a node that has not finished loading.
+pub fn exit_while_loading() -> ! {
+    tracing::info!("shutting down before loading finished");
+    logging::exit(0)
+}
+
+/// Ignores signals that would end the process by default. Tools send them to reopen log files or to reload a config,
+/// and a closing terminal sends SIGHUP. SIGQUIT still ends the process at once, with a core dump if those are enabled.
+pub fn ignore_other_signals() -> anyhow::Result<()> {
+    for (kind, name) in [
+        (SignalKind::hangup(), "SIGHUP"),
+        (SignalKind::user_defined1(), "SIGUSR1"),
+        (SignalKind::user_defined2(), "SIGUSR2"),
+    ] {
+        let mut signal = signal(kind).with_context(|| format!("cannot handle {name}"))?;
+        tokio::spawn(async move {
+            while signal.recv().await.is_some() {
+                tracing::info!("{name} ignored; restart the node to apply a changed config");
+            }
+        });
+    }
+    // A write to a closed pipe or beyond the file size limit also fails with an error, which is enough.
+    for number in [process::Signal::PIPE, process::Signal::XFSZ] {
+        let kind = SignalKind::from_raw(number.as_raw());
+        drop(signal(kind).with_context(|| format!("cannot handle {number:?}"))?);
+    }
+    Ok(())
 }

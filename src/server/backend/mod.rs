@@ -1,12 +1,14 @@
 //! What a session needs of its node.
 
+pub mod node;
+
 use bytes::Bytes;
 
 use super::Refusal;
 use super::handover::{HandOver, HandOverRefused};
 use crate::config::Allowed;
 use crate::keyspace::{EventClasses, ScriptLimits};
-use crate::node::Keepers;
+use crate::node::{Keepers, Outcome};
 use crate::store::{Rows, StoreError};
 
 /// The node as its sessions see it. All calls but [`Backend::with_rows_for_long`]
@@ -104,6 +106,20 @@ pub struct Submission {
     pub charge: usize,
     /// Who of those that wait keep values of their own.
     pub keepers: Keepers,
+}
+
+impl Submission {
+    /// Returns the driver's form of this submission. `read_at_us` is the boot clock's time at which the request was
+    /// read, and `respond` is called exactly once with the outcome.
+    pub fn for_driver(
+        self,
+        read_at_us: u64,
+        respond: Box<dyn FnOnce(Outcome) + Send>,
+    ) -> crate::node::Submission {
+        let Submission { items, count, charge, keepers } = self;
+        let remainder = None;
+        crate::node::Submission { items, count, charge, read_at_us, remainder, keepers, respond }
+    }
 }
 
 /// What a node is to its clients.

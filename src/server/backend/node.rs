@@ -7,31 +7,45 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use super::backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
-use super::blocking::phases::Permit;
-use super::blocking::queues::Respond;
-use super::handover::{HandOver, HandOverRefused, Target};
-use super::long_reads::LongReads;
-use super::outcomes::Outcomes;
-use super::refusal::Refusal;
-use super::trouble::{Refusals, is_leaderless, trouble};
+use super::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::heads::HeadDirectory;
-use crate::node::{self, HandOverOrder, Handle, Role, Status};
+use crate::node::{self, HandOverOrder, Handle, PeerOutbox, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
+use crate::server::blocking::phases::Permit;
+use crate::server::blocking::queues::Respond;
 use crate::server::discovery::masters::Masters;
 use crate::server::discovery::sentinel_events::{Event, Observer};
 use crate::server::discovery::topology::node_id;
-use crate::server::statistics::process::with_process;
+use crate::server::handover::{HandOver, HandOverRefused, Target};
+use crate::server::long_reads::LongReads;
+use crate::server::outcomes::Outcomes;
+use crate::server::refusal::Refusal;
+use crate::server::status::process::with_process;
+use crate::server::status::trouble::{is_leaderless, trouble};
 use crate::store::{Rows, StoreError};
 
 /// Disk use is summed at most this often.
 const DISK_USE_EVERY: Duration = Duration::from_secs(1);
 
-/// Whether the connections with another node stand. A master knows better: who answers it.
-pub type Links = Arc<dyn Fn(NodeId) -> bool + Send + Sync>;
+/// The parts of a running node that its backend uses besides the [`Handle`]. The simulator uses the default, which has
+/// no snapshots and no reachable peers.
+pub struct NodeServices {
+    /// The snapshots that the node writes.
+    pub heads: Option<HeadDirectory>,
+    /// The connections to the other nodes.
+    pub peers: Arc<PeerOutbox>,
+    /// The queues that carry outcomes to the I/O threads.
+    pub outcomes: Arc<Outcomes>,
+}
+
+impl Default for NodeServices {
+    fn default() -> NodeServices {
+        NodeServices { heads: None, peers: Arc::default(), outcomes: Arc::new(Outcomes::new(1)) }
+    }
+}
 
 /// What sessions need of a running node.
 pub struct NodeBackend {
@@ -48,8 +62,7 @@ pub struct NodeBackend {
     disk_used: Mutex<Option<(Instant, u64)>>,
     masters: Masters,
     observer: Mutex<Observer>,
-    links: Links,
-    refusals: Refusals,
+    links: Arc<PeerOutbox>,
     long_reads: LongReads,
     /// `None` in simulations.
     heads: Option<HeadDirectory>,
@@ -66,7 +79,9 @@ impl NodeBackend {
         seat: NodeId,
         clients_max: usize,
         fatal: node::runtime::Fatal,
+        services: NodeServices,
     ) -> NodeBackend {
+        let NodeServices { heads, peers, outcomes } = services;
         let directory = &config.node(seat).dir;
         let directory = directory.canonicalize().unwrap_or_else(|_| directory.clone());
         NodeBackend {
@@ -77,40 +92,21 @@ impl NodeBackend {
             seat,
             clients_max,
             started: Instant::now(),
-            outcomes: Arc::new(Outcomes::new(1)),
+            outcomes,
             disk_used: Mutex::new(None),
             masters: Masters::default(),
             observer: Mutex::default(),
-            links: Arc::new(|_| false),
-            refusals: Arc::new(|_| None),
+            links: peers,
             long_reads: LongReads::default(),
-            heads: None,
+            heads,
             stop: Notify::new(),
             fatal,
         }
     }
 
-    /// With the heads that the node writes.
-    pub fn with_heads(mut self, heads: HeadDirectory) -> NodeBackend {
-        self.heads = Some(heads);
-        self
-    }
-
     /// Waits until a client tells this node to stop.
-    pub async fn told_to_stop(&self) {
+    pub async fn shutdown_requested(&self) {
         self.stop.notified().await;
-    }
-
-    /// With a way to ask whether other nodes can be reached while this one does not lead.
-    pub fn with_links(mut self, links: Links) -> NodeBackend {
-        self.links = links;
-        self
-    }
-
-    /// With a way to ask why other nodes and this one do not talk.
-    pub fn with_refusals(mut self, refusals: Refusals) -> NodeBackend {
-        self.refusals = refusals;
-        self
     }
 
     /// Why this node or its cluster cannot do its part, if so.
@@ -122,12 +118,14 @@ impl NodeBackend {
     pub fn waits_for_others(&self) -> bool {
         let mut nodes = (0..self.config.nodes.len() as u8).map(NodeId);
         self.handle.status().is_none_or(|status| status.followed_until_us == 0)
-            && nodes.all(|node| (self.refusals)(node).is_none())
+            && nodes.all(|node| self.links.refusal(node).is_none())
     }
 
     fn trouble_of(&self, status: &Status) -> Option<String> {
-        let reaches = |node| node == self.seat || (self.links)(node);
-        trouble(status, self.handle.boot_us(), &self.config, reaches, &self.refusals)
+        let reaches = |node| node == self.seat || self.links.stand(node);
+        trouble(status, self.handle.boot_us(), &self.config, reaches, |node| {
+            self.links.refusal(node)
+        })
     }
 
     fn is_leaderless(&self, status: &Status) -> bool {
@@ -152,7 +150,7 @@ impl NodeBackend {
     fn nodes(&self, status: Option<&Status>) -> NodeInfo {
         let other = status.and_then(|status| status.master).filter(|master| *master != self.seat);
         NodeInfo {
-            master_disconnected: other.is_some_and(|master| !(self.links)(master)),
+            master_disconnected: other.is_some_and(|master| !self.links.stand(master)),
             cluster_id: self.config.cluster.id.clone(),
             name: self.config.node(self.seat).name.clone(),
             address: self.advertised(self.seat),
@@ -171,22 +169,15 @@ impl NodeBackend {
         status.master.filter(|_| !own || self.handle.boot_us() < status.serving_until_us)
     }
 
-    /// For clients on several I/O threads.
-    pub fn with_outcomes(mut self, outcomes: Arc<Outcomes>) -> NodeBackend {
-        self.outcomes = outcomes;
-        self
-    }
-
     /// Has the driver propose a submission of a client on that I/O thread. If `to` is dropped, the outcome is unknown.
     /// The permit is dropped with the outcome.
-    pub(super) fn submit(
+    pub(in crate::server) fn submit(
         &self,
         submission: Submission,
         thread: usize,
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
     ) {
-        let Submission { items, count, charge, keepers } = submission;
         // A submission with a permit may come from another thread, and others wait for it.
         let is_urgent = permit.is_some();
         let outcomes = self.outcomes.clone();
@@ -194,16 +185,7 @@ impl NodeBackend {
             outcomes.send(thread, to, outcome);
             drop(permit);
         });
-        let read_at_us = self.handle.boot_us();
-        let submission = node::Submission {
-            items,
-            count,
-            charge,
-            read_at_us,
-            remainder: None,
-            keepers,
-            respond,
-        };
+        let submission = submission.for_driver(self.handle.boot_us(), respond);
         if is_urgent {
             return self.handle.submit(submission);
         }
@@ -213,23 +195,13 @@ impl NodeBackend {
 
     /// Has the driver propose it. Whoever has the outcome responds, the apply thread as a rule.
     pub fn propose(&self, submission: Submission, respond: Respond) {
-        let Submission { items, count, charge, keepers } = submission;
         let respond =
             Box::new(move |outcome: node::Outcome| respond(outcome.map_err(Refusal::from)));
-        let read_at_us = self.handle.boot_us();
-        self.handle.submit(node::Submission {
-            items,
-            count,
-            charge,
-            read_at_us,
-            remainder: None,
-            keepers,
-            respond,
-        });
+        self.handle.submit(submission.for_driver(self.handle.boot_us(), respond));
     }
 
     /// Where this node listens for clients.
-    pub(super) fn own_address(&self) -> &str {
+    pub(in crate::server) fn own_address(&self) -> &str {
         &self.config.node(self.seat).client
     }
 
@@ -261,7 +233,7 @@ impl NodeBackend {
                 address: self.config.node(node).advertised().to_owned(),
                 reachable: match seen {
                     Some(follower) => follower.silent_us < silent_us_max,
-                    None => is_master || (self.links)(node),
+                    None => is_master || self.links.stand(node),
                 },
                 applied_index: if is_master { status.chosen.0 } else { matched },
                 silent_ms: match seen {
@@ -315,7 +287,7 @@ impl NodeBackend {
         .into_iter()
         .map(|(name, value)| (name.to_string(), value))
         .collect::<Vec<_>>();
-        lines.extend(super::versions::info_fields(status, &self.config));
+        lines.extend(crate::server::versions::info_fields(status, &self.config));
         for (seat, node) in self.config.nodes.iter().enumerate() {
             let value =
                 format!("name={},client={},peer={}", node.name, node.advertised(), node.peer);
@@ -466,7 +438,8 @@ impl Backend for NodeBackend {
     fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal> {
         self.may_write()?;
         let status = self.handle.status().ok_or(Refusal::Loading)?;
-        if let Some(obstacles) = super::versions::obstacles(&status, &self.config, version) {
+        if let Some(obstacles) = crate::server::versions::obstacles(&status, &self.config, version)
+        {
             return Err(Refusal::TryAgain(obstacles.into()));
         }
         self.handle.raise_version(version);

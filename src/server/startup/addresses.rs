@@ -16,6 +16,21 @@ pub async fn listen(address: &str, whom: &str) -> anyhow::Result<TcpListener> {
     listen_within(address, whom, THERE_WITHIN).await
 }
 
+/// Listens for clients, with an accept backlog that holds all of them.
+///
+/// After a failover all clients connect to the new master at once. The default backlog of 128 would drop most of them,
+/// and they would retry only after a second. The kernel caps the backlog at `somaxconn`.
+pub async fn listen_for_clients(
+    address: &str,
+    clients_max: usize,
+) -> anyhow::Result<std::net::TcpListener> {
+    let context = || format!("cannot listen for clients on {address}");
+    let listener = listen(address, "clients").await?.into_std().with_context(context)?;
+    let backlog = i32::try_from(clients_max).unwrap_or(i32::MAX);
+    rustix::net::listen(&listener, backlog).with_context(context)?;
+    Ok(listener)
+}
+
 async fn listen_within(address: &str, whom: &str, within: Duration) -> anyhow::Result<TcpListener> {
     let deadline = Instant::now() + within;
     let mut told = false;

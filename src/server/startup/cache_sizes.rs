@@ -14,24 +14,24 @@ const UNKNOWN_BYTES: u64 = 1 << 30;
 
 /// Sizes of a node's caches.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Caches {
+pub struct CacheSizes {
     pub rows_bytes: u64,
     pub engine_bytes: u64,
 }
 
-impl Caches {
+impl CacheSizes {
     /// As the config says, or as the machine has memory for so many nodes.
-    pub fn of(node: &NodeConfig, nodes_on_machine: usize) -> Caches {
+    pub fn of(node: &NodeConfig, nodes_on_machine: usize) -> CacheSizes {
         let Some(rows_bytes) = node.cache_bytes else {
             let node_bytes = usable_bytes() / nodes_on_machine as u64;
-            return Caches { rows_bytes: node_bytes / ROWS_PART, engine_bytes: ENGINE_BYTES };
+            return CacheSizes { rows_bytes: node_bytes / ROWS_PART, engine_bytes: ENGINE_BYTES };
         };
         let engine_bytes = match node.engine {
             EngineKind::Sled => rows_bytes,
             // Of the blocks of its files: what scans read of them had better not take as much memory once more.
             EngineKind::Fjall => rows_bytes.min((rows_bytes / 4).max(64 << 20)),
         };
-        Caches { rows_bytes, engine_bytes }
+        CacheSizes { rows_bytes, engine_bytes }
     }
 }
 
@@ -81,13 +81,16 @@ mod tests {
     fn the_default_is_a_part_of_the_machines_memory() {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, Path::new("d"));
         let mut node = config.nodes[0].clone();
-        let (one, three) = (Caches::of(&node, 1), Caches::of(&node, 3));
+        let (one, three) = (CacheSizes::of(&node, 1), CacheSizes::of(&node, 3));
         assert_eq!(three.rows_bytes, usable_bytes() / 3 / ROWS_PART);
         assert!(one.rows_bytes > 2 * three.rows_bytes);
         node.cache_bytes = Some(1 << 30);
-        assert_eq!(Caches::of(&node, 3), Caches { rows_bytes: 1 << 30, engine_bytes: 1 << 30 });
+        assert_eq!(
+            CacheSizes::of(&node, 3),
+            CacheSizes { rows_bytes: 1 << 30, engine_bytes: 1 << 30 }
+        );
         node.engine = EngineKind::Fjall;
-        assert_eq!(Caches::of(&node, 3).engine_bytes, 256 << 20);
+        assert_eq!(CacheSizes::of(&node, 3).engine_bytes, 256 << 20);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use serde::{Deserialize, Serialize};
 
-use super::ServeOptions;
+use super::ServerOptions;
 use crate::keyspace::{ClusterRecord, Identity};
 use crate::node::disaster::CLUSTER_FILE;
 use crate::store::{RealFile, SmallFile};
@@ -24,16 +24,16 @@ struct Written {
 
 /// What the directory of a node says.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Belonging {
+pub struct ClusterIdentity {
     /// Which cluster.
     pub identity: Identity,
     /// The nodes' names, by seat.
     pub members: Vec<String>,
 }
 
-impl From<&ClusterRecord> for Belonging {
-    fn from(record: &ClusterRecord) -> Belonging {
-        Belonging { identity: record.identity, members: record.members.clone() }
+impl From<&ClusterRecord> for ClusterIdentity {
+    fn from(record: &ClusterRecord) -> ClusterIdentity {
+        ClusterIdentity { identity: record.identity, members: record.members.clone() }
     }
 }
 
@@ -41,20 +41,20 @@ fn path(directory: &Path) -> PathBuf {
     directory.join(CLUSTER_FILE)
 }
 
-impl Belonging {
+impl ClusterIdentity {
     /// `None`: the directory belongs to no cluster yet, or to one of cluster version 0.
-    pub fn read(directory: &Path) -> anyhow::Result<Option<Belonging>> {
+    pub fn read(directory: &Path) -> anyhow::Result<Option<ClusterIdentity>> {
         let path = path(directory);
         let Some(bytes) = RealFile::new(&path).read()? else { return Ok(None) };
         let written = std::str::from_utf8(&bytes).ok().and_then(|text| toml::from_str(text).ok());
-        let belonging = written.and_then(|Written { identity, members }| {
+        let stored = written.and_then(|Written { identity, members }| {
             let identity = Identity(u128::from_str_radix(&identity, 16).ok()?);
-            Some(Belonging { identity, members })
+            Some(ClusterIdentity { identity, members })
         });
-        if belonging.is_none() {
+        if stored.is_none() {
             tracing::warn!("{} is damaged; it is written again from the state", path.display());
         }
-        Ok(belonging)
+        Ok(stored)
     }
 
     /// Writes it down, durably.
@@ -64,7 +64,7 @@ impl Belonging {
 
     /// The contents of the file.
     pub fn encode(&self) -> Vec<u8> {
-        let Belonging { identity, members } = self.clone();
+        let ClusterIdentity { identity, members } = self.clone();
         let written = Written { identity: identity.to_string(), members };
         let text = toml::to_string(&written).expect("strings are plain data");
         format!("{HEADING}{text}").into_bytes()
@@ -74,7 +74,7 @@ impl Belonging {
     ///
     /// # Errors
     /// The config names other nodes than belong to the cluster.
-    pub fn arrange(&self, mut options: ServeOptions) -> anyhow::Result<ServeOptions> {
+    pub fn arrange(&self, mut options: ServerOptions) -> anyhow::Result<ServerOptions> {
         let nodes = std::mem::take(&mut options.config.nodes);
         let own = nodes[usize::from(options.seat.0)].clone();
         let mut listed: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
@@ -105,7 +105,7 @@ mod tests {
     use crate::config::Config;
     use crate::paxos::NodeId;
 
-    fn options(names: &[&str], own: &str) -> ServeOptions {
+    fn options(names: &[&str], own: &str) -> ServerOptions {
         let mut text = "[cluster]\nid = \"c\"\n".to_string();
         for (port, name) in (1..).zip(names) {
             text += &format!(
@@ -114,29 +114,29 @@ mod tests {
         }
         let config = Config::parse(Path::new("c.toml"), &text).expect("a right config");
         let seat = config.seat(own).expect("one of them");
-        ServeOptions { config, seat, alone: false, skip_failed_commands: false }
+        ServerOptions { config, seat, standalone: false, skip_failed_commands: false }
     }
 
     #[test]
     fn seats_are_the_clusters_and_not_the_configs() {
         let directory = tempfile::tempdir().expect("a directory");
-        assert_eq!(Belonging::read(directory.path()).expect("readable"), None);
+        assert_eq!(ClusterIdentity::read(directory.path()).expect("readable"), None);
         let members = ["a", "b", "c"].map(String::from).to_vec();
-        let belonging = Belonging { identity: Identity(7), members };
-        belonging.write(directory.path()).expect("written");
-        let read = Belonging::read(directory.path()).expect("readable");
-        assert_eq!(read.as_ref(), Some(&belonging));
+        let stored = ClusterIdentity { identity: Identity(7), members };
+        stored.write(directory.path()).expect("written");
+        let read = ClusterIdentity::read(directory.path()).expect("readable");
+        assert_eq!(read.as_ref(), Some(&stored));
 
-        let arranged = belonging.arrange(options(&["c", "a", "b"], "c")).expect("the same nodes");
+        let arranged = stored.arrange(options(&["c", "a", "b"], "c")).expect("the same nodes");
         let names: Vec<_> = arranged.config.nodes.iter().map(|node| &*node.name).collect();
         assert_eq!((names, arranged.seat), (vec!["a", "b", "c"], NodeId(2)));
         assert_eq!(arranged.config.node(arranged.seat).client, "h:1", "each keeps its address");
 
-        let error = belonging.arrange(options(&["a", "b"], "a")).expect_err("c is missing");
+        let error = stored.arrange(options(&["a", "b"], "a")).expect_err("c is missing");
         let told = error.to_string();
         assert!(told.contains("nodes a, b, c,") && told.contains("lists a, b;"), "{told}");
 
         std::fs::write(path(directory.path()), "identity = 3").expect("written");
-        assert_eq!(Belonging::read(directory.path()).expect("readable"), None, "damaged");
+        assert_eq!(ClusterIdentity::read(directory.path()).expect("readable"), None, "damaged");
     }
 }

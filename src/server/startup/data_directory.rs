@@ -1,8 +1,10 @@
 //! The node's own directory.
 
+use std::fs::File;
 use std::path::Path;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
+use rustix::fs::{FlockOperation, flock};
 
 use crate::disk::Disk;
 
@@ -21,6 +23,20 @@ pub fn create(disk: &dyn Disk, directory: &Path) -> anyhow::Result<()> {
         tracing::debug!(%error, "cannot sync the directory above {}", directory.display());
     }
     Ok(())
+}
+
+/// Locks the directory until the returned file is dropped. Two processes in one directory would corrupt it.
+pub fn lock(directory: &Path) -> anyhow::Result<File> {
+    let path = directory.join("lock");
+    let file = File::options().create(true).truncate(false).write(true).open(&path);
+    let file = file.with_context(|| format!("cannot open {}", path.display()))?;
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok(file),
+        Err(_) => bail!(
+            "{}: another process uses this directory; stop it first, or choose another directory",
+            directory.display()
+        ),
+    }
 }
 
 #[cfg(test)]

@@ -1,46 +1,91 @@
-//! Connects a node to the others of its config file.
+//! Connects a node to its peers, and routes the messages that arrive from them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use tokio::sync::Notify;
 
-use super::addresses;
-use crate::config::Config;
+use super::{ClusterIdentity, ServerOptions, addresses};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
-use crate::node::{Inbox, Input, NodeMessage};
+use crate::node::{Inbox, Input, NodeMessage, PeerOutbox};
 use crate::paxos::{Incarnation, NodeId};
-use crate::peers::{OnOtherOrder, Peers, PeersConfig};
+use crate::peers::{Greeting, OnFrame, Peers, PeersConfig};
 use crate::server::Shared;
 
-/// Bytes that may wait for one other node.
+/// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
 
-pub(super) async fn listen_to_peers(
-    config: Config,
-    seat: NodeId,
+/// Set when a handshake shows that the cluster orders its members differently than this node, which must then restart.
+#[derive(Default)]
+pub(super) struct MemberOrderChanged {
+    is_set: AtomicBool,
+    notify: Notify,
+}
+
+impl MemberOrderChanged {
+    fn set(&self) {
+        self.is_set.store(true, Ordering::SeqCst);
+        self.notify.notify_one();
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        self.is_set.load(Ordering::SeqCst)
+    }
+
+    pub(super) async fn wait(&self) {
+        self.notify.notified().await;
+    }
+}
+
+/// Listens for peers and dials them. It must run on the driver's thread.
+pub(super) async fn start(
+    options: ServerOptions,
     incarnation: Incarnation,
     identity: Option<Identity>,
-    inbox: Arc<Inbox>,
-    shared: Arc<Shared>,
-    on_other_order: OnOtherOrder,
+    on_frame: OnFrame,
+    member_order: Arc<MemberOrderChanged>,
 ) -> anyhow::Result<Peers> {
-    let address = &config.node(seat).peer;
-    let listener = addresses::listen(address, "the other nodes").await?;
+    let listener = addresses::listen(&options.node().peer, "the other nodes").await?;
     let peers = PeersConfig {
-        membership: Arc::new(config.membership(seat)),
+        membership: Arc::new(options.config.membership(options.seat)),
         version: CLUSTER_VERSION,
         identity: identity.map(|identity| identity.0),
         queue_bytes_max: PEER_QUEUE_BYTES,
     };
-    let on_frame =
-        move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
-            Some(message) if message.is_for_subscribers() => {
-                let hearer = shared.clone();
-                let hear = move || hearer.publishing.hear(from, message);
-                shared.relay.run_for_message(frame.len(), hear);
-            }
-            Some(message) => inbox.push(Input::Message { from, incarnation, message }),
-            None => tracing::warn!(%from, bytes = frame.len(), "dropped what is no message"),
-        };
-    Ok(Peers::start(peers, listener, incarnation, Arc::new(on_frame), on_other_order))
+    let directory = options.node().dir.clone();
+    let on_other_order = Arc::new(move |greeting: Greeting| {
+        let Some(identity) = greeting.identity.map(Identity) else { return };
+        match (ClusterIdentity { identity, members: greeting.members }).write(&directory) {
+            Ok(()) => member_order.set(),
+            Err(error) => tracing::error!(%error, "cannot write the file `cluster`"),
+        }
+    });
+    Ok(Peers::start(peers, listener, incarnation, on_frame, on_other_order))
+}
+
+/// Returns the handler of incoming frames. Pub/sub messages go to the relay thread, and all others to the driver.
+pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
+    Arc::new(move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
+        Some(message) if message.is_for_subscribers() => {
+            let receiver = shared.clone();
+            let deliver = move || receiver.publishing.hear(from, message);
+            shared.relay.run_for_message(frame.len(), deliver);
+        }
+        Some(message) => inbox.push(Input::Message { from, incarnation, message }),
+        None => tracing::warn!(%from, bytes = frame.len(), "dropped an undecodable peer message"),
+    })
+}
+
+/// Lets PUBLISH reach the subscribers of the other nodes.
+pub(super) fn connect_publishing(
+    options: &ServerOptions,
+    shared: &Shared,
+    peers: &Arc<PeerOutbox>,
+) {
+    let members = (0..options.config.nodes.len() as u8).map(NodeId);
+    let others = members.filter(|node| *node != options.seat).collect();
+    let peers = peers.clone();
+    let send = move |to, frame| peers.send_to_subscribers(to, frame);
+    shared.publishing.connect(others, Box::new(send));
 }

@@ -5,7 +5,7 @@ pub mod counters;
 pub mod histogram;
 pub mod latency;
 pub(super) mod monitors;
-pub(super) mod process;
 pub(super) mod rates;
-pub(super) mod report;
 pub mod slowlog;
+
+pub(super) use super::status::{info as report, process};

@@ -3,7 +3,7 @@
 
 use resp::{Protocol, Reply};
 
-use super::{NodeInfo, NodeRole};
+use crate::server::{NodeInfo, NodeRole};
 
 /// The version of Redis whose commands and replies these are; clients look at it to know what they
 /// may send.
@@ -16,7 +16,7 @@ pub fn host_and_port(address: &str) -> (&str, &str) {
 }
 
 /// HELLO's reply.
-pub(super) fn hello(node: &NodeInfo, client: u64, protocol: Protocol) -> Reply {
+pub(in crate::server) fn hello(node: &NodeInfo, client: u64, protocol: Protocol) -> Reply {
     let protocol = if protocol == Protocol::Resp3 { 3 } else { 2 };
     let role = if node.role == NodeRole::Master { "master" } else { "replica" };
     let pairs = [

@@ -1,12 +1,11 @@
 //! INFO: a node's numbers as text, under the names that exporters and dashboards read. Every field of
 //! Redis is there; those of what does not exist here are in `absent`.
 
-mod absent;
-
 use std::fmt::Display;
 
 use bytes::Bytes;
 
+use super::absent_fields;
 use crate::command::parse::is;
 use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
 use crate::server::discovery::replication;
@@ -113,7 +112,7 @@ pub(in crate::server) fn text(
         }
         line(&mut text, &format!("# {title}"));
         section(&facts, &mut |name, value| line(&mut text, &format!("{name}:{value}")));
-        for (name, value) in absent::fields(title) {
+        for (name, value) in absent_fields::fields(title) {
             line(&mut text, &format!("{name}:{value}"));
         }
     }

@@ -5,31 +5,28 @@ use crate::config::Config;
 use crate::node::{Refusal, Role, Status, answer_within_us};
 use crate::paxos::NodeId;
 
-/// Why a node and this one do not talk to each other, if one of them refuses.
-pub type Refusals = std::sync::Arc<dyn Fn(NodeId) -> Option<String> + Send + Sync>;
-
 /// Whether the node has not led or followed anybody for longer than an election takes: what it has may
 /// be of another cluster, or very old.
-pub(super) fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
+pub(in crate::server) fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
     status.role != Role::Joining
         && (status.followed_until_us == 0
             || now_us > status.followed_until_us + answer_within_us(lease_us))
 }
 
 /// `None`: updates can be acknowledged, as far as this node knows.
-pub(super) fn trouble(
+pub(in crate::server) fn trouble(
     status: &Status,
     now_us: u64,
     config: &Config,
     reaches: impl Fn(NodeId) -> bool,
-    refusals: &Refusals,
+    refusals: impl Fn(NodeId) -> Option<String>,
 ) -> Option<String> {
     let nodes = || (0..config.nodes.len() as u8).map(NodeId);
     let names = |nodes: Vec<NodeId>| {
         let names: Vec<&str> = nodes.iter().map(|node| &*config.node(*node).name).collect();
         names.join(", ")
     };
-    let refusal = || nodes().find_map(|node| refusals(node));
+    let refusal = || nodes().find_map(&refusals);
     if status.role == Role::Joining {
         let waits = || match names(status.founding_lacks.clone()).as_str() {
             "" => "waits until the other nodes have joined the new cluster".to_owned(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::server::node::NodeBackend;
+use crate::server::backend::node::NodeBackend;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// What is over sooner is not worth a line.
@@ -15,7 +15,7 @@ const START_TAKES: Duration = Duration::from_secs(60);
 const REST_MAX: Duration = Duration::from_secs(600);
 
 /// Runs until the node ends.
-pub async fn tell(backend: Arc<NodeBackend>) {
+pub async fn run(backend: Arc<NodeBackend>) {
     let mut since: Option<Instant> = None;
     let mut next_after = FIRST_AFTER;
     let mut told: Option<String> = None;

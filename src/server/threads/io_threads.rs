@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 
 /// Threads for the long steps of one I/O thread's connections. Further steps wait in a queue: many runnable threads
 /// would leave the driver too small a share of the processor.
-pub(super) const LONG_STEP_THREADS_MAX: usize = 8;
+pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
 /// The most threads unless more are asked for. Not measured: with more than two processors nothing was.
 const THREADS_MAX: usize = 8;
 /// How long reads that are still under way at the end may take.

@@ -9,8 +9,8 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread;
 
-use super::Shared;
-use super::blocking::queues::Respond;
+use crate::server::Shared;
+use crate::server::blocking::queues::Respond;
 
 /// The most bytes of messages from other nodes that wait here.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;

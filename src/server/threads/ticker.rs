@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::registry::ClientRegistry;
-use super::shared::Shared;
+use crate::server::registry::ClientRegistry;
+use crate::server::shared::Shared;
 
 /// How often clients are looked at that keep room which they do not use.
 const LOOKED_AT_EVERY_US: u64 = 1_000_000;

@@ -99,7 +99,7 @@ fn a_store_that_is_rebuilt_goes_on_after_a_stop() {
     }
     cluster.call(0, &["SAVE"]).expect("a head is written");
     cluster.stop(0);
-    let stopped = "stops once it has laid down";
+    let stopped = "shutting down after saving the progress";
     // A quick machine may be done before the signal comes.
     eventually("a stop while the store is rebuilt", || {
         std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it is there");

@@ -1,0 +1,116 @@
+//! The callbacks through which the node's threads reach the server.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+
+use super::{ClusterIdentity, Host, ServerOptions};
+use crate::disk::RealDisk;
+use crate::node::runtime::Fatal;
+use crate::node::{PeerOutbox, Surroundings};
+use crate::paxos::NodeId;
+use crate::server::backend::node::NodeBackend;
+use crate::server::{Backend, Shared};
+
+/// Returns the settings and callbacks that the node's threads are started with.
+pub(super) fn for_node(
+    options: &ServerOptions,
+    host: &Host,
+    shared: &Arc<Shared>,
+    peers: &Arc<PeerOutbox>,
+    master_events: &Arc<MasterEvents>,
+) -> Surroundings {
+    let (cluster, directory) = (&options.config.cluster, &options.node().dir);
+    Surroundings {
+        directory: directory.clone(),
+        disk: Arc::new(RealDisk),
+        outbox: Box::new(peers.clone()),
+        cluster_known: {
+            let (peers, directory, fatal) = (peers.clone(), directory.clone(), host.fatal.clone());
+            Arc::new(move |record| {
+                if let Err(error) = ClusterIdentity::from(record).write(&directory) {
+                    let directory = directory.display();
+                    fatal(&format!("cannot write the file `cluster` in {directory}: {error}"));
+                }
+                peers.set_cluster(record.identity, record.version);
+            })
+        },
+        close_clients: {
+            let shared = shared.clone();
+            Arc::new(move || {
+                if let Some(registry) = shared.registry() {
+                    registry.close_clients(|client| !client.is_readonly());
+                }
+            })
+        },
+        master_changed: {
+            let events = master_events.clone();
+            Arc::new(move |master| events.master_changed(master))
+        },
+        log_keep_bytes: cluster.log_keep_bytes,
+        disk_reserve_bytes: cluster.disk_reserve_bytes,
+        on_news: {
+            let shared = shared.clone();
+            Arc::new(move |news| shared.tell(news))
+        },
+        events_at_first: cluster.events,
+        fatal: host.fatal.clone(),
+    }
+}
+
+/// Returns the handler for failed reads. It ignores failures during shutdown, when the store is closed under readers.
+pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fatal {
+    let (closing, fatal) = (closing.clone(), host.fatal.clone());
+    Arc::new(move |reason| {
+        if !closing.load(Ordering::SeqCst) {
+            fatal(reason);
+        }
+    })
+}
+
+/// Turns changes of the master into Sentinel events.
+///
+/// The driver runs before the backend can be created. Until the backend is attached, only the latest master is kept.
+#[derive(Default)]
+pub(super) struct MasterEvents(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    master: Option<NodeId>,
+    target: Option<(Arc<NodeBackend>, Arc<Shared>)>,
+}
+
+impl MasterEvents {
+    /// Starts publishing events.
+    pub(super) fn attach(&self, backend: Arc<NodeBackend>, shared: Arc<Shared>) {
+        let mut state = self.0.lock();
+        backend.master_changed(state.master);
+        // No client is connected yet, so the events up to now are discarded.
+        backend.events();
+        state.target = Some((backend, shared));
+    }
+
+    fn master_changed(&self, master: Option<NodeId>) {
+        let mut state = self.0.lock();
+        state.master = master;
+        if let Some((backend, shared)) = &state.target {
+            backend.master_changed(master);
+            shared.publish_events(backend.events());
+        }
+    }
+
+    /// Publishes the events that do not come with a change of the master, such as an unreachable replica.
+    pub(super) fn poll(&self) {
+        // The lock keeps the events in the order in which they were detected.
+        let state = self.0.lock();
+        let Some((backend, shared)) = state.target.clone() else { return };
+        shared.publish_events(backend.events());
+        // The driver takes this lock, so it must not be held while waiting for another one.
+        drop(state);
+        if backend.follows().is_err() {
+            // Without a master, no entry will arrive to wake the blocked readers.
+            shared.blocked.call_readers();
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The first phase of a start: the node takes its directory and addresses, and recovers its state.
+
+use std::fs::File;
+use std::net::TcpListener;
+use std::sync::Arc;
+
+use anyhow::Context;
+use tokio::task::spawn_blocking;
+
+use super::{CLIENT_SHUTDOWN_TIMEOUT, ClusterIdentity, Host, ServerOptions};
+use super::{addresses, data_directory, open};
+use crate::disk::RealDisk;
+use crate::keyspace::Identity;
+use crate::node::disaster;
+use crate::node::recovery::{OpenedNode, StartError};
+use crate::paxos::Incarnation;
+use crate::server::listener::ClientListener;
+use crate::server::loading::{Loading, LoadingHandler};
+use crate::server::threads::io_threads::{self, IoThreads};
+
+/// The result of [`super::Server::load`].
+pub enum LoadOutcome {
+    /// The node can be started.
+    Ready(Box<LoadedNode>),
+    /// A stop was requested, and the progress of the store's rebuild is saved.
+    Stopped,
+    /// The recovered state orders the members differently than the config. The `cluster` file now has that order, and
+    /// the node must restart to use it.
+    MemberOrderChanged,
+}
+
+/// A node whose state is recovered, and which does not run yet.
+pub struct LoadedNode {
+    /// The options, with the nodes in the order of their member ids.
+    pub(super) options: ServerOptions,
+    pub(super) opened: OpenedNode,
+    /// The cluster that the data belongs to, if that is known.
+    pub(super) identity: Option<Identity>,
+    pub(super) clients: TcpListener,
+    pub(super) threads: Arc<IoThreads>,
+    pub(super) lock: File,
+}
+
+pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
+    let directory = &options.node().dir;
+    data_directory::create(&RealDisk, directory)?;
+    let lock = data_directory::lock(directory)?;
+    disaster::finish_switch(&RealDisk, directory)?;
+    let stored = ClusterIdentity::read(directory)?;
+    let options = open::in_member_order(options, stored.as_ref())?;
+    let node = options.node();
+
+    if !options.standalone {
+        // Recovery can take long, so an unusable peer address is reported before it.
+        drop(addresses::listen(&node.peer, "the other nodes").await?);
+    }
+    let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
+    let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
+    let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
+    let opened = match open_while_loading(&options, host, &clients, &threads).await {
+        Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
+            return Ok(LoadOutcome::Stopped);
+        }
+        opened => opened?,
+    };
+
+    let recovered = opened.cluster.as_ref().map(ClusterIdentity::from);
+    if let Some(recovered) = recovered.filter(|recovered| stored.as_ref() != Some(recovered)) {
+        // The file was lost, or the node stopped before writing it.
+        recovered.write(directory).context("cannot write the file `cluster`")?;
+        if !recovered.members.iter().eq(options.config.nodes.iter().map(|node| &node.name)) {
+            return Ok(LoadOutcome::MemberOrderChanged);
+        }
+    }
+    tracing::info!(
+        node = node.name,
+        cluster = options.config.cluster.id,
+        dir = %node.dir.display(),
+        incarnation = %opened.start.settings.incarnation,
+        last = %opened.start.recovered.last,
+        applied = %opened.start.applied.index,
+        "node starting"
+    );
+    let applied = opened.start.applied.cluster.map(|(identity, _)| identity);
+    let identity = applied.or(stored.map(|stored| stored.identity));
+    let loaded = LoadedNode { options, opened, identity, clients, threads, lock };
+    Ok(LoadOutcome::Ready(Box::new(loaded)))
+}
+
+/// Recovers the node's state, and replies LOADING to clients until that is done.
+async fn open_while_loading(
+    options: &ServerOptions,
+    host: &Host,
+    clients: &TcpListener,
+    threads: &Arc<IoThreads>,
+) -> anyhow::Result<OpenedNode> {
+    let clients = clients.try_clone().context("cannot listen for clients")?;
+    let loading = Arc::new(Loading::new(&options.config, options.seat));
+    let listener = ClientListener::start(clients, host.limits, threads.clone(), move |_, _| {
+        LoadingHandler::new(loading.clone())
+    });
+    let listener = listener.context("cannot listen for clients")?;
+    let (options, early_stop) = (options.clone(), host.early_stop.clone());
+    // The calling thread must stay free to receive signals.
+    let opened = spawn_blocking(move || open::open(&options, Incarnation(0), &early_stop));
+    let opened = opened.await.context("cannot open the data directory")??;
+    listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+    Ok(opened)
+}

@@ -1,0 +1,235 @@
+//! Assembles a node from its parts, runs it and shuts it down.
+//!
+//! A node starts in two phases. [`Server::load`] locks the data directory and recovers the log and the store, while
+//! clients get LOADING. [`Server::start`] then starts the threads, connects to the other nodes and accepts clients.
+//! Signals, logging and the exit code belong to the program, which passes what the server needs as a [`Host`].
+
+mod addresses;
+mod cache_sizes;
+mod callbacks;
+mod cluster_identity;
+pub mod data_directory;
+mod load;
+pub mod open;
+mod peer_links;
+
+use std::fs::File;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+
+use self::callbacks::MasterEvents;
+pub use self::cluster_identity::ClusterIdentity;
+pub use self::load::{LoadOutcome, LoadedNode};
+use self::peer_links::MemberOrderChanged;
+use crate::config::{Config, NodeConfig};
+use crate::node::heads::HeadDirectory;
+use crate::node::runtime::Fatal;
+use crate::node::{EarlyStop, Ended, Handle, Node, PeerOutbox, clock};
+use crate::paxos::{Incarnation, NodeId};
+use crate::server::Shared;
+use crate::server::backend::node::{NodeBackend, NodeServices};
+use crate::server::limits::ConnectionLimits;
+use crate::server::listener::ClientListener;
+use crate::server::outcomes::Outcomes;
+use crate::server::session_handler::SessionHandler;
+use crate::server::shared::UnwrittenLog;
+use crate::server::status::trouble_log;
+use crate::server::threads::io_threads::IoThreads;
+use crate::server::threads::{relay, ticker};
+
+/// How long clients may take to read their last replies when a listener shuts down.
+const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Says which node to run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServerOptions {
+    /// The configuration of the whole cluster.
+    pub config: Config,
+    /// This node's member id.
+    pub seat: NodeId,
+    /// The node runs without a config file, and does not listen for peers.
+    pub standalone: bool,
+    /// Lets the cluster continue without commands that panic on a majority of its nodes.
+    pub skip_failed_commands: bool,
+}
+
+impl ServerOptions {
+    /// Returns the options for the node `name` of a config that was read from `file`.
+    pub fn for_node(config: Config, name: &str, file: &Path) -> anyhow::Result<ServerOptions> {
+        let Some(seat) = config.seat(name) else {
+            let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
+            bail!("--node {name}: {} has the nodes {}", file.display(), names.join(", "));
+        };
+        Ok(ServerOptions { config, seat, standalone: false, skip_failed_commands: false })
+    }
+
+    /// Returns this node's part of the configuration.
+    pub fn node(&self) -> &NodeConfig {
+        self.config.node(self.seat)
+    }
+}
+
+/// What the surrounding process provides to a server.
+pub struct Host {
+    /// The limits for clients, adjusted to the process's limit on open files.
+    pub limits: ConnectionLimits,
+    /// Ends the process after a storage failure.
+    pub fatal: Fatal,
+    /// Interrupts [`Server::load`].
+    pub early_stop: EarlyStop,
+    /// Counts the log lines that are still buffered or were dropped, for INFO.
+    pub unwritten_log: fn() -> UnwrittenLog,
+}
+
+/// A running node with its connections to clients and peers.
+pub struct Server {
+    listener: ClientListener,
+    backend: Arc<NodeBackend>,
+    node: Node,
+    peers: Arc<PeerOutbox>,
+    member_order: Arc<MemberOrderChanged>,
+    /// Set before the store is closed. From then on a failed read does not mean a failed disk.
+    closing: Arc<AtomicBool>,
+    _threads: Arc<IoThreads>,
+    /// The lock on the data directory. It is the last field, so that it is released last.
+    _lock: File,
+}
+
+impl Server {
+    /// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
+    pub async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
+        load::load(options, host).await
+    }
+
+    /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are spawned on the
+    /// caller's runtime.
+    pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
+        let LoadedNode { options, opened, identity, clients, threads, lock } = loaded;
+        let (incarnation, heads) = (opened.start.settings.incarnation, opened.heads.clone());
+        let shared = start_shared(&options.config, incarnation, host)?;
+        let peers = Arc::new(PeerOutbox::default());
+        if let Some(record) = &opened.cluster {
+            peers.set_cluster(record.identity, record.version);
+        }
+
+        let master_events = Arc::new(MasterEvents::default());
+        let callbacks = callbacks::for_node(&options, host, &shared, &peers, &master_events);
+        let node = Node::start(opened, callbacks, threads.driver())
+            .context("cannot start the node's threads")?;
+
+        let member_order = Arc::new(MemberOrderChanged::default());
+        if !options.standalone {
+            peer_links::connect_publishing(&options, &shared, &peers);
+            let on_frame = peer_links::frame_handler(node.inbox(), shared.clone());
+            let (options, order) = (options.clone(), member_order.clone());
+            let started = peer_links::start(options, incarnation, identity, on_frame, order);
+            peers.set(threads.driver().spawn(started).await.context("cannot connect to peers")??);
+        }
+        if options.skip_failed_commands {
+            node.handle().skip_failed_commands();
+        }
+
+        let closing = Arc::new(AtomicBool::new(false));
+        let read_failed = callbacks::fatal_unless_closing(host, &closing);
+        let services = start_services(node.handle(), heads, &peers, &threads);
+        let backend = Arc::new(NodeBackend::new(
+            node.handle().clone(),
+            options.config.clone(),
+            options.seat,
+            host.limits.clients_max,
+            read_failed,
+            services,
+        ));
+        master_events.attach(backend.clone(), shared.clone());
+        let listener = accept_clients(clients, host, &threads, &shared, &backend)?;
+        tokio::spawn(ticker::run(shared, move || master_events.poll()));
+        tracing::info!(address = options.node().client, "ready for clients");
+        tokio::spawn(trouble_log::run(backend.clone()));
+
+        let (_threads, _lock) = (threads, lock);
+        Ok(Server { listener, backend, node, peers, member_order, closing, _threads, _lock })
+    }
+
+    /// Serves until the node ends, and closes it. The node stops gracefully when `stop_requested` returns or a client
+    /// sends SHUTDOWN. After [`Ended::Outlived`] the caller calls [`open::prepare_restart`] and starts again.
+    pub async fn run(mut self, mut stop_requested: impl AsyncFnMut()) -> Ended {
+        let ended = loop {
+            tokio::select! {
+                ended = self.node.ended() => break ended,
+                () = stop_requested() => {}
+                () = self.backend.shutdown_requested() => {}
+                () = self.member_order.wait() => {}
+            }
+            tracing::info!("shutting down; transferring leadership if this node is the master");
+            self.node.stop();
+        };
+        self.closing.store(true, Ordering::SeqCst);
+        self.listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+        self.peers.shutdown().await;
+        self.node.close();
+        match ended {
+            Ended::Stopped if self.member_order.is_set() => Ended::Outlived(Incarnation(0)),
+            ended => ended,
+        }
+    }
+}
+
+/// Creates the state that all sessions share, and starts its relay thread.
+fn start_shared(
+    config: &Config,
+    incarnation: Incarnation,
+    host: &Host,
+) -> anyhow::Result<Arc<Shared>> {
+    let shared = Shared::new(incarnation.0 ^ clock::boot_us())
+        .with_clocks(clock::boot_us, clock::wall_ms)
+        .with_log(host.unwritten_log);
+    shared.relay.start().context("cannot start the relay thread")?;
+    shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);
+    shared.parameters.output_limits.set(config.cluster.output_limits);
+    Ok(Arc::new(shared))
+}
+
+/// Starts the tasks on each I/O thread that wake the driver for submissions and deliver their outcomes.
+fn start_services(
+    handle: &Handle,
+    heads: HeadDirectory,
+    peers: &Arc<PeerOutbox>,
+    threads: &IoThreads,
+) -> NodeServices {
+    let outcomes = Arc::new(Outcomes::new(threads.clients().len()));
+    for (number, thread) in threads.clients().iter().enumerate() {
+        let (delivered, submitted, handle) = (outcomes.clone(), outcomes.clone(), handle.clone());
+        thread.spawn(async move { delivered.hand_out(number).await });
+        thread.spawn(async move { submitted.wake_driver(number, || handle.wake_driver()).await });
+    }
+    NodeServices { heads: Some(heads), peers: peers.clone(), outcomes }
+}
+
+/// Connects the sessions to the node, and starts accepting clients.
+fn accept_clients(
+    socket: std::net::TcpListener,
+    host: &Host,
+    threads: &Arc<IoThreads>,
+    shared: &Arc<Shared>,
+    backend: &Arc<NodeBackend>,
+) -> anyhow::Result<ClientListener> {
+    shared.blocked.propose_with({
+        let (backend, shared) = (backend.clone(), Arc::downgrade(shared));
+        Arc::new(move |submission, respond| {
+            backend.propose(submission, relay::refusals(shared.clone(), respond));
+        })
+    });
+    let listener = ClientListener::start(socket, host.limits, threads.clone(), {
+        let (shared, backend) = (shared.clone(), backend.clone());
+        move |client, thread| SessionHandler::new(shared.clone(), client, backend.clone(), thread)
+    });
+    let listener = listener.context("cannot listen for clients")?;
+    shared.set_registry(listener.registry().clone());
+    let shared = shared.clone();
+    threads.clients()[0].spawn(async move { shared.call_crowd().await });
+    Ok(listener)
+}

@@ -1,0 +1,130 @@
+//! Opens the log, the snapshots and the store in a node's directory, without any network or thread of the node.
+
+use std::sync::Arc;
+
+use anyhow::Context;
+
+use super::cache_sizes::CacheSizes;
+use super::{ClusterIdentity, ServerOptions};
+use crate::config::{EngineKind, NodeConfig};
+use crate::disk::{Disk, RealDisk};
+use crate::keyspace::CLUSTER_VERSION;
+use crate::node::recovery::{self, NodeSettings, OpenedNode, StartError};
+use crate::node::{EarlyStop, VersionSettings, clock};
+use crate::paxos::{Incarnation, Settings};
+use crate::store::{EngineChoice, RealFile, StoreOptions, StorePlace, boot_clock_ms, boot_id};
+use crate::transaction_log;
+
+/// Returns a new incarnation number: the time in milliseconds, followed by 20 random bits.
+pub fn new_incarnation() -> Incarnation {
+    Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
+}
+
+/// Opens a stopped node with the members that its data names, whichever nodes the config lists now. The caller holds
+/// the lock on the directory.
+pub fn open_offline(options: &ServerOptions) -> anyhow::Result<OpenedNode> {
+    let own = options.node();
+    let open_with = |members: &[String]| {
+        let mut options = options.clone();
+        let node = |name: &String| NodeConfig { name: name.clone(), ..own.clone() };
+        options.config.nodes = members.iter().map(node).collect();
+        options.seat =
+            options.config.seat(&own.name).context("the data belongs to another node")?;
+        open(&options, Incarnation(0), &EarlyStop::default())
+    };
+    if let Some(stored) = ClusterIdentity::read(&own.dir)? {
+        return open_with(&stored.members);
+    }
+    match open(options, Incarnation(0), &EarlyStop::default()) {
+        // Cluster version 0 stores only the number of members, so the other names are placeholders.
+        Err(error) => match error.downcast_ref() {
+            Some(StartError::OtherMembers { known, .. }) => {
+                let others = (1..*known).map(|number| format!("{}.{number}", own.name));
+                open_with(&std::iter::once(own.name.clone()).chain(others).collect::<Vec<_>>())
+            }
+            _ => Err(error),
+        },
+        opened => opened,
+    }
+}
+
+/// Prepares the directory for a restart, by recording an incarnation higher than `above`.
+///
+/// A node restarts when the cluster knows a higher incarnation of it, which happens if its clock was set back, or when
+/// the cluster orders its members differently.
+pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::Result<()> {
+    let stored = ClusterIdentity::read(&options.node().dir)?;
+    open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)
+}
+
+/// Returns the options with the nodes in the order that the directory records, if it records one.
+pub(super) fn in_member_order(
+    options: &ServerOptions,
+    stored: Option<&ClusterIdentity>,
+) -> anyhow::Result<ServerOptions> {
+    match stored {
+        Some(stored) => stored.arrange(options.clone()),
+        None => Ok(options.clone()),
+    }
+}
+
+/// Recovers the node's state. Its incarnation will be higher than `above`.
+pub(super) fn open(
+    options: &ServerOptions,
+    above: Incarnation,
+    early_stop: &EarlyStop,
+) -> anyhow::Result<OpenedNode> {
+    let node = options.node();
+    let caches = CacheSizes::of(node, options.config.nodes_on_machine(options.seat));
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    let log_directory = node.dir.join("log");
+    disk.create_directory(&log_directory)
+        .with_context(|| format!("cannot create {}", log_directory.display()))?;
+    let location = StorePlace {
+        engine: engine(node, &caches),
+        journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
+        trust: Box::new(RealFile::new(log_directory.join("store.trust"))),
+        boot_id: boot_id().context("cannot read the machine's boot id")?,
+        boot_clock_ms,
+    };
+    let settings = settings(options, &caches, early_stop);
+    let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
+    Ok(recovery::open(&disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
+}
+
+fn engine(node: &NodeConfig, caches: &CacheSizes) -> EngineChoice {
+    let (directory, cache_capacity_bytes) = (node.dir.join("store"), caches.engine_bytes);
+    match node.engine {
+        EngineKind::Sled => {
+            EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms: 500 }
+        }
+        EngineKind::Fjall => EngineChoice::Fjall { directory, cache_capacity_bytes },
+    }
+}
+
+fn settings(options: &ServerOptions, caches: &CacheSizes, early_stop: &EarlyStop) -> NodeSettings {
+    let (config, node) = (&options.config, options.node());
+    let lease_us = config.cluster.lease.as_micros() as u64;
+    let membership = Arc::new(config.membership(options.seat));
+    NodeSettings {
+        paxos: Settings::for_membership(&membership, lease_us),
+        membership,
+        store: StoreOptions {
+            spill_directory: Some(node.dir.join("spill")),
+            ..match node.engine {
+                // A flush writes to sled row by row, so larger memtables would not help.
+                EngineKind::Sled => {
+                    StoreOptions { cache_bytes: caches.rows_bytes, ..StoreOptions::default() }
+                }
+                EngineKind::Fjall => StoreOptions::with_cache(caches.rows_bytes),
+            }
+        },
+        log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
+        head_every_bytes: config.cluster.head_every_bytes,
+        versions: VersionSettings {
+            highest: CLUSTER_VERSION,
+            raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),
+        },
+        early_stop: early_stop.clone(),
+    }
+}
