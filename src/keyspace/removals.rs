@@ -169,12 +169,12 @@ impl Removal {
         }
     }
 
-    /// When rows of removals that are not finished were last removed, by the log's clock; `None`:
-    /// there are no such removals.
-    pub fn last_step_ms(rows: &dyn Rows) -> Result<Option<u64>, StoreError> {
+    /// Returns the number of unfinished removals, and the log clock at their latest step or 0.
+    pub fn in_progress(rows: &dyn Rows) -> Result<(usize, u64), StoreError> {
         let removals = Removal::read_all(rows, Meta::read_removals(rows)?)?;
         let unfinished = removals.iter().filter(|removal| removal.finished_ms == 0);
-        Ok(unfinished.map(|removal| removal.stepped_ms).max())
+        let stepped_ms = unfinished.clone().map(|removal| removal.stepped_ms).max();
+        Ok((unfinished.count(), stepped_ms.unwrap_or(0)))
     }
 
     /// How many keys a removal has removed once it is finished; `None`: it is not, or it was

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use super::Backend;
+use super::blocking::deletion_queue::DeletionQueue;
 use super::blocking::queues::Blocked;
 use super::blocking::waiters::{Awaited, Waiters};
 use super::clients::cursors::Cursors;
@@ -61,6 +62,7 @@ pub struct Shared {
     pub(super) pause: Pause,
     pub(super) monitors: Arc<Monitors>,
     pub(super) waiters: Waiters,
+    pub(super) deletions: DeletionQueue,
     pub(super) scripts: Scripts,
     /// Who waits for elements.
     pub blocked: Arc<Blocked>,
@@ -151,6 +153,7 @@ impl Shared {
             pause: Pause::default(),
             monitors: Arc::default(),
             waiters: Waiters::default(),
+            deletions: DeletionQueue::default(),
             scripts: Scripts::default(),
             blocked: Arc::default(),
             publishing: Publishing::new(seed),

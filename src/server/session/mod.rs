@@ -158,6 +158,8 @@ pub struct Session {
     parked: Option<Parked>,
     /// and who will call its connection when it is there.
     awaited: Option<Awaited>,
+    /// The slots for the range deletions of the current request.
+    deletion_ticket: Option<super::blocking::deletion_queue::Ticket>,
     /// Its socket, if there is one.
     connection: Option<Arc<Client>>,
     /// Nobody else needs this thread.
@@ -216,6 +218,7 @@ impl Session {
             ahead: Ahead::default(),
             parked: None,
             awaited: None,
+            deletion_ticket: None,
             connection: None,
             takes_long: false,
             published: Published::default(),
@@ -326,6 +329,7 @@ impl Session {
                 Taken::Done => {
                     let waited = matches!(self.parked, Some(Parked::Blocked(_)));
                     self.unpark();
+                    self.deletion_ticket = None;
                     if waited {
                         self.deliver(out);
                     }
@@ -431,6 +435,11 @@ impl Session {
                 }
                 versions::Gate::Closed(reply) => refused = Some(reply),
             }
+        }
+        if refused.is_none()
+            && let Some(wait) = self.wait_for_deletion_slots(spec, backend)
+        {
+            return wait;
         }
         self.begin_command(place, spec, args);
         if let Some(refused) = refused {

@@ -19,6 +19,7 @@ impl Session {
         let submission = self.submitted.take();
         // The connection's task answers each submission once; anything else is a broken invariant.
         let submission = submission.expect("an outcome without a submission");
+        self.deletion_ticket = None;
         let gathered = std::mem::take(&mut self.gathered);
         match outcome {
             Ok(answers) => {

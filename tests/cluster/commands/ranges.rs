@@ -201,3 +201,32 @@ fn a_replica_answers_from_a_state_that_is_new_enough() {
     let expected = [Reply::bulk(name), Reply::bulk(cluster.address(master).to_owned())];
     assert_eq!(ask(&mut reader, &["AK.MASTER"]), Reply::Array(expected.to_vec()));
 }
+
+/// The keyspace runs 64 large deletions at once. The others must wait for a slot instead of failing.
+#[test]
+fn more_concurrent_range_deletions_than_slots_all_succeed() {
+    let cluster = Cluster::alone();
+    let master = cluster.master();
+    let mut clients: Vec<Client> = (0..100).map(|_| connect(&cluster, master)).collect();
+    for (number, client) in clients.iter_mut().enumerate() {
+        fill(client, &format!("{number}:"), 2000);
+    }
+    let start = &std::sync::Barrier::new(clients.len());
+    std::thread::scope(|scope| {
+        for (number, client) in clients.iter_mut().enumerate() {
+            scope.spawn(move || {
+                let (delete, count) =
+                    (["AK.DELPREFIX", &format!("{number}:")], Reply::Integer(2000));
+                start.wait();
+                if number % 2 == 0 {
+                    assert_eq!(ask(client, &delete), count);
+                } else {
+                    ask(client, &["MULTI"]);
+                    ask(client, &delete);
+                    assert_eq!(ask(client, &["EXEC"]), Reply::Array(vec![count]));
+                }
+            });
+        }
+    });
+    assert_eq!(ask(&mut clients[0], &["DBSIZE"]), Reply::Integer(0));
+}
