@@ -205,6 +205,22 @@ pub fn panic_if_planted(args: &[bytes::Bytes]) {
     let _ = args;
 }
 
+/// Sleeps for two seconds, as a slow disk would, if the row ends with the value of the environment
+/// variable `ARAKOON_PLANTED_SLOW_READ`. Does nothing in a release.
+#[inline]
+pub fn delay_read_if_planted(row: &[u8]) {
+    #[cfg(feature = "planted-bugs")]
+    {
+        static KEY: std::sync::LazyLock<Option<String>> =
+            std::sync::LazyLock::new(|| std::env::var("ARAKOON_PLANTED_SLOW_READ").ok());
+        if KEY.as_ref().is_some_and(|key| row.ends_with(key.as_bytes())) {
+            std::thread::sleep(std::time::Duration::from_secs(2));
+        }
+    }
+    #[cfg(not(feature = "planted-bugs"))]
+    let _ = row;
+}
+
 /// Stands for what differs between machines: another number at each call, in a sequence that a seed repeats. 0 unless
 /// this fault is switched on.
 #[inline]

@@ -36,7 +36,7 @@ pub use membership::{Member, Membership};
 pub use message::Message;
 pub use quorum::{NodeSet, Quorums};
 pub use replica::{Event, NotLeader, ReadRequest, Reader, Ready, Recovered, Replica};
-pub use settings::{CLOCK_RATE_BOUND_PPM, LEASE_US_MAX, Settings};
+pub use settings::{CLOCK_RATE_BOUND_PPM, LEASE_US_MAX, Settings, large_write_us};
 pub use types::{
     Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, SaveId, Value,
 };

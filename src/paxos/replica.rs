@@ -18,7 +18,7 @@ use super::leader::{HeartbeatGrant, Leading};
 use super::log::Log;
 use super::message::Message;
 use super::quorum::Quorums;
-use super::settings::Settings;
+use super::settings::{Settings, large_write_us};
 use super::types::{
     Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Save, SaveId, Value,
 };
@@ -143,6 +143,19 @@ pub(super) enum Deferred {
 #[error("not the leader")]
 pub struct NotLeader;
 
+/// A save that is not durable yet.
+#[derive(Clone, Copy, Debug)]
+struct PendingSave {
+    id: SaveId,
+    /// The log is durable up to this index once the save is.
+    end: Index,
+    /// The size of its entries; 0 while it is open.
+    bytes: usize,
+    opened_us: u64,
+    /// From this time on, waiting for it counts as a disk stall.
+    due_us: u64,
+}
+
 /// One node's state machine. See the module's text for the order of things.
 #[derive(Debug)]
 pub struct Replica {
@@ -180,8 +193,8 @@ pub struct Replica {
     /// The last save that carries the state.
     state_save: SaveId,
     next_save: u64,
-    /// Saves handed out or open that are not durable yet: id, the log's end, since when.
-    unsaved: VecDeque<(SaveId, Index, u64)>,
+    /// Saves that are open or handed out but not durable yet, the oldest first.
+    unsaved: VecDeque<PendingSave>,
     deferred: VecDeque<(SaveId, Deferred)>,
     /// The log is durable up to here.
     durable: Index,
@@ -341,12 +354,8 @@ impl Replica {
     /// The save with this id, and so each before it, is on disk.
     pub fn saved(&mut self, now_us: u64, id: SaveId) {
         self.advance(now_us);
-        while let Some((save, end, _)) = self.unsaved.front().copied() {
-            if save > id {
-                break;
-            }
-            self.unsaved.pop_front();
-            self.durable = end;
+        while let Some(save) = self.unsaved.pop_front_if(|save| save.id <= id) {
+            self.durable = save.end;
         }
         while let Some((_, deferred)) = self.deferred.pop_front_if(|(save, _)| *save <= id) {
             self.perform(deferred);
@@ -382,6 +391,7 @@ impl Replica {
     pub fn take_ready(&mut self) -> Ready {
         self.pump();
         if let Some(save) = self.open_save.take() {
+            self.extend_disk_deadline(&save);
             self.ready.saves.push(save);
         }
         std::mem::take(&mut self.ready)
@@ -505,7 +515,13 @@ impl Replica {
         if self.open_save.is_none() {
             let id = SaveId(self.next_save);
             self.next_save += 1;
-            self.unsaved.push_back((id, end, now_us));
+            self.unsaved.push_back(PendingSave {
+                id,
+                end,
+                bytes: 0,
+                opened_us: now_us,
+                due_us: now_us,
+            });
             self.open_save = Some(Save { id, ..Save::default() });
         }
         let save = self.open_save.as_mut().expect("made above when missing");
@@ -523,14 +539,14 @@ impl Replica {
 
     /// Whether the state as it is now is on disk.
     pub(super) fn state_is_durable(&self) -> bool {
-        self.unsaved.front().is_none_or(|(oldest, ..)| *oldest > self.state_save)
+        self.unsaved.front().is_none_or(|oldest| oldest.id > self.state_save)
     }
 
     /// Does this once everything handed out or open so far is durable; at once, if it is.
     pub(super) fn after_saves(&mut self, deferred: Deferred) {
         match self.unsaved.back() {
             None => self.perform(deferred),
-            Some((id, ..)) => self.deferred.push_back((*id, deferred)),
+            Some(save) => self.deferred.push_back((save.id, deferred)),
         }
     }
 
@@ -573,15 +589,15 @@ impl Replica {
     /// Earlier saves make the log durable up to `index` at most: the rest was replaced since.
     fn cap_durable(&mut self, index: Index) {
         self.durable = self.durable.min(index);
-        for (_, end, _) in &mut self.unsaved {
-            *end = index.min(*end);
+        for save in &mut self.unsaved {
+            save.end = index.min(save.end);
         }
     }
 
     fn note_log_end(&mut self) {
         let end = self.log.last().index;
-        if let Some((_, last, _)) = self.unsaved.back_mut() {
-            *last = end;
+        if let Some(save) = self.unsaved.back_mut() {
+            save.end = end;
         }
     }
 
@@ -635,9 +651,21 @@ impl Replica {
         plants(Bug::WipedNodeVotes) || self.state.voting
     }
 
-    /// For how long the oldest save has been waiting for the disk.
+    /// Returns how long the oldest save has waited for the disk, beyond what its size explains.
     pub(super) fn disk_stall_us(&self) -> u64 {
-        self.unsaved.front().map_or(0, |(.., since)| self.now_us - since)
+        self.unsaved.front().map_or(0, |save| self.now_us.saturating_sub(save.due_us))
+    }
+
+    /// Gives the pending saves more time if `newest` makes them large. One sync may cover them all.
+    fn extend_disk_deadline(&mut self, newest: &Save) {
+        let Some(pending) = self.unsaved.back_mut() else { return };
+        pending.bytes = newest.entries.iter().map(|entry| entry.value.size_bytes()).sum();
+        let extra_us = large_write_us(self.unsaved.iter().map(|save| save.bytes).sum());
+        if extra_us > 0 {
+            for save in &mut self.unsaved {
+                save.due_us = save.due_us.max(save.opened_us + extra_us);
+            }
+        }
     }
 
     /// Gives way to a higher ballot.

@@ -90,3 +90,9 @@ impl Settings {
         span_us - span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)
     }
 }
+
+/// Returns the time that timeouts add while this many bytes are being written and synced: a quarter
+/// of a second for each whole MiB. A busy or throttled disk is then not mistaken for a failed one.
+pub fn large_write_us(bytes: usize) -> u64 {
+    (bytes >> 20) as u64 * 250_000
+}

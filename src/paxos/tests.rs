@@ -536,3 +536,24 @@ proptest! {
         play(&mut replica, steps);
     }
 }
+
+#[test]
+fn a_large_write_gets_more_time_before_the_disk_counts_as_stalled() {
+    for (bytes, extra_us) in [(1000, 0), (8 << 20, 2_000_000)] {
+        let mut replica = founded(1);
+        let leader = ballot(1, 0);
+        let entry =
+            Entry { index: Index(1), ballot: leader, value: Value::Batch(vec![0; bytes].into()) };
+        let accept = Message::Accept {
+            ballot: leader,
+            previous: Position::default(),
+            entries: vec![entry],
+            chosen: Index(0),
+            adopted: Index(0),
+        };
+        replica.receive(1_000, NodeId(0), Incarnation(2), accept);
+        assert!(!replica.take_ready().saves.is_empty());
+        replica.tick(1_000 + extra_us + 7);
+        assert_eq!(replica.disk_stall_us(), 7);
+    }
+}

@@ -13,7 +13,7 @@ use crate::command::batch;
 use crate::command::size_estimate::ENTRY_CHARGE_MAX;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Submission, Waiter};
-use crate::paxos::{Index, Position};
+use crate::paxos::{Index, Position, large_write_us};
 use crate::planted::{Bug, plants};
 
 /// No further entry is proposed while so many bytes are proposed and not handed to the applier. More could not be
@@ -41,7 +41,8 @@ pub(super) struct Proposals {
     answer_within_us: u64,
     /// The time of the driver's step.
     now_us: u64,
-    /// When the queue last advanced, or the store that it waits for did.
+    /// When the queue last advanced, or the store that it waits for did. It is in the future while large entries may
+    /// still be syncing.
     progress_us: u64,
     /// The size of the batch that was sealed last.
     sealed_bytes: usize,
@@ -89,7 +90,8 @@ impl Proposals {
 
     /// Seals the next batch; `None` when nothing waits.
     pub fn next_batch(&mut self, stamp_ms: u64, seed: u64) -> Option<(Bytes, Vec<Waiter>, u64)> {
-        if self.proposed.iter().map(|it| it.bytes).sum::<usize>() >= PROPOSED_BYTES_MAX {
+        let in_flight_bytes = self.proposed.iter().map(|it| it.bytes).sum::<usize>();
+        if in_flight_bytes >= PROPOSED_BYTES_MAX {
             return None;
         }
         let (mut items, mut waiters) = (Vec::new(), Vec::new());
@@ -117,7 +119,15 @@ impl Proposals {
         }
         self.queue_bytes -= bytes;
         if !items.is_empty() {
-            (self.progress_us, self.sealed_bytes) = (self.now_us, bytes);
+            let extra_us = large_write_us(in_flight_bytes + bytes);
+            (self.progress_us, self.sealed_bytes) = (self.now_us + extra_us, bytes);
+            if extra_us > 0 {
+                // One sync may cover all entries in flight, so the earlier ones get the time too.
+                deadline_us = self.progress_us + self.answer_within_us;
+                self.proposed
+                    .iter_mut()
+                    .for_each(|it| it.deadline_us = it.deadline_us.max(deadline_us));
+            }
         }
         (!items.is_empty())
             .then(|| (batch::seal(stamp_ms, seed, count, &items), waiters, deadline_us))
@@ -134,7 +144,7 @@ impl Proposals {
 
     /// The store is behind but working. Restarts the deadlines of the queue and of the entries up to `chosen`.
     pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
-        self.progress_us = now_us;
+        self.progress_us = self.progress_us.max(now_us);
         for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
             proposed.deadline_us = proposed.deadline_us.max(now_us + self.answer_within_us);
         }
@@ -238,6 +248,8 @@ mod tests {
             proposals.proposed(position(index), waiters, deadline_us);
             assert!(proposals.next_batch(0, 0).is_none(), "too many bytes are in flight");
         }
+        proposals.expire(6_999_999);
+        assert_eq!(*refused.lock(), [], "16 MiB may take four seconds longer");
         proposals.wait_for_store(9_000_000, Index(5));
         proposals.expire(9_999_999);
         assert_eq!(*refused.lock(), []);

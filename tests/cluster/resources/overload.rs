@@ -65,6 +65,24 @@ fn heavy_reads_on_one_processor_leave_the_master_and_other_clients_alone() {
 }
 
 #[test]
+#[cfg(feature = "planted-bugs")]
+fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
+    let mut cluster = Cluster::start();
+    assert_eq!(Wire::to_master(&cluster).ask("SET cold-key value"), Reply::OK);
+    // After a graceful restart the key is on disk only.
+    cluster.wait_until_whole();
+    cluster.stop_all();
+    cluster.set_environment(&[("ARAKOON_PLANTED_SLOW_READ", "cold-key")]);
+    (0..3).for_each(|node| cluster.start_node(node));
+    cluster.wait_until_whole();
+    let mut wire = Wire::to_master(&cluster);
+    let (ballot, began) = (wire.info("ballot"), Instant::now());
+    assert_eq!(wire.ask("GET cold-key"), Reply::bulk("value"));
+    assert!(began.elapsed().as_secs() >= 2, "the read did not reach the disk");
+    assert_eq!(wire.info("ballot"), ballot);
+}
+
+#[test]
 fn any_number_of_long_reads_waits_for_its_turn() {
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
