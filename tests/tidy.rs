@@ -1,12 +1,13 @@
-//! What review would repeat: the protocol stays free of IO, imports point one way, files stay short.
+//! Enforces structural rules on the source: Paxos has no IO, imports point one way, and files stay
+//! short.
 //!
-//! Only code counts: comments are skipped, and so is test code, which may be looser.
+//! Comments and test code are not checked.
 
 use std::path::{Path, PathBuf};
 
 const LINES_MAX: usize = 900;
 
-/// What each module may import of ours. The program's own modules (`cli`, `server`) stand above.
+/// The modules of this crate that each module may import.
 const IMPORTS: [(&str, &[&str]); 15] = [
     ("paxos", &[]),
     ("head", &[]),
@@ -59,7 +60,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
     ),
 ];
 
-/// What the protocol must not name: IO, clocks, threads, chance that no seed repeats.
+/// Names that Paxos must not use: IO, clocks, threads and unseeded randomness.
 const FORBIDDEN_IN_PAXOS: [&str; 9] = [
     "tokio",
     "std::time",
@@ -74,11 +75,12 @@ const FORBIDDEN_IN_PAXOS: [&str; 9] = [
 
 const FORBIDDEN: [&str; 4] = ["todo!", "unimplemented!", "dbg!", "unsafe "];
 
-/// Ways to tell commands by name. What is special about one is stated in its row (`command::spec`).
+/// Patterns that identify a command by its name. Special behaviour belongs in the command spec
+/// instead.
 const BY_NAME: [&str; 4] =
     ["spec.name ==", "spec.name !=", "match spec.name", "matches!(spec.name"];
 
-/// The code of a file, without comments and what follows its first test module.
+/// Returns the code of a file, without comments and without anything from its first test module on.
 fn code(text: &str) -> String {
     let mut kept = String::new();
     let mut lines = text.lines().peekable();
@@ -93,13 +95,14 @@ fn code(text: &str) -> String {
     kept
 }
 
-/// Whether `word` stands in `code` by itself, not as a part of a longer name.
+/// Returns whether `word` occurs in `code` other than as the end of a longer name.
 fn names(code: &str, word: &str) -> bool {
     let part = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(word).any(|(at, _)| !code[..at].ends_with(part))
 }
 
-/// The modules of ours that `code` imports: `crate::a::...` and `crate::{a::..., b}`.
+/// Returns the modules of this crate that `code` imports, as `crate::a::...` or `crate::{a::...,
+/// b}`.
 fn imports(code: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (at, _) in code.match_indices("crate::") {
@@ -109,14 +112,14 @@ fn imports(code: &str) -> Vec<String> {
             Some(group) => {
                 let mut depth = 0;
                 let mut start = true;
-                for (place, c) in group.char_indices() {
+                for (offset, c) in group.char_indices() {
                     match c {
                         '{' => depth += 1,
                         '}' if depth == 0 => break,
                         '}' => depth -= 1,
                         ',' if depth == 0 => start = true,
                         _ if start && !c.is_whitespace() => {
-                            found.push(first_word(&group[place..]));
+                            found.push(first_word(&group[offset..]));
                             start = false;
                         }
                         _ => {}
@@ -135,40 +138,41 @@ fn first_word(text: &str) -> String {
     text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
 }
 
-/// What is wrong with a file's code, given the module it belongs to.
-fn faults(module: &str, text: &str) -> Vec<String> {
+/// Returns the rule violations in a file of this module.
+fn violations(module: &str, text: &str) -> Vec<String> {
     let code = code(text);
-    let mut faults = Vec::new();
+    let mut violations = Vec::new();
     if text.lines().count() > LINES_MAX {
-        faults.push(format!("over {LINES_MAX} lines"));
+        violations.push(format!("over {LINES_MAX} lines"));
     }
-    faults.extend(FORBIDDEN.iter().filter(|word| names(&code, word)).map(|w| format!("names {w}")));
+    violations
+        .extend(FORBIDDEN.iter().filter(|word| names(&code, word)).map(|w| format!("names {w}")));
     let by_name = BY_NAME.iter().filter(|words| code.contains(*words));
-    faults.extend(by_name.map(|words| format!("tells commands by name: {words}")));
+    violations.extend(by_name.map(|words| format!("identifies a command by name: {words}")));
     if module != "net" && code.contains("TcpStream::connect") {
-        faults.push("opens a connection without the module net".into());
+        violations.push("opens a connection without the module net".into());
     }
     if module == "paxos" {
         let named = FORBIDDEN_IN_PAXOS.iter().filter(|word| names(&code, word));
-        faults.extend(named.map(|word| format!("names {word}")));
+        violations.extend(named.map(|word| format!("names {word}")));
         let seeded = code.replace("fastrand::Rng::with_seed", "").replace("fastrand::Rng", "");
         if names(&seeded, "fastrand::") {
-            faults.push("draws from the global generator".into());
+            violations.push("draws from the global generator".into());
         }
     }
     if let Some((_, allowed)) = IMPORTS.iter().find(|(name, _)| *name == module) {
         for import in imports(&code) {
-            // A fault for the simulator to find may be planted anywhere.
+            // Any module may contain a planted bug.
             if import != "planted" && import != module && !allowed.contains(&import.as_str()) {
-                faults.push(format!("{module} imports {import}"));
+                violations.push(format!("{module} imports {import}"));
             }
         }
     }
-    faults
+    violations
 }
 
 fn files(directory: &Path, found: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(directory).expect("the sources are here") {
+    for entry in std::fs::read_dir(directory).expect("list the source directory") {
         let path = entry.expect("a readable directory").path();
         if path.is_dir() {
             files(&path, found);
@@ -188,7 +192,7 @@ fn sources_are_tidy() {
     assert!(sources.len() > 20, "only {} files found", sources.len());
     let mut found = Vec::new();
     for path in sources {
-        let relative = path.strip_prefix(root).expect("below the root");
+        let relative = path.strip_prefix(root).expect("the file is in the repository");
         let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
         if stem == "tests" || stem.ends_with("_tests") {
             continue;
@@ -199,15 +203,17 @@ fn sources_are_tidy() {
             _ => None,
         };
         let text = std::fs::read_to_string(&path).expect("a readable source");
-        let wrong = faults(&module.unwrap_or_default(), &text);
-        found.extend(wrong.into_iter().map(|fault| format!("{}: {fault}", relative.display())));
+        let wrong = violations(&module.unwrap_or_default(), &text);
+        found.extend(
+            wrong.into_iter().map(|violation| format!("{}: {violation}", relative.display())),
+        );
     }
     assert!(found.is_empty(), "\n{}", found.join("\n"));
 }
 
 #[test]
-fn the_checks_find_what_they_look_for() {
-    for (module, text, fault) in [
+fn the_checks_detect_violations() {
+    for (module, text, violation) in [
         ("paxos", "use tokio::sync;", "names tokio"),
         ("paxos", "let now = std::time::Instant::now();", "names std::time"),
         ("paxos", "let x = fastrand::u64(..);", "draws from the global generator"),
@@ -221,20 +227,20 @@ fn the_checks_find_what_they_look_for() {
         ("config", "use crate::server::Shared;", "config imports server"),
         ("store", "fn f() { todo!() }", "names todo!"),
         ("", "unsafe { f() }", "names unsafe "),
-        ("server", "if queued.spec.name == x {}", "tells commands by name: spec.name =="),
+        ("server", "if queued.spec.name == x {}", "identifies a command by name: spec.name =="),
     ] {
         assert!(
-            faults(module, text).contains(&fault.to_owned()),
+            violations(module, text).contains(&violation.to_owned()),
             "{text}: {:?}",
-            faults(module, text)
+            violations(module, text)
         );
     }
     let long = "\n".repeat(LINES_MAX + 1);
-    assert_eq!(faults("store", &long), ["over 900 lines"]);
+    assert_eq!(violations("store", &long), ["over 900 lines"]);
 }
 
 #[test]
-fn the_checks_leave_the_rest_alone() {
+fn the_checks_accept_valid_code() {
     for (module, text) in [
         ("paxos", "//! Knows no tokio.\nlet x = fastrand::Rng::with_seed(1);"),
         ("paxos", "pub(super) random: fastrand::Rng,"),
@@ -243,6 +249,6 @@ fn the_checks_leave_the_rest_alone() {
         ("command", "use crate::store::{Row, keyspace::Meta};"),
         ("node", "let strand::x = brand::new();"),
     ] {
-        assert_eq!(faults(module, text), Vec::<String>::new(), "{text}");
+        assert_eq!(violations(module, text), Vec::<String>::new(), "{text}");
     }
 }

@@ -1,13 +1,13 @@
-//! Random commands, sent over sockets to a cluster of three nodes and to a real Redis: every reply
-//! must be the same.
+//! Sends random commands over sockets to a three-node cluster and to a real Redis, and compares
+//! every reply.
 //!
-//! Two connections to each, taking turns, so that WATCH can fail; pipelines of up to 16 commands,
-//! cut by MULTI and EXEC anywhere; half of the rounds in RESP3. A round is a thousand commands on
-//! empty servers, all decided by its seed. `compat/differential/run --help` says how to run it for
-//! longer. Needs `redis-server` (7.0 or newer) in the path.
+//! Two connections to each server take turns, so that WATCH can fail. They send pipelines of up to
+//! 16 commands with MULTI and EXEC at random positions, and half of the rounds use RESP3. A round
+//! starts on empty servers, and its seed determines all of its commands. `compat/differential/run
+//! --help` explains longer runs. `redis-server` 7.0 or newer must be in the path.
 //!
-//! Left out, or compared more loosely, is only what `docs/compatibility.md` lists, and what depends
-//! on the moment: the order of KEYS and SCAN; remaining lifetimes by a few seconds.
+//! The comparison ignores only the differences that `docs/compatibility.md` lists, the order of
+//! KEYS and SCAN, and a few seconds in remaining TTLs.
 
 use std::io;
 use std::net::TcpStream;
@@ -19,17 +19,17 @@ use resp::Reply;
 use test_support::differential::{comparison::Comparison, random};
 use test_support::{Client, Cluster, eventually, free_ports, text};
 
-/// Commands of one round.
+/// The number of commands in one round.
 const ROUND: u64 = 1000;
-/// Commands sent at once.
+/// The maximum number of commands in one pipeline.
 const PIPELINE_MAX: usize = 16;
-/// How often a round is begun again because the cluster changed its master meanwhile.
+/// How often a round is attempted when the master changes during it.
 const ATTEMPTS: usize = 5;
-/// Commands shown when replies differ.
+/// The number of recent commands that are printed when replies differ.
 const SHOWN: usize = 60;
 const PIPELINE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A real Redis on a port of its own.
+/// A real Redis on a free port.
 struct Redis {
     child: Child,
     address: String,
@@ -38,7 +38,7 @@ struct Redis {
 
 impl Redis {
     fn start() -> Redis {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("create a directory");
         let port = free_ports(1);
         let child = Command::new("redis-server")
             .args(["--bind", "127.0.0.1", "--save", "", "--port", &port.to_string()])
@@ -47,14 +47,14 @@ impl Redis {
             .spawn()
             .expect("redis-server is needed for this test: install it");
         let address = format!("127.0.0.1:{port}");
-        eventually("redis-server answers", || TcpStream::connect(&address).ok());
+        eventually("redis-server accepts connections", || TcpStream::connect(&address).ok());
         Redis { child, address, _directory: directory }
     }
 }
 
 impl Drop for Redis {
     fn drop(&mut self) {
-        // It may have ended by itself; then there is nothing to do.
+        // The server may have exited already, so errors are ignored.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -64,7 +64,7 @@ fn words(line: &str) -> Vec<Bytes> {
     line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes())).collect()
 }
 
-/// The same client at both servers.
+/// One logical client, with a connection to each server.
 struct ClientPair {
     theirs: Client,
     ours: Client,
@@ -91,7 +91,7 @@ impl ClientPair {
     }
 }
 
-/// A random command, or two that belong together.
+/// Returns a random command, or two commands that must be sent together.
 fn random_commands(random: &mut fastrand::Rng, anyone_watches: bool) -> Vec<Vec<Bytes>> {
     let extra = [
         "dbsize",
@@ -128,10 +128,11 @@ fn random_commands(random: &mut fastrand::Rng, anyone_watches: bool) -> Vec<Vec<
         _ => random::random_command(random),
     };
     match args[0].to_ascii_lowercase().as_slice() {
-        // Watched versions are equal again when the databases have changed places twice.
+        // After two swaps the watched versions are equal again, so we would see no change where
+        // Redis does.
         b"swapdb" if anyone_watches => vec![words("ping")],
-        // A watched key that was absent, then created and deleted, counts as unchanged here and as
-        // changed in Redis: watch only what is there.
+        // A watched key that is created and deleted again counts as unchanged here but as changed
+        // in Redis. Watch only existing keys.
         b"watch" if args.len() > 1 => {
             let mut set = vec![Bytes::from("mset")];
             args[1..].iter().for_each(|key| set.extend([key.clone(), Bytes::from("w")]));
@@ -141,8 +142,8 @@ fn random_commands(random: &mut fastrand::Rng, anyone_watches: bool) -> Vec<Vec<
     }
 }
 
-/// Whether a reply is about the cluster and not about the command.
-fn is_about_cluster(reply: &Reply) -> bool {
+/// Returns whether a reply reports that the node is unavailable or no longer the master.
+fn is_cluster_error(reply: &Reply) -> bool {
     match reply {
         Reply::Error(text) => {
             let word = text.split(' ').next().unwrap_or_default();
@@ -152,7 +153,7 @@ fn is_about_cluster(reply: &Reply) -> bool {
     }
 }
 
-/// One round; an error when the cluster's master was lost.
+/// Runs one round, and returns the number of commands sent. Fails if the master changed.
 fn round(seed: u64, commands: u64, redis: &str, cluster: &str) -> io::Result<u64> {
     let mut random = fastrand::Rng::with_seed(seed);
     let mut clients = [ClientPair::open(redis, cluster)?, ClientPair::open(redis, cluster)?];
@@ -168,7 +169,7 @@ fn round(seed: u64, commands: u64, redis: &str, cluster: &str) -> io::Result<u64
     let mut history: Vec<String> = Vec::new();
     let mut sent = 0;
     while sent < commands {
-        let who = usize::from(random.u8(..3) == 0);
+        let client_number = usize::from(random.u8(..3) == 0);
         let (mut pipeline, mut watches_soon) = (Vec::new(), false);
         let most = if random.bool() { 1 } else { random.usize(1..=PIPELINE_MAX) };
         while pipeline.len() < most {
@@ -178,21 +179,21 @@ fn round(seed: u64, commands: u64, redis: &str, cluster: &str) -> io::Result<u64
             pipeline.extend(more);
         }
         sent += pipeline.len() as u64;
-        let client = &mut clients[who];
+        let client = &mut clients[client_number];
         client.theirs.set_timeout(PIPELINE_TIMEOUT);
         let theirs = client.theirs.pipeline(&pipeline).expect("Redis replies");
         client.ours.set_timeout(PIPELINE_TIMEOUT);
         let ours = client.ours.pipeline(&pipeline)?;
-        if ours.iter().any(is_about_cluster) {
-            return Err(io::Error::other("the cluster has another master"));
+        if ours.iter().any(is_cluster_error) {
+            return Err(io::Error::other("the master changed"));
         }
         for (args, (theirs, ours)) in pipeline.iter().zip(theirs.iter().zip(&ours)) {
             let shown: Vec<String> =
                 args.iter().map(|arg| format!("\"{}\"", arg.escape_ascii())).collect();
-            history.push(format!("{who}: {}  ->  {}", shown.join(" "), text::of(theirs)));
+            history.push(format!("{client_number}: {}  ->  {}", shown.join(" "), text::of(theirs)));
             assert!(
                 client.same(args, theirs, ours),
-                "seed {seed}, after\n{}\nRedis answers {}\nwe answer    {}",
+                "seed {seed}, after\n{}\nRedis:   {}\nArakoon: {}",
                 history[history.len().saturating_sub(SHOWN)..].join("\n"),
                 text::of(theirs),
                 text::of(ours),
@@ -203,7 +204,7 @@ fn round(seed: u64, commands: u64, redis: &str, cluster: &str) -> io::Result<u64
 }
 
 #[test]
-fn a_cluster_answers_as_redis_does() {
+fn replies_of_a_cluster_match_redis() {
     let number = |name: &str, otherwise: u64| {
         std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(otherwise)
     };
@@ -221,7 +222,7 @@ fn a_cluster_answers_as_redis_does() {
                 Ok(sent) => break sent,
                 Err(error) => {
                     lost += 1;
-                    assert!(lost < ATTEMPTS, "seed {seed}, for the last time: {error}");
+                    assert!(lost < ATTEMPTS, "seed {seed} failed on every attempt: {error}");
                 }
             }
         };

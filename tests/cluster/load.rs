@@ -1,4 +1,5 @@
-//! Writers that remember what they were told, and the check against it afterwards.
+//! A background write load that records the outcome of every write, and a check of those outcomes
+//! against the cluster's data.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -10,9 +11,9 @@ use resp::Reply;
 use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually};
 
 const WRITERS: usize = 4;
-/// Before a writer tries again what it could not do.
+/// How long a writer waits after a failure.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Keys per MGET when the writes are checked.
+/// The number of keys in each MGET of the final check.
 const KEYS_AT_ONCE: usize = 200;
 
 /// A write load that runs until it is stopped.
@@ -22,42 +23,43 @@ pub struct Load {
     writers: Vec<JoinHandle<Written>>,
 }
 
-/// What became of the writes. Each has a key of its own, so that each can be looked up.
+/// The outcomes of all writes. Each write has its own key, so that it can be checked separately.
 #[derive(Default)]
 pub struct Written {
-    /// Must be there.
+    /// Keys of acknowledged writes. They must exist afterwards.
     acknowledged: Vec<String>,
-    /// Answered with an error that says "not applied": must not be there.
+    /// Keys of writes that failed with an error meaning "not applied". They must not exist
+    /// afterwards.
     refused: Vec<(Instant, String)>,
-    /// When writes got no answer, or UNCERTAIN.
+    /// The times of writes that got no reply, or UNCERTAIN.
     unknown: Vec<Instant>,
-    /// When each acknowledgement came; sorted once the load is stopped.
+    /// The times of the acknowledgements. They are sorted when the load stops.
     times: Vec<Instant>,
-    /// Error texts that are in no contract.
+    /// Replies and timeouts that the documented guarantees do not allow.
     unexpected: Vec<String>,
 }
 
 impl Load {
-    /// Starts writing.
+    /// Starts the default number of writers.
     pub fn start(cluster: &Cluster) -> Load {
         Load::start_with(cluster, WRITERS, REPLY_TIMEOUT)
     }
 
-    /// The same with so many writers.
+    /// Starts the given number of writers.
     pub fn start_many(cluster: &Cluster, writers: usize) -> Load {
         Load::start_with(cluster, writers, REPLY_TIMEOUT)
     }
 
-    /// The same; a writer that gets no answer for `patience` goes to the next node. From
-    /// [`REPLY_TIMEOUT`] on that is an error.
-    pub fn start_patient(cluster: &Cluster, patience: Duration) -> Load {
-        Load::start_with(cluster, WRITERS, patience)
+    /// Starts writers that move to the next node after `timeout` without a reply. Such a timeout
+    /// fails the check only if it is [`REPLY_TIMEOUT`] or longer.
+    pub fn start_with_timeout(cluster: &Cluster, timeout: Duration) -> Load {
+        Load::start_with(cluster, WRITERS, timeout)
     }
 
-    fn start_with(cluster: &Cluster, writers: usize, patience: Duration) -> Load {
+    fn start_with(cluster: &Cluster, writers: usize, timeout: Duration) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
-        // Several loads of one test must not share keys.
+        // A random prefix keeps several loads in one test from sharing keys.
         let load = fastrand::u32(..);
         let writers = (0..writers)
             .map(|writer| {
@@ -65,7 +67,7 @@ impl Load {
                     prefix: format!("load:{load:08x}:{writer}"),
                     addresses: cluster.addresses(),
                     current: 0,
-                    patience,
+                    timeout,
                     stop: stop.clone(),
                     acknowledged: acknowledged.clone(),
                 };
@@ -83,7 +85,7 @@ impl Load {
         });
     }
 
-    /// Ends the writers.
+    /// Stops the writers, and returns the outcomes.
     pub fn stop(mut self) -> Written {
         self.stop.store(true, Ordering::Relaxed);
         let mut all = Written::default();
@@ -107,7 +109,7 @@ impl Drop for Load {
 }
 
 impl Written {
-    /// The longest time without an acknowledgement that ended between these moments.
+    /// Returns the longest gap between two acknowledgements that ended in this interval.
     pub fn longest_gap(&self, from: Instant, until: Instant) -> Duration {
         self.times
             .windows(2)
@@ -117,8 +119,8 @@ impl Written {
             .expect("writes were acknowledged between these moments")
     }
 
-    /// The median and the longest of the gaps after each of these moments, the last until now: writes
-    /// must have gone on between any two of them, so that each pause ended before the next.
+    /// Finds the longest gap after each of these moments, and returns the median and the maximum of
+    /// those gaps. Writes must have resumed after each moment and before the next one.
     pub fn gaps_after(&self, moments: &[Instant]) -> (Duration, Duration) {
         let ends = moments[1..].iter().copied().chain([Instant::now()]);
         let mut gaps: Vec<Duration> =
@@ -127,34 +129,34 @@ impl Written {
         (gaps[gaps.len() / 2], gaps[gaps.len() - 1])
     }
 
-    /// Acknowledged writes per second between these moments.
+    /// Returns the rate of acknowledged writes in this interval.
     pub fn per_second(&self, from: Instant, until: Instant) -> f64 {
         let count = self.times.iter().filter(|at| (from..until).contains(at)).count();
         count as f64 / (until - from).as_secs_f64()
     }
 
-    /// Writes between these moments that were refused, or whose outcome is unknown.
+    /// Counts the writes in this interval that were refused or whose outcome is unknown.
     pub fn not_acknowledged(&self, from: Instant, until: Instant) -> usize {
         let refused = self.refused.iter().map(|(at, _)| at);
         refused.chain(&self.unknown).filter(|at| (from..until).contains(at)).count()
     }
 
-    /// Every acknowledged write is there with its value, none of the refused ones is, and no error
-    /// was outside of the contract.
+    /// Checks that every acknowledged write has its value, that no refused write was applied, and
+    /// that there were no unexpected errors.
     pub fn check(&self, cluster: &Cluster) {
         assert!(!self.acknowledged.is_empty(), "the load wrote nothing");
-        assert_eq!(self.unexpected, Vec::<String>::new(), "errors outside of the contract");
+        assert_eq!(self.unexpected, Vec::<String>::new(), "unexpected errors");
         let master = cluster.master();
         let values = |keys: &[String]| -> Vec<Reply> {
-            let mut client =
-                Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it answers");
+            let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT)
+                .expect("connect to the node");
             let mut values = Vec::new();
             for keys in keys.chunks(KEYS_AT_ONCE) {
                 client.set_timeout(REPLY_TIMEOUT);
                 let mut arguments = vec!["MGET"];
                 arguments.extend(keys.iter().map(String::as_str));
-                let answer = client.call(&arguments).expect("it answers");
-                let Reply::Array(answers) = answer else { panic!("MGET answered {answer:?}") };
+                let answer = client.call(&arguments).expect("a reply");
+                let Reply::Array(answers) = answer else { panic!("MGET returned {answer:?}") };
                 assert_eq!(answers.len(), keys.len());
                 values.extend(answers);
             }
@@ -165,10 +167,10 @@ impl Written {
         }
         let refused: Vec<String> = self.refused.iter().map(|(_, key)| key.clone()).collect();
         for (key, value) in refused.iter().zip(values(&refused)) {
-            assert_eq!(value, Reply::Null, "{key} was refused, but is there");
+            assert_eq!(value, Reply::Null, "{key} was refused but exists");
         }
         eprintln!(
-            "{} acknowledged writes are there, {} refused ones are not",
+            "{} acknowledged writes exist, and {} refused writes do not",
             self.acknowledged.len(),
             self.refused.len()
         );
@@ -179,14 +181,14 @@ struct Writer {
     prefix: String,
     addresses: Vec<String>,
     current: usize,
-    patience: Duration,
+    timeout: Duration,
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
 }
 
 impl Writer {
-    /// Writes key after key; the value is the key. A key is tried once only: whatever came of it
-    /// stays what it was.
+    /// Writes one new key after another, with the key as its value. No write is retried, so each
+    /// key has exactly one outcome.
     fn run(mut self) -> Written {
         let mut written = Written::default();
         let mut connection: Option<Client> = None;
@@ -196,13 +198,13 @@ impl Writer {
                 let address = &self.addresses[self.current];
                 connection = Client::connect(address, Duration::from_secs(1)).ok();
                 if connection.is_none() {
-                    self.leave();
+                    self.try_next_node();
                 }
                 continue;
             };
             number += 1;
             let key = format!("{}:{number}", self.prefix);
-            client.set_timeout(self.patience);
+            client.set_timeout(self.timeout);
             match client.call(&["SET", &key, &key]) {
                 Ok(Reply::Simple(_)) => {
                     written.times.push(Instant::now());
@@ -217,17 +219,17 @@ impl Writer {
                 Err(error)
                     if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) =>
                 {
-                    if self.patience >= REPLY_TIMEOUT {
-                        written.unexpected.push(format!("no answer within {:?}", self.patience));
+                    if self.timeout >= REPLY_TIMEOUT {
+                        written.unexpected.push(format!("no reply within {:?}", self.timeout));
                     }
                     written.unknown.push(Instant::now());
                     connection = None;
-                    self.leave();
+                    self.try_next_node();
                 }
                 Err(_) => {
                     written.unknown.push(Instant::now());
                     connection = None;
-                    self.leave();
+                    self.try_next_node();
                 }
             }
         }
@@ -244,22 +246,22 @@ impl Writer {
                     Some(position) => self.current = position,
                     None => written.unexpected.push(text.to_string()),
                 }
-                // The master it names may be dying; without a pause this would be a hot loop.
+                // The named master may be down already. Without a pause, the writer would spin.
                 std::thread::sleep(PAUSE);
             }
             "CLUSTERDOWN" | "TRYAGAIN" | "LOADING" => {
                 written.refused.push((Instant::now(), key));
-                self.leave();
+                self.try_next_node();
             }
             "UNCERTAIN" => {
                 written.unknown.push(Instant::now());
-                self.leave();
+                self.try_next_node();
             }
             _ => written.unexpected.push(text.to_string()),
         }
     }
 
-    fn leave(&mut self) {
+    fn try_next_node(&mut self) {
         self.current = (self.current + 1) % self.addresses.len();
         std::thread::sleep(PAUSE);
     }

@@ -1,8 +1,8 @@
-//! Real `arakoon` processes on this machine, killed and revived under load, with Debian's
-//! `redis-cli` as one of the clients.
+//! Tests with real `arakoon` processes, which are killed and restarted under load.
 //!
-//! Clusters run one at a time, so that the pauses measured are theirs. `ARAKOON_KILLS=20` makes
-//! the failover test longer; `ARAKOON_PROGRAM` names another program to test, such as a release. `redis-cli` must be installed: nothing is skipped without it.
+//! Only one cluster runs at a time, so that tests do not disturb each other's timing. `redis-cli`
+//! must be installed. `ARAKOON_KILLS=20` lengthens the failover tests, and `ARAKOON_PROGRAM`
+//! selects another program to test, such as a release build.
 
 mod commands;
 mod connections;

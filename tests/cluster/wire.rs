@@ -15,14 +15,14 @@ pub struct Wire {
 
 impl Wire {
     pub fn connect(cluster: &Cluster, seat: usize) -> Wire {
-        let stream = TcpStream::connect(cluster.address(seat)).expect("the node accepts");
-        stream.set_read_timeout(Some(WAIT_TIMEOUT)).expect("a socket");
-        stream.set_write_timeout(Some(WAIT_TIMEOUT)).expect("a socket");
-        stream.set_nodelay(true).expect("a socket");
+        let stream = TcpStream::connect(cluster.address(seat)).expect("connect to the node");
+        stream.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set a socket option");
+        stream.set_write_timeout(Some(WAIT_TIMEOUT)).expect("set a socket option");
+        stream.set_nodelay(true).expect("set a socket option");
         Wire { stream, decoder: ReplyDecoder::new(64 << 20, 1 << 20), received: BytesMut::new() }
     }
 
-    /// Connects to the master once it takes the commands of collections.
+    /// Connects to the master, once the cluster version allows collection commands.
     pub fn to_master(cluster: &Cluster) -> Wire {
         eventually("the cluster takes lists", || {
             let mut wire = Wire::connect(cluster, cluster.master());
@@ -32,7 +32,7 @@ impl Wire {
 
     /// Opens another connection to the same node.
     pub fn another(&self, cluster: &Cluster) -> Wire {
-        let address = self.stream.peer_addr().expect("it is connected").to_string();
+        let address = self.stream.peer_addr().expect("the socket is connected").to_string();
         let seat = cluster.addresses().iter().position(|other| *other == address);
         Wire::connect(cluster, seat.expect("a node of the cluster"))
     }
@@ -40,17 +40,17 @@ impl Wire {
     /// Sends inline commands, separated by semicolons, in one write.
     pub fn send(&mut self, commands: &str) {
         let lines = commands.replace("; ", "\r\n") + "\r\n";
-        self.stream.write_all(lines.as_bytes()).expect("the node reads");
+        self.stream.write_all(lines.as_bytes()).expect("send the request");
     }
 
     /// Sends one command of any size.
     pub fn send_words<A: AsRef<[u8]>>(&mut self, words: &[A]) {
         let mut request = BytesMut::new();
         encode_request(words, &mut request);
-        self.stream.write_all(&request).expect("the node reads");
+        self.stream.write_all(&request).expect("send the request");
     }
 
-    /// Returns the next reply; `None`: the connection has ended.
+    /// Returns the next reply, or `None` if the connection was closed.
     pub fn try_reply(&mut self) -> Option<Reply> {
         let mut bytes = [0; 1 << 16];
         loop {
@@ -66,7 +66,7 @@ impl Wire {
     }
 
     pub fn reply(&mut self) -> Reply {
-        self.try_reply().expect("the connection stays")
+        self.try_reply().expect("the connection stays open")
     }
 
     /// Sends as [`Wire::send`] does, and returns the last reply.

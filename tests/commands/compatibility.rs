@@ -1,12 +1,13 @@
-//! The table of all Redis commands in `docs/compatibility.md`: what is done comes from the command
-//! table, the rest from here. `UPDATE_PAGES=1 cargo test --test commands` writes it anew.
+//! Generates the table of all Redis commands in `docs/compatibility.md`. The command table says
+//! which commands are implemented, and this file adds the notes. `UPDATE_PAGES=1 cargo test --test
+//! commands` rewrites the page.
 
 use std::fmt::Write;
 
 use arakoon::command::spec::Group;
 use arakoon::command::table;
 
-/// Names by group: data, not text of Redis' documentation.
+/// The names of Redis' commands, by group. The file has no text from Redis' documentation.
 const NAMES: &str = include_str!("redis_commands.txt");
 
 const BEGIN: &str = "<!-- The table of commands begins; a test writes it. -->\n";
@@ -15,7 +16,7 @@ const END: &str = "<!-- The table of commands ends. -->\n";
 const MEMBERSHIP: &str = "who belongs to the cluster is in the config file";
 const SLOTS: &str = "one master has all hash slots";
 
-/// What will not come, and why.
+/// Commands that will not be implemented, with the reason.
 const NOT_PLANNED: &[(&str, &str)] = &[
     ("cluster|addslots", SLOTS),
     ("cluster|addslotsrange", SLOTS),
@@ -39,7 +40,7 @@ const NOT_PLANNED: &[(&str, &str)] = &[
     ("sync", "nodes have a protocol of their own"),
 ];
 
-/// What is done, but not all that Redis does.
+/// Commands that are implemented with restrictions.
 const LIMITS: &[(&str, &str)] = &[
     ("acl|deluser", "an error: the only user stays"),
     ("acl|load", "an error: there is no file of users"),
@@ -73,13 +74,16 @@ fn find(rows: &[(&'static str, &'static str)], name: &str) -> Option<&'static st
     rows.iter().find(|(other, _)| *other == name).map(|(_, text)| *text)
 }
 
-/// Done or not planned, and a note.
+/// Returns a command's state and note for the table.
 fn state(name: &str) -> (&'static str, &'static str) {
     if is_done(name) {
         return ("done", find(LIMITS, name).unwrap_or(""));
     }
     let why = find(NOT_PLANNED, name);
-    ("not planned", why.unwrap_or_else(|| panic!("{name}: not there, and why?")))
+    (
+        "not planned",
+        why.unwrap_or_else(|| panic!("{name} is neither implemented nor listed in NOT_PLANNED")),
+    )
 }
 
 fn groups() -> Vec<(&'static str, Vec<&'static str>)> {
@@ -122,15 +126,19 @@ fn section() -> String {
 #[test]
 fn the_page_lists_all_commands_of_redis() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/compatibility.md");
-    let found = std::fs::read_to_string(&path).expect("the page is there");
-    let begin = found.find(BEGIN).expect("the page has a place for the table");
-    let end = found.find(END).expect("the page has an end of the table") + END.len();
+    let found = std::fs::read_to_string(&path).expect("read the page");
+    let begin = found.find(BEGIN).expect("the page has the start marker of the table");
+    let end = found.find(END).expect("the page has the end marker of the table") + END.len();
     let page = format!("{}{}{}", &found[..begin], section(), &found[end..]);
     if std::env::var_os("UPDATE_PAGES").is_some() {
         std::fs::write(&path, &page).expect("the page can be written");
         return;
     }
-    assert!(found == page, "{} is stale: see above how to update", path.display());
+    assert!(
+        found == page,
+        "{} is stale; run UPDATE_PAGES=1 cargo test --test commands",
+        path.display()
+    );
 }
 
 #[test]
@@ -141,7 +149,7 @@ fn every_command_of_ours_that_redis_has_is_listed() {
     }
     for rows in [NOT_PLANNED, LIMITS] {
         for (name, _) in rows {
-            assert!(listed.contains(name), "{name} is no command of Redis");
+            assert!(listed.contains(name), "{name} is not a Redis command");
         }
     }
 }

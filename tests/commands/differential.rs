@@ -1,9 +1,9 @@
-//! Random commands, answered by us and by a real Redis: every reply must be the same.
+//! Sends the same commands to a session and to a real Redis, and compares every reply.
 //!
-//! Needs `redis-server` (7.0 or newer) in the path. `DIFFERENTIAL_SEED=N` replays one seed,
-//! `DIFFERENTIAL_COMMANDS=N` runs longer. Left out: what differs by design (order of KEYS is sorted
-//! before comparing, cursors) and what depends on the moment (remaining lifetimes; DBSIZE, which in
-//! Redis counts expired keys until they are met).
+//! `redis-server` 7.0 or newer must be in the path. `DIFFERENTIAL_SEED=N` replays one seed, and
+//! `DIFFERENTIAL_COMMANDS=N` runs longer. The comparison ignores intended differences (the order of
+//! KEYS, cursor values) and values that depend on timing (remaining TTLs, and DBSIZE, which in
+//! Redis counts expired keys until they are accessed).
 
 use std::collections::VecDeque;
 use std::io::{Read, Write};
@@ -24,9 +24,9 @@ use crate::support::node::OneNode;
 
 const SOCKET: &str = "redis.sock";
 
-/// A real Redis on a socket of its own.
+/// A connection to a real Redis on a private Unix socket.
 pub struct Redis {
-    /// Of the first connection.
+    /// The server process. Only the first connection owns it.
     child: Option<Child>,
     stream: UnixStream,
     decoder: ReplyDecoder,
@@ -35,9 +35,9 @@ pub struct Redis {
 }
 
 impl Redis {
-    /// Started, and connected to.
+    /// Starts a server, and connects to it.
     pub fn start() -> Redis {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("create a directory");
         let socket = directory.path().join(SOCKET);
         let child = Command::new("redis-server")
             .args(["--port", "0", "--save", "", "--enable-debug-command", "yes"])
@@ -59,29 +59,30 @@ impl Redis {
         Redis { child: Some(child), stream, decoder, buffer, directory: Arc::new(directory) }
     }
 
-    /// Another connection to it.
+    /// Opens another connection to the same server.
     pub fn connect(&self) -> Redis {
-        let stream = UnixStream::connect(self.directory.path().join(SOCKET)).expect("it runs");
+        let stream = UnixStream::connect(self.directory.path().join(SOCKET))
+            .expect("the process is running");
         let (decoder, buffer) = (ReplyDecoder::default(), BytesMut::new());
         Redis { child: None, stream, decoder, buffer, directory: self.directory.clone() }
     }
 
-    /// One command, and its reply.
+    /// Sends one command, and returns its reply.
     pub fn ask(&mut self, args: &[Bytes]) -> Reply {
         let mut out = BytesMut::new();
         encode_request(args, &mut out);
-        self.stream.write_all(&out).expect("redis-server reads");
+        self.stream.write_all(&out).expect("send the request");
         self.next()
     }
 
-    /// What it says next.
+    /// Returns the next reply or message.
     pub fn next(&mut self) -> Reply {
         loop {
             if let Some(reply) = self.decoder.decode(&mut self.buffer).expect("RESP") {
                 return reply;
             }
             let mut chunk = [0; 4096];
-            let count = self.stream.read(&mut chunk).expect("redis-server answers");
+            let count = self.stream.read(&mut chunk).expect("redis-server replies");
             assert!(count > 0, "redis-server closed the connection");
             self.buffer.extend_from_slice(&chunk[..count]);
         }
@@ -90,7 +91,7 @@ impl Redis {
 
 impl Drop for Redis {
     fn drop(&mut self) {
-        // It may have ended by itself; then there is nothing to do.
+        // The server may have exited already, so errors are ignored.
         if let Some(child) = &mut self.child {
             let _ = child.kill();
             let _ = child.wait();
@@ -98,24 +99,24 @@ impl Drop for Redis {
     }
 }
 
-/// Our side.
+/// A session on an Arakoon node, with the same interface as [`Redis`].
 pub struct Ours {
-    /// Without a log.
+    /// The node, which has no log.
     pub node: OneNode,
     session: Session,
 }
 
 impl Ours {
-    /// An empty node, and a client.
+    /// Returns a session on an empty node.
     pub fn new() -> Ours {
         let shared = Arc::new(Shared::new(0));
         let session = Session::new(shared, 1, String::new(), String::new());
         Ours { node: OneNode::new(0), session }
     }
 
-    /// One command, and its reply.
+    /// Sends one command at the current wall time, and returns its reply.
     pub fn ask(&mut self, args: &[Bytes]) -> Reply {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after the epoch");
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
         self.node.0.lock().stamp_ms = now.as_millis() as u64;
         let mut requests = VecDeque::from([Request { arguments: args.to_vec() }]);
         let mut out = BytesMut::new();
@@ -125,7 +126,9 @@ impl Ours {
                     self.session.complete(self.node.propose(submission), &mut out);
                 }
                 Step::Idle if !requests.is_empty() => (),
-                Step::Park(_) | Step::Long => panic!("nothing here waits: {args:?}"),
+                Step::Park(_) | Step::Long => {
+                    panic!("this test does not expect a blocked command: {args:?}")
+                }
                 Step::Idle | Step::Close => break,
             }
         }
@@ -135,13 +138,13 @@ impl Ours {
 }
 
 #[test]
-fn what_one_dumps_the_other_restores() {
+fn string_dumps_are_interchangeable_with_redis() {
     let (mut redis, mut ours) = (Redis::start(), Ours::new());
     let mut random = fastrand::Rng::with_seed(7);
     let mut values: Vec<Bytes> =
         ["", "0", "-129", "32768", "-2147483648", "2147483648", "007"].map(Bytes::from).to_vec();
     for length in [1, 63, 64, 300, 16_383, 16_384, 100_000] {
-        // Noise stays as it is; few letters are compressed.
+        // Random bytes are stored raw, and a small alphabet is compressed.
         values.push((0..length).map(|_| random.u8(..)).collect());
         values.push((0..length).map(|_| random.u8(b'a'..b'd')).collect());
     }
@@ -151,7 +154,7 @@ fn what_one_dumps_the_other_restores() {
         assert_eq!((redis.ask(&set), ours.ask(&set)), (Reply::OK, Reply::OK));
         let dump: Vec<Bytes> = call(&[b"dump", b"from"]);
         let (Reply::Bulk(theirs), Reply::Bulk(mine)) = (redis.ask(&dump), ours.ask(&dump)) else {
-            panic!("DUMP answers a string");
+            panic!("DUMP did not return a string");
         };
         let restore = |dump: &[u8]| call(&[b"restore", b"to", b"0", dump, b"replace"]);
         assert_eq!(ours.ask(&restore(&theirs)), Reply::OK, "{}", theirs.escape_ascii());
@@ -166,7 +169,8 @@ fn call(line: &str) -> Vec<Bytes> {
     line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes())).collect()
 }
 
-/// Makes a stream with names that repeat, and values around the lengths where listpacks change their form.
+/// Returns XADD commands with repeated field names, and with values near the lengths at which the
+/// listpack encoding changes.
 fn additions(random: &mut fastrand::Rng) -> Vec<Vec<Bytes>> {
     let mut values = call("0 -1 127 128 -4097 32768 2147483647 -2147483648 2147483648 007 ");
     for length in [63, 64, 125, 126, 4095, 4096, 16_377, 16_378, 16_379, 100_000, 2_097_146] {
@@ -185,7 +189,7 @@ fn additions(random: &mut fastrand::Rng) -> Vec<Vec<Bytes>> {
     values.into_iter().map(addition).collect()
 }
 
-/// What there is to know of a stream, without what depends on the moment.
+/// Returns the replies that describe a stream, except for values that depend on timing.
 fn about_stream(key: &str, mut ask: impl FnMut(&[Bytes]) -> Reply) -> Vec<Reply> {
     let questions = ["xrange KEY - +", "xrevrange KEY + -", "xinfo groups KEY", "xpending KEY all"]
         .into_iter()
@@ -193,18 +197,18 @@ fn about_stream(key: &str, mut ask: impl FnMut(&[Bytes]) -> Reply) -> Vec<Reply>
     let mut replies: Vec<_> =
         questions.map(|question| ask(&call(&question.replace("KEY", key)))).collect();
     let Reply::Array(mut about) = ask(&call(&format!("xinfo stream {key}"))) else {
-        panic!("XINFO answers an array");
+        panic!("XINFO did not return an array");
     };
-    // In how many pieces it is.
+    // Drop the radix tree statistics, which depend on the implementation.
     about.drain(2..6);
     replies.extend(about);
     replies
 }
 
 #[test]
-fn a_stream_that_one_dumps_the_other_restores() {
+fn stream_dumps_are_interchangeable_with_redis() {
     let (mut redis, mut ours) = (Redis::start(), Ours::new());
-    // So that it looks at all that it is given.
+    // Make Redis validate the whole payload.
     assert_eq!(redis.ask(&call("config set sanitize-dump-payload yes")), Reply::OK);
     let without_entries =
         ["xgroup create from all $ mkstream", "xgroup create from none 0"].map(call).to_vec();
@@ -217,7 +221,7 @@ fn a_stream_that_one_dumps_the_other_restores() {
         "xgroup create from none $ entriesread 7",
         "xreadgroup group all c count 5 streams from >",
         "xreadgroup group all d count 200 streams from >",
-        // Delivered so long ago that it makes no difference when one asks.
+        // The delivery time is so far back that the time of the query does not matter.
         &format!("xclaim from all d 0 {third} time 1000 retrycount 300 justid"),
         &format!("xdel from {third} {last}"),
         "xtrim from maxlen 318",
@@ -230,7 +234,7 @@ fn a_stream_that_one_dumps_the_other_restores() {
         }
         let dump = call("dump from");
         let (Reply::Bulk(theirs), Reply::Bulk(mine)) = (redis.ask(&dump), ours.ask(&dump)) else {
-            panic!("DUMP answers a string");
+            panic!("DUMP did not return a string");
         };
         let restore = |dump| [call("restore to 0"), vec![dump], call("replace")].concat();
         assert_eq!(ours.ask(&restore(theirs)), Reply::OK);
@@ -244,16 +248,18 @@ fn a_stream_that_one_dumps_the_other_restores() {
     }
 }
 
-/// Redis writes the names of fields once for many entries.
+/// Redis stores repeated field names once, so a small payload can expand to a very large stream.
 #[test]
-fn a_dump_that_stands_for_too_much_is_refused_and_changes_nothing() {
+fn a_dump_that_expands_beyond_the_limit_is_refused_and_changes_nothing() {
     let (mut redis, mut ours) = (Redis::start(), Ours::new());
     assert_eq!(redis.ask(&call("config set stream-node-max-bytes 0")), Reply::OK);
     let name = "n".repeat(1 << 20);
     for id in 1..=128 {
         redis.ask(&call(&format!("xadd from {id} {name} value")));
     }
-    let Reply::Bulk(dump) = redis.ask(&call("dump from")) else { panic!("DUMP answers a string") };
+    let Reply::Bulk(dump) = redis.ask(&call("dump from")) else {
+        panic!("DUMP did not return a string")
+    };
     assert!(dump.len() < 200_000, "{} bytes", dump.len());
     ours.ask(&call("set to 1"));
     let reply = ours.ask(&[call("restore to 0"), vec![dump], call("replace")].concat());
@@ -262,7 +268,7 @@ fn a_dump_that_stands_for_too_much_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn hyperloglogs_have_the_bytes_of_redis() {
+fn hyperloglogs_are_byte_identical_to_those_of_redis() {
     let (mut redis, mut ours) = (Redis::start(), Ours::new());
     let mut random = fastrand::Rng::with_seed(11);
     let both = |redis: &mut Redis, ours: &mut Ours, words: &[String]| {
@@ -271,7 +277,8 @@ fn hyperloglogs_have_the_bytes_of_redis() {
         assert!(theirs == mine, "{words:?}: {} and {}", text::of(&theirs), text::of(&mine));
     };
     let call = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    // Few elements stay sparse; 1,600 come near the limit, and more go beyond it.
+    // Small sketches stay sparse. 1,600 elements come close to the limit of that encoding, and more
+    // exceed it.
     for elements in [5, 50, 700, 1600, 1700, 20_000] {
         both(&mut redis, &mut ours, &call("del a b"));
         for key in ["a", "b"] {
@@ -288,9 +295,10 @@ fn hyperloglogs_have_the_bytes_of_redis() {
         for line in ["pfcount a b", "pfmerge c a b", "get c", "pfmerge a b", "get a", "pfcount a"] {
             both(&mut redis, &mut ours, &call(line));
         }
-        // Redis has written its count into the value; we read that, and what it becomes.
+        // Redis has cached the count in the value. We must read such a value, and update it in the
+        // same way.
         let Reply::Bulk(counted) = redis.ask(&[Bytes::from("get"), Bytes::from("a")]) else {
-            panic!("GET answers a string");
+            panic!("GET did not return a string");
         };
         let set = [Bytes::from("set"), Bytes::from("a"), counted];
         assert_eq!(ours.ask(&set), Reply::OK);
@@ -301,7 +309,7 @@ fn hyperloglogs_have_the_bytes_of_redis() {
 }
 
 #[test]
-fn random_commands_are_answered_as_redis_answers_them() {
+fn replies_to_random_commands_match_redis() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = match number("DIFFERENTIAL_SEED") {
         Some(seed) => seed..seed + 1,
@@ -319,8 +327,8 @@ fn random_commands_are_answered_as_redis_answers_them() {
         for _ in 0..commands {
             let args = random_command(&mut random);
             if args[0] == "watch" && args.len() > 1 {
-                // A watched key that was absent, then created and deleted, counts as unchanged
-                // here and as changed in Redis: watch only what is there.
+                // A watched key that is created and deleted again counts as unchanged here but as
+                // changed in Redis. Watch only existing keys.
                 let mut set = vec![Bytes::from("mset")];
                 args[1..].iter().for_each(|key| set.extend([key.clone(), Bytes::from("w")]));
                 let (theirs, mine) = (redis.ask(&set), ours.ask(&set));
@@ -332,7 +340,7 @@ fn random_commands_are_answered_as_redis_answers_them() {
             history.push(format!("{}  ->  {}", shown.join(" "), text::of(&theirs)));
             assert!(
                 comparison.same(&args, &theirs, &mine),
-                "seed {seed}, after\n{}\nRedis answers {}\nwe answer    {}",
+                "seed {seed}, after\n{}\nRedis:   {}\nArakoon: {}",
                 history[history.len().saturating_sub(60)..].join("\n"),
                 text::of(&theirs),
                 text::of(&mine),

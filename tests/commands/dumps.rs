@@ -17,13 +17,14 @@ fn dump(client: &mut Client, key: &str) -> Bytes {
     }
 }
 
-/// Returns a quicklist of zeros as Redis compresses it, with 3,961 elements in each node of 109 bytes.
+/// Returns a dump of a quicklist of zeros as Redis compresses it, with 3,961 elements in each node
+/// of 109 bytes.
 fn zeros(elements: u32) -> Vec<u8> {
     const COUNT: u16 = 1 + 30 * 132;
     let length = |number: u32| [&[0x80][..], &number.to_be_bytes()].concat();
     let raw = 6 + 2 * u32::from(COUNT) + 1;
-    let head = [&[7][..], &raw.to_le_bytes(), &COUNT.to_le_bytes(), &[0, 1]].concat();
-    let packed = [head, [0xe0, 0xff, 1].repeat(30), vec![0, 0xff]].concat();
+    let header = [&[7][..], &raw.to_le_bytes(), &COUNT.to_le_bytes(), &[0, 1]].concat();
+    let packed = [header, [0xe0, 0xff, 1].repeat(30), vec![0, 0xff]].concat();
     let node = [vec![2, 0xc3], length(packed.len() as u32), length(raw), packed].concat();
     let nodes = elements / u32::from(COUNT);
     let mut payload = [vec![18], length(nodes), node.repeat(nodes as usize), vec![10, 0]].concat();

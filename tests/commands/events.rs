@@ -1,4 +1,4 @@
-//! Keyspace notifications: the events of each write command are those that a real Redis sends.
+//! Each write command sends the same keyspace notifications as in a real Redis.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use resp::Reply;
 
 use crate::differential::{Ours, Redis};
 
-/// In this order.
+/// The commands to compare, in the order in which they run.
 const COMMANDS: &str = include_str!("events.txt");
 
-/// Ends what a command has caused.
+/// The channel of the marker that is published after each command, to delimit its events.
 const END: &str = "end";
 
 fn args_of(line: &str) -> Vec<Bytes> {
     line.split(' ').map(|word| Bytes::from(unescape(word))).collect()
 }
 
-/// `\xNN` is a byte.
+/// Replaces each `\xNN` by that byte.
 fn unescape(word: &str) -> Vec<u8> {
     let mut parts = word.split("\\x");
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
@@ -34,7 +34,8 @@ fn shown(channel: &[u8], payload: &[u8]) -> String {
     format!("{} {}", channel.escape_ascii(), payload.escape_ascii())
 }
 
-/// A real Redis, a connection that listens, and one that is in no transaction.
+/// Three connections to a real Redis: one for the commands, a subscriber, and a publisher of the
+/// end marker that is never in a transaction.
 struct Theirs {
     redis: Redis,
     publisher: Redis,
@@ -78,7 +79,7 @@ fn run(ours: &mut Ours, line: &str) -> (Reply, Vec<String>) {
 }
 
 #[test]
-fn events_are_those_of_redis() {
+fn notifications_match_redis() {
     let (mut theirs, mut ours) = (Theirs::new(), Ours::new());
     let classes = "config set notify-keyspace-events KEAn";
     assert_eq!((theirs.run(classes).0, run(&mut ours, classes).0), (Reply::OK, Reply::OK));
@@ -108,7 +109,7 @@ fn a_key_expires_when_a_clock_entry_deletes_it() {
     run(&mut ours, "hset all a 1");
     run(&mut ours, "hpexpire all 1 fields 1 a");
     std::thread::sleep(Duration::from_millis(10));
-    assert_eq!(run(&mut ours, "ping").1, [""; 0], "nothing has met them");
+    assert_eq!(run(&mut ours, "ping").1, [""; 0], "no command has accessed the expired keys");
     ours.node.propose_clock();
     let (_, mut events) = run(&mut ours, "ping");
     events.sort();
@@ -118,7 +119,7 @@ fn a_key_expires_when_a_clock_entry_deletes_it() {
 }
 
 #[test]
-fn what_is_undone_tells_nothing() {
+fn a_rolled_back_transaction_sends_no_notification() {
     let mut ours = Ours::new();
     run(&mut ours, "config set notify-keyspace-events KEA");
     for line in ["multi", "set a 1", "config set notify-keyspace-events K", "ak.assert a 2"] {
@@ -126,5 +127,5 @@ fn what_is_undone_tells_nothing() {
     }
     let (reply, events) = run(&mut ours, "exec");
     assert!(matches!(reply, Reply::Error(_)) && events.is_empty(), "{reply:?}, {events:?}");
-    assert_eq!(run(&mut ours, "set a 1").1.len(), 2, "the setting is as it was");
+    assert_eq!(run(&mut ours, "set a 1").1.len(), 2, "the setting was rolled back");
 }

@@ -1,23 +1,26 @@
-//! Runs the scenarios in `tests/commands/golden/`: commands against a session and a node of one, replies as
-//! text. `UPDATE_GOLDENFILES=1 cargo test --test commands` writes the replies anew; review the diff.
+//! Runs the golden scripts in `golden/` against sessions on a single node, and compares the replies
+//! with those in the script. `UPDATE_GOLDENFILES=1 cargo test --test commands` rewrites the
+//! replies; review the diff.
 //!
-//! A line is a command; `b: get x` is said by client `b`; `hex=00ff` stands for these bytes. These are the script's own:
+//! Each line is a command. `b: get x` sends it from client `b`, and `hex=00ff` stands for those
+//! bytes. Commands that start with an underscore control the test:
 //!
-//! - `_advance MS`: time passes (the clock begins at 1,000,000 ms);
-//! - `_pipe "SET a 1" "GET a"`: sent at once, words split at spaces;
-//! - `_fill PREFIX N`: sets N keys of a prefix, to their numbers;
-//! - `_pause off`: from now on a client that waits is left waiting, until `_pause on`;
-//! - `_look`: a client that was left waiting looks again;
-//! - `_still on`: from now on no clock item is proposed, until `_still off`;
-//! - `_lease REFUSAL`, `_write REFUSAL`, `_outcome REFUSAL`: from now on the lease, writes, or
-//!   outcomes of submissions are refused; REFUSAL is `moved`, `down`, `tryagain`, `loading`,
-//!   `misconf`, `uncertain` or `none`;
-//! - `_debug yes|local|no`: who may use DEBUG;
-//! - `_cluster off`: from now on nobody is told of a Redis cluster, until `_cluster on`;
-//! - `_stopped`: whether a client has told the node to stop since last asked;
-//! - `_publish CHANNEL MESSAGE`: Sentinel's event happens, and everybody takes what waits for them;
-//! - `_deliver`: everybody takes what waits for them;
-//! - `_submissions`: how many there were since last asked.
+//! - `_advance MS`: advances the clock, which starts at 1,000,000 ms.
+//! - `_pipe "SET a 1" "GET a"`: sends the commands as one pipeline, split into words at spaces.
+//! - `_fill PREFIX N`: sets N keys with this prefix, each to its number.
+//! - `_pause off`: stops advancing the clock for blocked clients, so they stay blocked until
+//!   `_pause on`.
+//! - `_look`: polls a client that was left blocked.
+//! - `_still on`: stops proposing clock items, until `_still off`.
+//! - `_lease REFUSAL`, `_write REFUSAL`, `_outcome REFUSAL`: makes lease checks, writes or proposed
+//!   submissions fail from now on. REFUSAL is `moved`, `down`, `tryagain`, `loading`, `misconf`,
+//!   `uncertain` or `none`.
+//! - `_debug yes|local|no`: sets which clients may use DEBUG.
+//! - `_cluster off`: turns the Redis Cluster emulation off, until `_cluster on`.
+//! - `_stopped`: prints whether a client has shut the node down since the last call.
+//! - `_publish CHANNEL MESSAGE`: publishes a Sentinel event, then does `_deliver`.
+//! - `_deliver`: prints the pending messages of every client.
+//! - `_submissions`: prints the number of submissions since the last call.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::error::Error;
@@ -36,7 +39,7 @@ use test_support::text;
 use crate::support::client::turn;
 use crate::support::node::OneNode;
 
-/// By how much the clock advances before a session that waits is looked at again, at most.
+/// The maximum clock advance between two polls of a blocked session.
 const PARKED_MS_MAX: u64 = 10;
 
 struct Scripts {
@@ -44,11 +47,11 @@ struct Scripts {
     shared: Arc<Shared>,
     clients: BTreeMap<String, Session>,
     connected: u64,
-    /// Requests of clients that were left waiting.
+    /// The unprocessed requests of clients that were left blocked.
     waiting: BTreeMap<String, VecDeque<Request>>,
-    /// Time stands still for who waits.
+    /// If set, the clock does not advance for a blocked client.
     paused: bool,
-    /// The log's clock stands still.
+    /// If set, no clock items are proposed, so the log clock does not advance.
     still: bool,
 }
 
@@ -75,7 +78,7 @@ impl Scripts {
         }
     }
 
-    /// Sends requests at once and returns the replies, one a line.
+    /// Sends the requests as one pipeline, and returns the replies, one per line.
     fn send(&mut self, client: &str, requests: Vec<Vec<String>>) -> Result<String, Box<dyn Error>> {
         let (shared, connected) = (&self.shared, &mut self.connected);
         let session = self.clients.entry(client.to_owned()).or_insert_with(|| {
@@ -109,7 +112,7 @@ impl Scripts {
                     self.shared.tell(News::Published(published));
                     session.complete(outcome, &mut out);
                 }
-                Step::Long => panic!("this was the long turn"),
+                Step::Long => panic!("`turn` has already run the long read"),
                 Step::Park(_) if self.paused => {
                     self.waiting.insert(client.to_owned(), requests);
                     break;
@@ -141,7 +144,7 @@ impl Scripts {
         Ok(text)
     }
 
-    /// What waits for everybody.
+    /// Appends the pending messages of all clients to `text`.
     fn deliver(&mut self, mut text: String) -> Result<String, Box<dyn Error>> {
         for (name, session) in &mut self.clients {
             let mut out = BytesMut::new();
@@ -168,7 +171,7 @@ fn refusal(name: &str) -> Result<Option<Refusal>, Box<dyn Error>> {
     }))
 }
 
-/// A word as it is sent.
+/// Converts a word of a script to the bytes that are sent.
 pub fn bytes_of(word: String) -> Bytes {
     let Some(digits) = word.strip_prefix("hex=") else { return Bytes::from(word) };
     let byte = |pair: &[u8]| {
@@ -212,13 +215,13 @@ impl Runner for Scripts {
             "_pause" => self.paused = first == "off",
             "_still" => self.still = first == "on",
             "_fill" => {
-                let count: usize = args.get(1).ok_or("how many?")?.parse()?;
+                let count: usize = args.get(1).ok_or("missing count")?.parse()?;
                 let mut words = vec!["mset".to_owned()];
                 words.extend((0..count).flat_map(|n| [format!("{first}{n:05}"), n.to_string()]));
                 return self.send(client, vec![words]);
             }
             "_publish" => {
-                let message = args.get(1).ok_or("which message?")?;
+                let message = args.get(1).ok_or("missing message")?;
                 let heard = self.shared.publish_event(first, message);
                 let text = format!("heard by {heard}\n");
                 return self.deliver(text);
@@ -243,7 +246,7 @@ impl Runner for Scripts {
 }
 
 #[test]
-fn every_script_gives_the_replies_it_shows() -> std::io::Result<()> {
+fn replies_match_the_golden_scripts() -> std::io::Result<()> {
     let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/golden");
     let mut scripts = 0;
     for file in std::fs::read_dir(directory)? {

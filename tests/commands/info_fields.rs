@@ -1,4 +1,4 @@
-//! Monitors read INFO by its fields and take a missing one for a fault: all of Redis' are there.
+//! INFO has every field that Redis has, because monitoring tools treat a missing field as a fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use resp::Reply;
 use crate::differential::Redis;
 use crate::support::client::Client;
 
-/// Names by section: data, not text of Redis.
+/// The names of Redis' fields, by section. The file has no text from Redis.
 const FIELDS: &str = include_str!("redis_info_fields.txt");
 
 type Sections = BTreeMap<String, BTreeSet<String>>;
@@ -52,7 +52,7 @@ fn info_has_every_field_of_redis() {
     redis.ask(&["SET", "a", "1"].map(Bytes::from));
     let theirs = sections(&redis.ask(&["INFO", "everything"].map(Bytes::from)));
     for (section, names) in theirs.into_iter().chain(listed()) {
-        // These depend on what was called.
+        // The fields of these sections depend on which commands were called.
         if ["Commandstats", "Errorstats", "Latencystats"].contains(&section.as_str()) {
             continue;
         }

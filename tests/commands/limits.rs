@@ -89,7 +89,7 @@ fn a_value_that_would_grow_too_large_undoes_its_transaction_or_script() {
 }
 
 #[test]
-fn a_key_is_not_deleted_behind_a_read_that_was_refused() {
+fn a_key_is_not_deleted_after_a_refused_read_in_its_transaction() {
     let mut client = Client::new();
     client.run("RPUSH large a b c");
     let reads = std::iter::repeat_n("COMMAND DOCS", 200);

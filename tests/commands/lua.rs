@@ -1,4 +1,4 @@
-//! Lua itself: random expressions here and in a real `redis-server`, and what chance decides.
+//! Compares random Lua expressions with a real `redis-server`, and checks randomness in scripts.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -19,7 +19,7 @@ const VALUES: &str = r"nil true 0 1 2 -1 3.5 65 1e-7 1e30 '' 'a' 'abcab' 'a\0b' 
     '%d' '%5.2f' '%#x' '%q' '%g%s' '(a)(.-)%1' '%f[b].' '[^a]+' '%bab' '(' '>I2'
     {} {3,1,2} {'b','a',nil,'c'} {a=1,b=2,c=3,[0.5]=4} {err='E'} ARGV type cjson.null";
 
-/// Turns all results into text. The sign of NaN is left out.
+/// A Lua function that converts all results to text. It omits the sign of NaN.
 const SHOW: &str = "local function show(...) local texts = {} \
     for i = 1, select('#', ...) do local value = select(i, ...) texts[i] = type(value) \
     if type(value) == 'table' then texts[i] = cmsgpack.pack(value) \
@@ -40,7 +40,7 @@ fn expression(random: &mut fastrand::Rng) -> String {
 }
 
 #[test]
-fn results_and_errors_are_those_of_redis() {
+fn results_and_errors_match_redis() {
     let (mut redis, mut ours) = (Redis::start(), Ours::new());
     let mut random = fastrand::Rng::with_seed(0);
     let mut differences = String::new();
@@ -56,9 +56,10 @@ fn results_and_errors_are_those_of_redis() {
     assert!(differences.is_empty(), "{differences}");
 }
 
-/// A script is tried on a view and then run from the log. If it drew anew there, a quarter would write.
+/// A script is first tried on a read view, and runs again from the log if it writes. If the second
+/// run drew new random numbers, only a quarter of the scripts would write instead of half.
 #[test]
-fn chance_decides_once_whether_a_script_writes() {
+fn a_script_draws_the_same_random_numbers_when_it_reruns_from_the_log() {
     for draw in [
         "math.random(2) == 1",
         "redis.call('ping') and redis.call('srandmember', 'coin') == 'heads'",
@@ -67,7 +68,7 @@ fn chance_decides_once_whether_a_script_writes() {
             let mut client = Client::new();
             client.ask(&[b"sadd", b"coin", b"heads", b"tails"]);
             for number in 0..400 {
-                // Each is another script, so none is known to write.
+                // Each script is different, so none is already known to write.
                 let script = format!("if {draw} then redis.call('sadd', 'written', {number}) end");
                 if in_transaction {
                     client.ask(&[b"multi"]);

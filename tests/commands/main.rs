@@ -1,4 +1,4 @@
-//! Commands and sessions against a node of one, without a log or sockets.
+//! Tests of commands and sessions against a single in-memory node, without a log or sockets.
 
 mod bulk_removal;
 mod compatibility;

@@ -1,11 +1,11 @@
-//! `docs/commands.md` says what the command table says. `UPDATE_PAGES=1 cargo test --test commands`
-//! writes it anew.
+//! Checks that `docs/commands.md` matches the command table. `UPDATE_PAGES=1 cargo test --test
+//! commands` rewrites the page.
 
 use arakoon::command::describe::markdown;
 use arakoon::command::spec::Group;
 use arakoon::command::table;
 
-/// Run as a script, too.
+/// The examples on the page. They also run as a golden script.
 const EXAMPLES: &str = include_str!("golden/arakoon.script");
 
 #[test]
@@ -17,13 +17,18 @@ fn every_command_of_our_own_has_an_example() {
 }
 
 #[test]
-fn the_page_is_made_from_the_table() {
+fn the_page_matches_the_command_table() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/commands.md");
     let page = markdown::page(EXAMPLES);
     if std::env::var_os("UPDATE_PAGES").is_some() {
-        std::fs::create_dir_all(path.parent().expect("it is in a directory")).expect("docs/");
+        std::fs::create_dir_all(path.parent().expect("the page is in a directory"))
+            .expect("create docs/");
         std::fs::write(&path, &page).expect("the page can be written");
     }
     let found = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(found == page, "{} differs from the table: see above how to update", path.display());
+    assert!(
+        found == page,
+        "{} is stale; run UPDATE_PAGES=1 cargo test --test commands",
+        path.display()
+    );
 }

@@ -1,10 +1,11 @@
-//! Courses in `tests/commands/programs/`: what widely used programs do in Lua. Every command goes to a session here and
-//! to a real `redis-server`, and both must give the reply that the course shows.
+//! Runs the scenarios in `programs/`, which use Lua as widely used programs do. Every command goes
+//! to a session and to a real `redis-server`, and both must return the reply that the scenario
+//! shows.
 //!
-//! These lines are the course's own:
+//! Commands that start with an underscore control the test:
 //!
-//! - `_script NAME 'LUA'`: loads a script;
-//! - `_run NAME 1 KEY ARGUMENT`: runs it by its SHA1, as libraries do;
+//! - `_script NAME 'LUA'`: loads a script.
+//! - `_run NAME 1 KEY ARGUMENT`: runs that script by its SHA1, as client libraries do.
 //! - `_until_gone KEY`: waits until a key has expired.
 
 use std::collections::BTreeMap;
@@ -19,16 +20,16 @@ use test_support::text;
 use crate::differential::{Ours, Redis};
 use crate::golden::bytes_of;
 
-struct Course {
+struct Scenario {
     redis: Redis,
     ours: Ours,
-    /// SHA1 by name.
+    /// The SHA1 of each loaded script, by name.
     scripts: BTreeMap<String, String>,
     differences: String,
 }
 
-impl Course {
-    /// Redis' reply.
+impl Scenario {
+    /// Sends a command to both servers, records any difference, and returns the reply of Redis.
     fn ask(&mut self, words: Vec<String>) -> Reply {
         let words: Vec<Bytes> = words.into_iter().map(bytes_of).collect();
         let (theirs, ours) = (self.redis.ask(&words), self.ours.ask(&words));
@@ -47,7 +48,7 @@ impl Course {
     }
 }
 
-impl Runner for Course {
+impl Runner for Scenario {
     type Command = Command;
 
     fn run(&mut self, command: &Command, _: &Context) -> Result<String, Box<dyn Error>> {
@@ -91,25 +92,25 @@ impl Runner for Course {
 }
 
 #[test]
-fn scripts_of_programs_answer_as_in_redis() -> std::io::Result<()> {
+fn scripts_of_real_programs_reply_as_in_redis() -> std::io::Result<()> {
     let directory =
         std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/programs");
-    let (mut courses, mut differences) = (0, String::new());
+    let (mut scenarios, mut differences) = (0, String::new());
     for file in std::fs::read_dir(directory)? {
         let path = file?.path();
-        let mut course = Course {
+        let mut scenario = Scenario {
             redis: Redis::start(),
             ours: Ours::new(),
             scripts: BTreeMap::new(),
             differences: String::new(),
         };
-        goldenscript::run(&mut course, &path)?;
-        if !course.differences.is_empty() {
-            differences += &format!("{}\n{}", path.display(), course.differences);
+        goldenscript::run(&mut scenario, &path)?;
+        if !scenario.differences.is_empty() {
+            differences += &format!("{}\n{}", path.display(), scenario.differences);
         }
-        courses += 1;
+        scenarios += 1;
     }
     assert!(differences.is_empty(), "{differences}");
-    assert!(courses > 0, "no courses were found");
+    assert!(scenarios > 0, "no scenarios were found");
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Reads that follow each other in a pipeline share one view; nobody sees that.
+//! Consecutive reads in a pipeline share one view of the store, without any effect on their
+//! replies.
 
 use arakoon::server::Refusal;
 use proptest::collection::vec;
@@ -7,7 +8,7 @@ use resp::Reply;
 
 use crate::support::client::{Client, is_error, request};
 
-/// The replies to a pipeline, and how many views it took.
+/// Returns the replies to a pipeline, and the number of views that it opened.
 fn pipe(client: &mut Client, lines: &[&str]) -> (Vec<Reply>, usize) {
     client.node.0.lock().views = 0;
     let replies = client.send(lines.iter().map(|line| request(line)).collect()).1;
@@ -15,7 +16,7 @@ fn pipe(client: &mut Client, lines: &[&str]) -> (Vec<Reply>, usize) {
 }
 
 #[test]
-fn reads_in_a_row_share_a_view() {
+fn consecutive_reads_share_a_view() {
     let mut client = Client::new();
     pipe(&mut client, &["SET a 1", "SET b two"]);
     let lines = ["GET a", "get b", "STRLEN b", "EXISTS a c", "GET c", "TTL a", "MGET a b"];
@@ -25,19 +26,19 @@ fn reads_in_a_row_share_a_view() {
     let integer = Reply::Integer;
     assert_eq!(replies, [one, two, integer(3), integer(1), Reply::Null, integer(-1), array]);
     assert_eq!(views, 1);
-    // So many at a time: the view holds the next entry up.
+    // The reads per view are limited, because an open view delays applying the next entry.
     let (replies, views) = pipe(&mut client, &["GET a"; 100]);
     assert_eq!(replies, vec![Reply::bulk("1"); 100]);
     assert!((3..10).contains(&views), "{views}");
     let long = format!("EXISTS {}", "x".repeat(2000));
     let (_, views) = pipe(&mut client, &["GET a", "GET b", &long, "GET a", "GET b"]);
-    assert_eq!(views, 3, "nor has a long key");
+    assert_eq!(views, 3, "a read with a long key does not share a view");
     let (_, views) = pipe(&mut client, &["GET a", "EXISTS a a a a", "KEYS *", "GET a", "SCAN 0"]);
-    assert_eq!(views, 5, "what is not short has its own");
+    assert_eq!(views, 5, "each expensive read has its own view");
 }
 
 #[test]
-fn what_is_behind_an_update_sees_it() {
+fn reads_after_a_write_see_it() {
     let mut client = Client::new();
     let lines = ["SET a 1", "GET a", "GET a", "SET a 2", "GET a", "GETDEL a", "GET a"];
     let replies = pipe(&mut client, &lines).0;
@@ -50,7 +51,7 @@ fn what_is_behind_an_update_sees_it() {
 }
 
 #[test]
-fn errors_between_reads_take_nobody_elses_answer() {
+fn errors_between_reads_do_not_shift_the_replies() {
     let mut client = Client::new();
     pipe(&mut client, &["SET a 1", "SET b 2"]);
     let lines = ["GET a", "GET", "GET b", "NOSUCH", "GET a", "GETBIT a x", "GET b", "GET a"];
@@ -62,7 +63,7 @@ fn errors_between_reads_take_nobody_elses_answer() {
 }
 
 #[test]
-fn without_the_lease_none_of_them_is_answered() {
+fn every_read_fails_without_the_lease() {
     let mut client = Client::new();
     pipe(&mut client, &["SET a 1"]);
     client.node.0.lock().lease = Some(Refusal::TryAgain("not now".into()));
@@ -71,7 +72,7 @@ fn without_the_lease_none_of_them_is_answered() {
 }
 
 #[test]
-fn a_key_that_becomes_due_is_gone_for_all_behind_it() {
+fn an_expired_key_is_absent_for_all_later_reads() {
     let mut client = Client::new();
     pipe(&mut client, &["SET a 1", "SET b 2 PX 100", "SET c 3"]);
     client.node.0.lock().stamp_ms += 101;
@@ -81,12 +82,12 @@ fn a_key_that_becomes_due_is_gone_for_all_behind_it() {
 }
 
 #[test]
-fn large_values_do_not_pile_up() {
+fn large_replies_limit_the_reads_per_view() {
     let mut client = Client::new();
     client.ask(&[b"SET", b"a", &[b'x'; 40_000]]);
     let (replies, views) = pipe(&mut client, &["GET a"; 9]);
     assert!(replies.iter().all(|reply| *reply == Reply::bulk(vec![b'x'; 40_000])));
-    assert_eq!(views, 3, "two beside the first");
+    assert_eq!(views, 3, "three large replies share a view");
 }
 
 fn line() -> impl Strategy<Value = String> {
@@ -108,7 +109,7 @@ fn line() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn a_pipeline_answers_what_its_requests_do_one_by_one(lines in vec(line(), 1..60)) {
+    fn a_pipeline_gets_the_same_replies_as_single_requests(lines in vec(line(), 1..60)) {
         let (mut together, mut alone) = (Client::new(), Client::new());
         let requests = lines.iter().map(|line| request(line)).collect();
         let replies = together.send(requests).1;

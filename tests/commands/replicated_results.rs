@@ -1,5 +1,6 @@
-//! Results that every node must compute alike, in every build. A failure here means that a rolling upgrade would split
-//! a cluster: keep the old result for the old cluster version, and do not update the expectation.
+//! Results that must be identical on every node and in every build. A failure here means that a
+//! rolling upgrade would make nodes diverge. Keep the old result for the old cluster version, and
+//! do not update the expectation.
 
 use arakoon::keyspace::{V1, V2};
 use resp::Reply;
@@ -48,7 +49,7 @@ fn results(version: u16) -> String {
 }
 
 #[test]
-fn results_are_those_of_every_other_build() {
+fn results_match_the_golden_file() {
     let results = [V1, V2].map(results).concat();
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(GOLDEN, &results).expect("the file can be written");

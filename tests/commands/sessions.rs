@@ -1,4 +1,5 @@
-//! Sessions beyond single commands: limits, and what a scan promises.
+//! Session behaviour that spans several commands: size limits, batching, WATCH and the guarantees
+//! of SCAN.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +43,7 @@ fn a_command_and_a_transaction_stay_below_32_mib() {
 
 #[test]
 fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
-    // No session queues one any more.
+    // A session rejects such an assertion when it is queued, so the test builds the entry itself.
     let mut client = Client::new();
     let args = |line: &str| line.split(' ').map(|word| Bytes::from(word.to_owned())).collect();
     let calls: [Vec<Bytes>; 2] = [args("set a 9"), args("ak.assert a version x")];
@@ -55,13 +56,13 @@ fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
         charge: 0,
         keepers: Keepers::default(),
     });
-    let replies = replies.expect("it is applied").replies;
+    let replies = replies.expect("apply the submission").replies;
     assert!(is_error(&replies[0], "invalid version"), "{replies:?}");
     assert_eq!(client.ask(&[b"GET", b"a"]), Reply::Null);
 }
 
 #[test]
-fn what_older_nodes_do_not_know_stays_out_of_the_log() {
+fn commands_newer_than_the_cluster_version_stay_out_of_the_log() {
     let mut client = Client::new();
     client.node.set_version(0);
     assert_eq!(client.ask(&[b"HGET", b"h", b"f"]), Reply::Null);
@@ -69,7 +70,7 @@ fn what_older_nodes_do_not_know_stays_out_of_the_log() {
     assert!(is_error(&client.ask(&[b"SORT", b"l", b"STORE", b"d"]), "TRYAGAIN"));
     let set_events = [b"CONFIG" as &[u8], b"SET", b"notify-keyspace-events", b"KEA"];
     assert!(is_error(&client.ask(&set_events), "TRYAGAIN"));
-    // A transaction that writes has its reads in the log as well.
+    // A transaction that writes also puts its reads in the log.
     for read in [&[b"HGET" as &[u8], b"h", b"f"][..], &[b"SORT", b"l"]] {
         assert_eq!(client.ask(&[b"MULTI"]), Reply::OK);
         assert_eq!(client.ask(&[b"SET", b"a", b"1"]), Reply::QUEUED);
@@ -127,7 +128,8 @@ fn small_writes_of_small_values_share_an_entry() {
         let (submissions, _) = client.send(vec![request(line); 14]);
         assert_eq!(submissions.len(), 2, "{line} of a large value");
     }
-    // What the commands before make large is not in the view yet.
+    // The size estimate must count a value that an earlier command of the pipeline makes large,
+    // although the view does not show it yet.
     client.ask(&[b"FLUSHALL"]);
     let mut requests = vec![request("SETRANGE a 10000000 x")];
     requests.extend(vec![request("COPY a c REPLACE"); 10]);
@@ -146,15 +148,16 @@ fn version_1_refuses_results_that_are_too_large_together() {
     }
     let submission =
         Submission { items: items.freeze(), count: 50, charge: 0, keepers: Keepers::default() };
-    let replies = client.node.propose(submission).expect("it is applied").replies;
+    let replies = client.node.propose(submission).expect("apply the submission").replies;
     let refused = replies.iter().filter(|reply| is_error(reply, "TRYAGAIN")).count();
     assert_eq!(refused, 50 - (576 << 20) / 16_000_001);
     assert_eq!(client.ask(&[b"DBSIZE"]), Reply::Integer(51 - refused as i64));
 }
 
-/// What another client's update, still on its way, makes large is in nobody's view.
+/// Another client's write that is still in flight can make a value large, and no size estimate
+/// accounts for that.
 #[test]
-fn version_1_bounds_short_updates_of_a_value_that_became_long() {
+fn version_1_bounds_short_writes_to_a_value_that_became_long() {
     let mut client = Client::new();
     client.node.set_version(V1);
     for lines in [
@@ -173,7 +176,7 @@ fn version_1_bounds_short_updates_of_a_value_that_became_long() {
         client.ask(&[b"SETRANGE", b"a", b"16000000", b"x"]);
         let items = Bytes::from(item.repeat(50));
         let submission = Submission { items, count: 100, charge: 0, keepers: Keepers::default() };
-        let replies = client.node.propose(submission).expect("it is applied").replies;
+        let replies = client.node.propose(submission).expect("apply the submission").replies;
         let done = replies.iter().filter(|reply| !matches!(reply, Reply::Error(_))).count();
         assert_eq!(done, (576 << 20) / 16_000_001, "{lines:?}");
         assert!(is_error(&replies[done], "TRYAGAIN"), "{lines:?}");
@@ -181,7 +184,7 @@ fn version_1_bounds_short_updates_of_a_value_that_became_long() {
 }
 
 #[test]
-fn reads_that_look_at_much_do_not_hold_the_store_up() {
+fn expensive_reads_run_as_long_reads() {
     let mut client = Client::new();
     client.send((0..6000).map(|key| request(&format!("SET k{key:04} 1"))).collect());
     client.ask(&[b"SET", b"long", &[b'x'; 5000]]);
@@ -202,14 +205,14 @@ fn reads_that_look_at_much_do_not_hold_the_store_up() {
     }
 }
 
-/// WATCH of the keys with these numbers.
+/// Returns a WATCH request for the keys with these numbers.
 fn watch(keys: std::ops::Range<usize>) -> Request {
     let keys = keys.map(|key| Bytes::from(format!("k{key:07}")));
     Request { arguments: [Bytes::from("WATCH")].into_iter().chain(keys).collect() }
 }
 
 #[test]
-fn many_watched_keys_do_not_hold_the_store_up() {
+fn many_watched_keys_are_checked_in_a_long_read() {
     let mut client = Client::new();
     let mut ask = |requests: Vec<Request>| {
         let mut replies = client.send(requests).1;
@@ -220,18 +223,18 @@ fn many_watched_keys_do_not_hold_the_store_up() {
         lines.into_iter().map(request).collect::<Vec<_>>()
     };
     let read = Reply::Array(vec![Reply::Null]);
-    // Few enough to look at, but not twice, be it in one database or in two.
+    // 3,000 keys fit in a short read but 6,000 do not, whether they are in one database or in two.
     assert_eq!(ask(vec![watch(0..3000)]), (0, Reply::OK));
     assert_eq!(ask(in_multi(&["GET a"])), (0, read.clone()));
     assert_eq!(ask(vec![watch(0..3000), watch(3000..6000)]), (0, Reply::OK));
     assert_eq!(ask(in_multi(&["GET a"])), (1, read.clone()));
     ask(vec![watch(0..3000), request("SELECT 1"), watch(0..3000), request("SELECT 0")]);
     assert_eq!(ask(in_multi(&["GET a"])), (1, read));
-    // The reads have what the watched keys have left.
+    // The watched keys and the reads share one budget.
     let gets = vec!["GET a"; 3000];
     ask(vec![watch(0..3000)]);
     assert_eq!(ask(in_multi(&gets)), (1, Reply::Array(vec![Reply::Null; 3000])));
-    // A change is seen there, too.
+    // A long read also detects a changed key.
     ask(vec![watch(0..3000), watch(3000..6000), request("SET k0005999 1")]);
     assert_eq!(ask(in_multi(&["GET a"])), (1, Reply::NullArray));
 }
@@ -242,9 +245,9 @@ fn a_connection_watches_a_limited_number_of_keys() {
     let mut ask = |request| client.send(vec![request]).1.pop().expect("a reply");
     assert!(is_error(&ask(watch(0..1_000_000)), "too many watched keys"));
     assert_eq!(ask(watch(0..65_536)), Reply::OK);
-    assert_eq!(ask(watch(0..65_536)), Reply::OK, "the same ones");
+    assert_eq!(ask(watch(0..65_536)), Reply::OK, "watching the same keys again does not count");
     assert!(is_error(&ask(watch(65_535..65_537)), "too many watched keys"));
-    // What was not watched may change, and nobody would know.
+    // After a refused WATCH a change would go unnoticed, so the transaction must abort.
     ask(request("MULTI"));
     ask(request("GET a"));
     assert!(is_error(&ask(request("EXEC")), "EXECABORT"));
@@ -256,7 +259,11 @@ fn a_connection_watches_keys_of_a_limited_size() {
     let mut client = Client::new();
     let keys = [b'a', b'b', b'c'].map(|letter| vec![letter; 8 << 20]);
     assert_eq!(client.ask(&[b"WATCH", &keys[0], &keys[1]]), Reply::OK);
-    assert_eq!(client.ask(&[b"WATCH", &keys[1]]), Reply::OK, "the same one");
+    assert_eq!(
+        client.ask(&[b"WATCH", &keys[1]]),
+        Reply::OK,
+        "watching the same key again does not count"
+    );
     assert!(is_error(&client.ask(&[b"WATCH", b"d"]), "watched keys of 16777217 bytes"));
     client.ask(&[b"UNWATCH"]);
     assert_eq!(client.ask(&[b"WATCH", &keys[2], b"d"]), Reply::OK);
@@ -264,7 +271,7 @@ fn a_connection_watches_keys_of_a_limited_size() {
 }
 
 #[test]
-fn what_a_client_calls_itself_is_short() {
+fn client_names_have_a_length_limit() {
     let mut client = Client::new();
     let (long, longer) = (vec![b'n'; 4096], vec![b'n'; 4097]);
     assert_eq!(client.ask(&[b"CLIENT", b"SETNAME", &long]), Reply::OK);
@@ -279,14 +286,14 @@ fn what_a_client_calls_itself_is_short() {
 }
 
 #[test]
-fn only_the_read_that_exceeds_its_allowance_fails() {
+fn only_the_read_that_exceeds_its_budget_fails() {
     let mut client = Client::new();
     client.ask(&[b"SET", b"small", b"1"]);
     client.ask(&[b"SET", b"large", &vec![b'x'; 15 << 20]]);
     let mget = format!("MGET{}", " large".repeat(40));
     let lines = ["MULTI", "GET small", &mget, "GET small", "KEYS *", "EXEC"];
     let mut replies = client.send(lines.into_iter().map(request).collect()).1;
-    let Some(Reply::Array(replies)) = replies.pop() else { panic!("EXEC answers an array") };
+    let Some(Reply::Array(replies)) = replies.pop() else { panic!("EXEC did not return an array") };
     let small = Reply::bulk("1");
     assert_eq!((&replies[0], &replies[2]), (&small, &small));
     assert!(is_error(&replies[1], "the result is too large"), "{:?}", replies[1]);
@@ -294,7 +301,7 @@ fn only_the_read_that_exceeds_its_allowance_fails() {
 }
 
 #[test]
-fn a_large_removal_has_short_bounds() {
+fn deleting_a_large_range_requires_short_bounds() {
     let mut client = Client::new();
     let set = |key: usize| Request {
         arguments: vec![Bytes::from("SET"), Bytes::from(key.to_string()), Bytes::from("1")],
@@ -308,10 +315,10 @@ fn a_large_removal_has_short_bounds() {
 
 fn scan(client: &mut Client, cursor: &[u8], count: &[u8]) -> (Bytes, Vec<Bytes>) {
     let Reply::Array(parts) = client.ask(&[b"SCAN", cursor, b"COUNT", count]) else {
-        panic!("SCAN answers an array");
+        panic!("SCAN did not return an array");
     };
     let [Reply::Bulk(next), Reply::Array(keys)] = &parts[..] else {
-        panic!("SCAN answers {parts:?}");
+        panic!("SCAN returned {parts:?}");
     };
     let keys = keys.iter().map(|key| match key {
         Reply::Bulk(key) => key.clone(),
@@ -324,7 +331,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_key_that_stays_comes_exactly_once_in_a_scan(
+    fn scan_returns_each_unchanged_key_exactly_once(
         staying in btree_set(vec(0..4u8, 0..4), 1..30),
         others in vec((any::<bool>(), vec(0..4u8, 0..4)), 0..60),
         count in 1..7u8,
@@ -353,7 +360,7 @@ proptest! {
             }
         }
         let ascending = seen.windows(2).all(|pair| pair[0] < pair[1]);
-        prop_assert!(ascending, "in order, so none comes twice: {seen:?}");
+        prop_assert!(ascending, "keys are out of order or repeated: {seen:?}");
         let seen: BTreeSet<Vec<u8>> = seen.into_iter().map(|key| key.to_vec()).collect();
         prop_assert!(staying.is_subset(&seen));
     }

@@ -8,7 +8,7 @@ fn items(reply: &Reply) -> &[Reply] {
     match reply {
         Reply::Array(items) => items,
         Reply::NullArray => &[],
-        other => panic!("{other:?} is no array"),
+        other => panic!("{other:?} is not an array"),
     }
 }
 
@@ -87,7 +87,7 @@ fn a_long_history_is_read_to_its_end_or_its_count() {
 }
 
 #[test]
-fn xtrim_acked_looks_behind_any_number_of_pending_entries() {
+fn xtrim_acked_skips_any_number_of_pending_entries() {
     let mut client = Client::new();
     backlog(&mut client, "a", 25_000, 1);
     client.run("XREADGROUP GROUP g one STREAMS a >");

@@ -18,16 +18,16 @@ const BLOCK_MS_MAX: u64 = 20;
 /// Repeated arguments stop once a call is this large. The server refuses requests above 64 MiB.
 const CALL_BYTES_MAX: usize = 48 << 20;
 
-/// Whether the session runs the command by itself, without the keyspace or the log.
-pub fn is_of_session(spec: &Spec) -> bool {
+/// Returns whether the session runs the command by itself, without the keyspace or the log.
+pub fn is_session_command(spec: &Spec) -> bool {
     matches!(spec.kind, Kind::Connection(_)) && !spec.publishes()
 }
 
-/// Returns the commands that the fuzzer sends: all except those that administer the nodes, name another host, or
-/// switch replies off.
+/// Returns the commands that the fuzzer sends: all except those that administer the nodes, name
+/// another host, or switch replies off.
 pub fn commands() -> Vec<&'static Spec> {
     let is_sent = |spec: &&Spec| {
-        let administers = is_of_session(spec)
+        let administers = is_session_command(spec)
             && (spec.has(Flag::Admin) || matches!(spec.group, Group::Sentinel | Group::Cluster));
         let is_setting = spec.name.starts_with("config|");
         spec.more.subcommands.is_empty()
@@ -41,7 +41,7 @@ pub fn commands() -> Vec<&'static Spec> {
 pub fn call(values: &mut Values, spec: &'static Spec) -> Call {
     loop {
         let mut call = Builder::new(values, spec).build();
-        if !is_of_session(spec) && call.len() > 2 && values.one_in(20) {
+        if !is_session_command(spec) && call.len() > 2 && values.one_in(20) {
             damage(values, &mut call);
         }
         if !blocks_for_long(spec, &call) {
@@ -74,7 +74,7 @@ struct Builder<'a> {
     /// How often every repeatable argument appears. One number serves the whole call, so that `numkeys`, the keys
     /// and their weights agree.
     repeats: usize,
-    /// A count such as `numkeys` has announced the next repeatable argument.
+    /// Whether a count such as `numkeys` has announced the next repeatable argument.
     is_announced: bool,
     call: Call,
     bytes: usize,
@@ -151,10 +151,10 @@ impl Builder<'_> {
             (_, "key") if self.repeats > 100 => values.short_key(self.kind),
             (_, "key") => values.key(self.kind),
             (_, "pattern") => values.pattern(),
-            ("seconds", _) => values.lifetime(0, 1000),
-            ("milliseconds" | "ttl", _) => values.lifetime(0, 1),
-            ("unix-time-seconds", _) => values.lifetime(now.as_secs(), 1000),
-            (_, "unix-time") => values.lifetime(now.as_millis() as u64, 1),
+            ("seconds", _) => values.ttl(0, 1000),
+            ("milliseconds" | "ttl", _) => values.ttl(0, 1),
+            ("unix-time-seconds", _) => values.ttl(now.as_secs(), 1000),
+            (_, "unix-time") => values.ttl(now.as_millis() as u64, 1),
             ("db" | "index1" | "index2" | "bit", _) if !values.extreme(8) => values.word("0 1"),
             ("value", "integer") | ("cursor", _) if !values.extreme(4) => values.word("0 0 1"),
             ("longitude", _) => values.coordinate(180.0),
@@ -182,7 +182,8 @@ impl Builder<'_> {
             }
             (_, "integer") => values.integer(),
             (_, "double") => values.float(),
-            // Many arguments are short, or the call would end after a few of them.
+            // With many repeats, keep the arguments short. Otherwise the call would reach its size
+            // limit after a few of them.
             _ if self.repeats > 100 => text(format!("m{}", self.call.len())),
             _ => values.element(),
         }
@@ -236,13 +237,13 @@ pub fn pick_data_command(values: &mut Values, commands: &[&'static Spec]) -> &'s
             _ if spec.keys.is_empty() => values.one_in(12),
             _ => spec.is_write() || values.one_in(2),
         };
-        if is_wanted && !is_of_session(spec) {
+        if is_wanted && !is_session_command(spec) {
             return spec;
         }
     }
 }
 
-/// Whether the call passes the checks that a transaction makes when it queues it.
+/// Returns whether the call passes the checks that a transaction makes when it queues a command.
 pub fn is_well_formed(call: &[Bytes]) -> bool {
     table::find(&call[0]).is_some_and(|spec| spec.check_arity(call).is_ok())
 }

@@ -26,10 +26,11 @@ use values::{Inputs, Values};
 
 const CONNECTIONS: usize = 4;
 const ROUNDS: usize = 3;
-/// How rare heavy requests are in each round: the first round sends many calls, the last one large ones.
+/// One in this many requests is heavy, by round. The first round sends many calls, and the last one
+/// large calls.
 const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 10, 1];
-/// The scripts' limit in each round. An endless script must end soon, but a heavy one must be able to build a string
-/// of 128 MiB.
+/// The instruction limit for scripts, by round. An endless script must end soon, but a heavy one
+/// must be able to build a string of 128 MiB.
 const INSTRUCTIONS: [&str; ROUNDS] = ["10000000", "10000000", "60000000"];
 const ROUND: Duration = Duration::from_secs(3);
 
@@ -80,7 +81,7 @@ struct Run {
     inputs: Inputs,
     rng: Rng,
     nodes: Nodes,
-    /// One for each connection.
+    /// The record of each connection.
     records: Vec<Arc<Mutex<Record>>>,
 }
 

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use arakoon::head::HeadReader;
+use arakoon::snapshot::HeadReader;
 use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;
@@ -28,7 +28,7 @@ pub struct Nodes {
 impl Nodes {
     /// Starts a new cluster. With a released program, that program bootstraps the cluster and stays on one node.
     pub fn start(released: Option<&Path>, seed: u64) -> Nodes {
-        let dir = TempDir::new().expect("a directory for the cluster");
+        let dir = TempDir::new().expect("create a directory");
         let mut cluster = match released {
             None => Cluster::start_in(dir, NODES as u16, SETTINGS),
             Some(released) => Cluster::start_with_program(dir, NODES as u16, SETTINGS, released),
@@ -112,7 +112,7 @@ impl Nodes {
         }
     }
 
-    /// Has all nodes write a snapshot at one index, and compares the hashes.
+    /// Makes all nodes write a snapshot at the same index, and compares the hashes.
     pub fn compare_states(&mut self) {
         self.command(&["ak.nop"]);
         let wanted = self.wait_for("a master", ANSWER_WITHIN, |cluster| {
@@ -123,7 +123,7 @@ impl Nodes {
             let master = reports.iter().position(|report| report.is_master())?;
             let index = reports[master].number("head_index")?;
             if index < wanted {
-                // The master ignores the request while a snapshot is on its way.
+                // The master ignores the request while a snapshot is in progress.
                 let _ = cluster.call(master, &["bgsave"]);
                 return None;
             }
@@ -159,11 +159,11 @@ impl Nodes {
 
     fn snapshot_rows(&self, seat: usize) -> BTreeMap<Bytes, Bytes> {
         let files =
-            std::fs::read_dir(self.cluster.dir(seat).join("heads")).expect("it has snapshots");
+            std::fs::read_dir(self.cluster.dir(seat).join("heads")).expect("list the snapshots");
         let open = |file: std::io::Result<std::fs::DirEntry>| {
             HeadReader::open(File::open(file.ok()?.path()).ok()?).ok()
         };
-        let newest = files.filter_map(open).max_by_key(|head| head.footer().meta.index);
+        let newest = files.filter_map(open).max_by_key(|snapshot| snapshot.footer().meta.index);
         let newest = newest.expect("a snapshot opens");
         newest.rows().collect::<Result<_, _>>().expect("the snapshot is readable")
     }

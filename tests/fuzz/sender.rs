@@ -17,7 +17,7 @@ use crate::values::{Values, text, words};
 /// Generous, because three unoptimized nodes may share one busy processor.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(120);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
-/// A round has at least so many requests on each connection, however slow the machine is.
+/// The minimum number of requests on each connection in a round, however slow the machine is.
 const REQUESTS_MIN: usize = 3;
 const REQUESTS_REMEMBERED: usize = 4;
 /// An error that contains one of these reports a bug in the server.
@@ -39,7 +39,7 @@ pub struct Sender {
     values: Values,
     commands: Vec<&'static Spec>,
     addresses: Vec<String>,
-    /// The node that is taken to be the master.
+    /// The node that the sender believes to be the master.
     node: usize,
     client: Option<Client>,
     record: Arc<Mutex<Record>>,
@@ -88,7 +88,7 @@ impl Sender {
             0 => calls::populate(&mut self.values),
             1 | 2 => vec![self.straining_script()],
             3 | 7 => {
-                // The script makes them large.
+                // The script inflates the arguments, so the calls themselves stay small.
                 self.values.is_heavy = false;
                 let calls = (0..8).map(|_| self.data_call()).collect();
                 vec![scripts::inflate(&mut self.values, calls)]
@@ -96,7 +96,7 @@ impl Sender {
             4 => vec![self.scripted_call()],
             5 => self.transaction(),
             6 => vec![self.data_call()],
-            // A command with repeated arguments can exceed a limit that each of its arguments keeps.
+            // A command with repeated arguments can exceed a limit that no single argument exceeds.
             _ => {
                 let is_wanted = |spec: &&Spec| spec.is_write() && spec.syntax.contains("...");
                 let wanted: Vec<&Spec> = self.commands.iter().copied().filter(is_wanted).collect();
@@ -132,9 +132,11 @@ impl Sender {
         Ok(())
     }
 
-    /// Such a command may change the connection's mode, so the connection is closed after it.
+    /// Sends a session command. It may change the connection's mode, so the connection is closed
+    /// afterwards.
     fn send_session_command(&mut self) -> Result<(), String> {
-        let of_session = self.commands.iter().copied().filter(|spec| calls::is_of_session(spec));
+        let of_session =
+            self.commands.iter().copied().filter(|spec| calls::is_session_command(spec));
         let spec = self.values.pick(&of_session.collect::<Vec<_>>());
         let call = calls::call(&mut self.values, spec);
         self.send(&[call])?;
@@ -203,7 +205,7 @@ impl Sender {
         calls.iter().try_for_each(|call| client.send(call))?;
         let receive = |_| {
             client.set_timeout(ANSWER_WITHIN);
-            // Of a long pipeline's replies only the errors are kept, to bound the fuzzer's own memory.
+            // Only error replies are kept, to bound the fuzzer's own memory.
             let reply = client.receive()?;
             Ok(if matches!(reply, Reply::Error(_)) || internal_fault(&reply).is_some() {
                 reply

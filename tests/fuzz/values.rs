@@ -1,4 +1,4 @@
-//! Random argument values: mostly ones that meet existing data, sometimes extreme ones.
+//! Random argument values: mostly ones that match existing data, sometimes extreme ones.
 
 use arakoon::command::parse::PAIR_BYTES_LIMIT;
 use bytes::Bytes;
@@ -26,10 +26,10 @@ const EXTREME_IDS: &str = "0 0-0 0-1 - + $ > * 5-* 0-* (0-0 (5-1 184467440737095
 const EXTREME_PATTERNS: &str = "[ [^ [a- \\ *\\ [z-a]* *->* ->* *-> \
     *?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?b *x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*y";
 
-/// How far the inputs go.
+/// The range of inputs that a run uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inputs {
-    /// Only what earlier releases survive.
+    /// Only inputs that earlier releases survive.
     Moderate,
     /// Anything that the protocol can carry.
     Extreme,
@@ -39,7 +39,8 @@ pub enum Inputs {
 pub struct Values {
     pub rng: Rng,
     pub inputs: Inputs,
-    /// The current request may take megabytes and seconds. Few do, because they hold up all others.
+    /// Whether the current request may take megabytes and seconds. Few do, because they delay all
+    /// others.
     pub is_heavy: bool,
 }
 
@@ -108,15 +109,15 @@ impl Values {
         }
     }
 
-    /// Returns a string whose length lies near a limit. Such strings differ only at their end, which makes the
-    /// separators in a tree long.
+    /// Returns a string whose length is near a limit. Such strings differ only at their end, which
+    /// makes the separators in a tree long.
     pub fn long_string(&mut self) -> Bytes {
         let near = match self.is_heavy {
             true => self.pick(&[1 << 20, PAIR_BYTES_LIMIT / 2, PAIR_BYTES_LIMIT, PAIR_BYTES_LIMIT]),
             false => self.pick(&[256, 512, 1024, 2048, 4096, 65_536]),
         };
         let mut string = vec![b'x'; near + 2 - self.pick(&[0, 1, 2, 3, 12, 40, 100])];
-        *string.last_mut().expect("it is not empty") = self.rng.u8(b'a'..b'e');
+        *string.last_mut().expect("the data is not empty") = self.rng.u8(b'a'..b'e');
         string.into()
     }
 
@@ -174,15 +175,15 @@ impl Values {
         }
     }
 
-    /// Returns a lifetime in units of `unit_ms`, added to `base`. A few end during the run.
-    pub fn lifetime(&mut self, base: u64, unit_ms: u64) -> Bytes {
+    /// Returns a TTL in units of `unit_ms`, added to `base`. A few expire during the run.
+    pub fn ttl(&mut self, base: u64, unit_ms: u64) -> Bytes {
         match self.extreme(6) {
             true => self.extreme_integer(),
             false => text(base + self.pick(&[20, 1000, 600_000, 900_000u64]).div_ceil(unit_ms)),
         }
     }
 
-    /// Returns any value, for a place where another kind is expected.
+    /// Returns a value of a random kind, to replace an argument of another kind.
     pub fn any(&mut self) -> Bytes {
         match self.rng.usize(..4) {
             0 => self.integer(),

@@ -1,4 +1,4 @@
-//! Applying a batch of the log to a store in memory, replies included.
+//! Measures applying a log entry to an in-memory store, including building the replies.
 
 use criterion::{Criterion, Throughput};
 
@@ -6,10 +6,10 @@ use arakoon::store::{EngineChoice, MemoryEngine};
 
 use super::{BATCH_SETS, KEYS, apply_and_commit, filled_store, set_batch};
 
-/// Different batches, so that not always the same rows are in the processor's cache.
+/// The number of distinct batches, so that the rows do not all stay in the processor's cache.
 const BATCHES: usize = 4096;
 
-/// SETs of random keys that are there already.
+/// Applies SETs of random existing keys.
 pub fn run(criterion: &mut Criterion) {
     let store = filled_store(EngineChoice::Memory(MemoryEngine::new()));
     let mut group = criterion.benchmark_group("apply");

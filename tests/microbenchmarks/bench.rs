@@ -1,7 +1,7 @@
-//! Microbenchmarks: what one step of a command costs by itself, without threads and sockets.
+//! Microbenchmarks of the individual steps of a command, without threads or sockets.
 //!
-//! `cargo bench` runs them all, `cargo bench -- apply` those whose name contains a word. Figures of
-//! a whole cluster are `compat/bench`'s business.
+//! `cargo bench` runs all of them, and `cargo bench -- apply` those whose name contains that word.
+//! `compat/bench` measures a whole cluster.
 
 use bytes::{Bytes, BytesMut};
 use criterion::Criterion;
@@ -16,15 +16,15 @@ mod hash;
 mod log_append;
 mod range;
 
-/// The program's.
+/// The allocator that the server uses.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// As `arakoon bench` has them.
+/// The value size that `arakoon bench` uses.
 const VALUE_BYTES: usize = 100;
-/// Keys in the store.
+/// The number of keys in the store.
 const KEYS: u64 = 100_000;
-/// SETs in a batch: what 50 clients without a pipeline bring together, about.
+/// The number of SETs in a batch. About this many accumulate with 50 clients that do not pipeline.
 const BATCH_SETS: u32 = 20;
 
 fn main() {
@@ -41,7 +41,7 @@ fn key_name(number: u64) -> String {
     format!("key:{number:012}")
 }
 
-/// An entry of the log that sets these keys.
+/// Returns a log entry that sets these keys.
 fn set_batch(keys: impl Iterator<Item = u64>) -> Bytes {
     let mut items = BytesMut::new();
     let mut count = 0;
@@ -53,7 +53,7 @@ fn set_batch(keys: impl Iterator<Item = u64>) -> Bytes {
     seal(1_700_000_000_000, 1, count, &[items])
 }
 
-/// A store on this engine with all keys, in its write-behind layer.
+/// Returns a store on this engine with all keys in its memtable.
 fn filled_store(engine: EngineChoice) -> Store {
     let place = StorePlace {
         engine,

@@ -1,4 +1,4 @@
-//! From bytes to requests.
+//! Measures decoding requests.
 
 use bytes::BytesMut;
 use criterion::{BatchSize, Criterion, Throughput};
@@ -8,7 +8,7 @@ use super::{VALUE_BYTES, key_name};
 
 const PIPELINE: u64 = 16;
 
-/// A pipeline of SETs, and one of GETs, that arrive at once.
+/// Decodes a pipeline of SETs and a pipeline of GETs, each from one buffer.
 pub fn run(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("decoder");
     group.throughput(Throughput::Elements(PIPELINE));

@@ -1,5 +1,5 @@
-//! Hashing a row of the store: as it is done, and by SipHash, which keeps its promise also against clients who
-//! choose keys that meet. Applying a SET hashes its row about three times.
+//! Measures hashing a row with foldhash, which the store uses, and with SipHash, which resists
+//! deliberate collisions. Applying a SET hashes its row about three times.
 
 use std::hash::{BuildHasher, RandomState};
 use std::hint::black_box;

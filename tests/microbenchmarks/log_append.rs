@@ -1,5 +1,5 @@
-//! Appending a batch to the transaction log: into memory, which is what encoding and checksums
-//! cost, and to a file with a sync after each.
+//! Measures appending a batch to the transaction log. The in-memory case shows the cost of encoding
+//! and checksums, and the file case adds a sync after each append.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,15 +16,15 @@ use arakoon::transaction_log::{Identity, Options, TransactionLog};
 
 use super::{BATCH_SETS, set_batch};
 
-/// After so many appends what is below is dropped, as heads allow it in a node.
+/// The log is compacted after this many appends, as it is after a snapshot in a node.
 const COLLAPSE_EVERY: u64 = 4096;
 
-/// One batch at a time.
+/// Appends one batch at a time.
 pub fn run(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("log append");
     group.throughput(Throughput::Elements(u64::from(BATCH_SETS)));
     let memory = Arc::new(MemoryDisk::default());
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("create a directory");
     let real = Arc::new(RealDisk);
     let places: [(&str, Arc<dyn Disk>, PathBuf, bool); 2] = [
         ("memory", memory, PathBuf::from("log"), false),
@@ -37,7 +37,7 @@ pub fn run(criterion: &mut Criterion) {
         group.bench_function(format!("{BATCH_SETS} SETs, {name}"), |bencher| {
             bencher.iter(|| {
                 index += 1;
-                log.append(&save(index, &batch)).expect("the disk takes it");
+                log.append(&save(index, &batch)).expect("append to the log");
                 if syncs {
                     log.sync().expect("the disk syncs");
                 }
@@ -66,7 +66,7 @@ fn save(index: u64, batch: &Bytes) -> Save {
     Save { entries: vec![entry], chosen: Index(index - 1), ..Save::default() }
 }
 
-/// Files in memory, for which a sync is nothing.
+/// An in-memory disk on which a sync does nothing.
 #[derive(Default)]
 struct MemoryDisk {
     files: Mutex<BTreeMap<PathBuf, Arc<MemoryDiskFile>>>,

@@ -1,4 +1,4 @@
-//! Reading a range of keys with their values, as AK.RANGE does.
+//! Measures reading a range of keys with their values through AK.RANGE.
 
 use bytes::Bytes;
 use criterion::{Criterion, Throughput};
@@ -13,17 +13,17 @@ use super::{KEYS, filled_store, key_name};
 
 const RANGE_KEYS: u64 = 100;
 
-/// From the write-behind layer, and from sled.
+/// Reads from the memtable, and from sled.
 pub fn run(criterion: &mut Criterion) {
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
-    let layered = filled_store(EngineChoice::Memory(MemoryEngine::new()));
-    let drained = filled_store(EngineChoice::sled(directory.path().join("store")));
-    drained.freeze_for_drain();
-    while drained.drain_step(&|| u64::MAX).expect("sled takes it").worked() {}
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("create a directory");
+    let in_memtable = filled_store(EngineChoice::Memory(MemoryEngine::new()));
+    let in_sled = filled_store(EngineChoice::sled(directory.path().join("store")));
+    in_sled.freeze_for_drain();
+    while in_sled.drain_step(&|| u64::MAX).expect("flush to sled").worked() {}
 
     let mut group = criterion.benchmark_group("range");
     group.throughput(Throughput::Elements(RANGE_KEYS));
-    for (name, store) in [("layer", &layered), ("sled", &drained)] {
+    for (name, store) in [("layer", &in_memtable), ("sled", &in_sled)] {
         let mut random = fastrand::Rng::with_seed(1);
         group.bench_function(format!("{RANGE_KEYS} keys with values, {name}"), |bencher| {
             bencher.iter(|| read(store, random.u64(0..KEYS - RANGE_KEYS)));
@@ -36,12 +36,12 @@ fn read(store: &Store, first: u64) {
     let [from, to] = [first, first + RANGE_KEYS].map(key_name);
     let arguments = ["AK.RANGE", &format!("[{from}"), &format!("({to}"), "WITHVALUES"]
         .map(|argument| Bytes::copy_from_slice(argument.as_bytes()));
-    let spec = find(b"ak.range").expect("a command of ours");
+    let spec = find(b"ak.range").expect("the command exists");
     let Kind::Read(range) = spec.kind else { unreachable!("AK.RANGE reads") };
     let rows = store.read();
-    let view = View::open(&rows, 0, 0, 1).expect("a view of a whole state");
+    let view = View::open(&rows, 0, 0, 1).expect("open a view");
     let Ok(Reply::Array(found)) = run_read(range, &view, &arguments) else {
-        unreachable!("AK.RANGE answers an array")
+        unreachable!("AK.RANGE returns an array")
     };
     assert_eq!(found.len() as u64, 2 * RANGE_KEYS);
 }

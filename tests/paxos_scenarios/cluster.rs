@@ -1,5 +1,6 @@
-//! A cluster of replicas under full control: one bag of messages, one clock, disks that can be
-//! held, and nothing that happens by itself.
+//! A cluster of Paxos replicas under full control of a script. It has one queue of messages in
+//! flight, one clock, and disks whose syncs can be delayed. Nothing happens unless the script asks
+//! for it.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -11,7 +12,7 @@ use arakoon::paxos::{
 
 use crate::text;
 
-/// What a node's disk holds.
+/// The durable contents of a node's disk.
 #[derive(Clone, Default)]
 pub struct Disk {
     state: DurableState,
@@ -66,9 +67,9 @@ pub struct Node {
     pub replica: Option<Replica>,
     pub life: Incarnation,
     pub disk: Disk,
-    /// Handed out by the replica, not on disk yet.
+    /// Saves that the replica requested and that are not durable yet.
     unsynced: Vec<Save>,
-    /// Reads of the transaction log to be answered.
+    /// Pending reads of the transaction log.
     reads: Vec<ReadRequest>,
     pub disk_held: bool,
 }
@@ -82,24 +83,25 @@ pub struct Envelope {
 
 pub struct Cluster {
     pub nodes: Vec<Node>,
-    pub bag: Vec<Envelope>,
+    pub in_flight: Vec<Envelope>,
     pub now_us: u64,
     settings: Settings,
-    /// Nodes whose messages are lost, both ways.
+    /// Nodes whose messages are dropped in both directions.
     pub isolated: BTreeSet<NodeId>,
-    /// Links whose messages wait in the bag.
+    /// Links whose messages stay in flight until the script delivers them.
     pub slow: BTreeSet<(NodeId, NodeId)>,
-    /// Links that lose every message of a kind, as a path does that drops large packets.
+    /// Links that drop every message of one kind, like a network path that drops large packets.
     pub losing: BTreeSet<(NodeId, NodeId, String)>,
-    /// Nodes whose process does not run.
+    /// Nodes that get no ticks.
     pub stalled: BTreeSet<NodeId>,
-    /// Show heartbeats, too.
+    /// Whether the trace includes heartbeats.
     pub show_heartbeats: bool,
     pub trace: String,
 }
 
 impl Cluster {
-    /// `founded`: every seat knows the others' first lives and votes.
+    /// Starts all nodes. If `founded` is set, every member already votes and knows the first
+    /// incarnations of the others.
     pub fn new(settings: Settings, founded: bool) -> Cluster {
         let seats = settings.seats;
         let mut disk = Disk::default();
@@ -117,7 +119,7 @@ impl Cluster {
         };
         let mut cluster = Cluster {
             nodes: (0..seats).map(|_| node()).collect(),
-            bag: Vec::new(),
+            in_flight: Vec::new(),
             now_us: 1_000_000,
             settings,
             isolated: BTreeSet::new(),
@@ -134,7 +136,7 @@ impl Cluster {
     }
 
     pub fn note(&mut self, line: impl AsRef<str>) {
-        writeln!(self.trace, "{}", line.as_ref()).expect("a string takes any text");
+        writeln!(self.trace, "{}", line.as_ref()).expect("writing to a string cannot fail");
     }
 
     fn node(&mut self, node: NodeId) -> &mut Node {
@@ -154,7 +156,7 @@ impl Cluster {
         self.flush(node);
     }
 
-    /// The process is gone, and with it what was not synced.
+    /// Ends the process, and discards its unsynced saves.
     pub fn crash(&mut self, node: NodeId) {
         let state = self.node(node);
         state.replica = None;
@@ -162,7 +164,7 @@ impl Cluster {
         state.reads.clear();
     }
 
-    /// The disk is gone, too; the node starts as another life.
+    /// Ends the process and erases the disk. The node next starts as the given incarnation.
     pub fn wipe(&mut self, node: NodeId, life: Incarnation) {
         self.crash(node);
         let state = self.node(node);
@@ -170,8 +172,8 @@ impl Cluster {
         state.life = life;
     }
 
-    /// What `arakoon recover` makes of a node that is down: another life that has all entries as a head,
-    /// and no cluster.
+    /// Does what `arakoon recover` does to a stopped node. The node gets a new incarnation, a
+    /// snapshot of all its entries, and no membership.
     pub fn recover(&mut self, node: NodeId) {
         let state = self.node(node);
         let last = state.disk.entries.last().map_or(state.disk.base, Entry::position);
@@ -179,7 +181,7 @@ impl Cluster {
         state.disk = Disk { base: last, chosen: last.index, ..Disk::default() };
     }
 
-    /// Takes what the replica wants done, until it wants nothing more.
+    /// Carries out the replica's `Ready` values until it has no more work.
     pub fn flush(&mut self, node: NodeId) {
         loop {
             let life = self.node(node).life;
@@ -193,9 +195,9 @@ impl Cluster {
             }
             self.node(node).unsynced.extend(saves);
             for (to, message) in messages {
-                assert_ne!(to, node, "{node} talks to itself: {message:?}");
+                assert_ne!(to, node, "{node} sent a message to itself: {message:?}");
                 if !self.losing.contains(&(node, to, message.name().to_owned())) {
-                    self.bag.push(Envelope { from: node, life, to, message });
+                    self.in_flight.push(Envelope { from: node, life, to, message });
                 }
             }
             self.node(node).reads.extend(reads);
@@ -206,7 +208,7 @@ impl Cluster {
         }
     }
 
-    /// Everything handed out reaches the disk.
+    /// Makes all pending saves durable.
     pub fn sync(&mut self, node: NodeId) {
         let now_us = self.now_us;
         let state = self.node(node);
@@ -238,17 +240,17 @@ impl Cluster {
         self.flush(node);
     }
 
-    /// Whether an envelope would be lost now.
+    /// Returns whether a message would be dropped now.
     fn lost(&self, envelope: &Envelope) -> bool {
         self.isolated.contains(&envelope.from) || self.isolated.contains(&envelope.to)
     }
 
-    /// Takes the envelope at `place` out of the bag and gives it to its receiver.
-    pub fn deliver(&mut self, place: usize, copy: bool) {
-        let Envelope { from, life, to, message } = self.bag.remove(place);
+    /// Delivers the message at `position` in the queue. With `copy`, a duplicate stays in flight.
+    pub fn deliver(&mut self, position: usize, copy: bool) {
+        let Envelope { from, life, to, message } = self.in_flight.remove(position);
         if copy {
             let message = message.clone();
-            self.bag.insert(place, Envelope { from, life, to, message });
+            self.in_flight.insert(position, Envelope { from, life, to, message });
         }
         let heartbeat =
             matches!(message, Message::Heartbeat { .. } | Message::HeartbeatReply { .. });
@@ -267,21 +269,22 @@ impl Cluster {
         self.flush(to);
     }
 
-    /// Delivers all there is, and what follows from it, but for slow links. No time passes.
+    /// Delivers all messages and the messages that they cause, except on slow links. No time
+    /// passes.
     pub fn settle(&mut self) {
         loop {
-            self.bag = {
-                let bag = std::mem::take(&mut self.bag);
-                bag.into_iter().filter(|envelope| !self.lost(envelope)).collect()
+            self.in_flight = {
+                let in_flight = std::mem::take(&mut self.in_flight);
+                in_flight.into_iter().filter(|envelope| !self.lost(envelope)).collect()
             };
             let slow = &self.slow;
-            let next = self.bag.iter().position(|e| !slow.contains(&(e.from, e.to)));
-            let Some(place) = next else { return };
-            self.deliver(place, false);
+            let next = self.in_flight.iter().position(|e| !slow.contains(&(e.from, e.to)));
+            let Some(position) = next else { return };
+            self.deliver(position, false);
         }
     }
 
-    /// Time passes for all, by the millisecond.
+    /// Advances time for all nodes, in steps of one millisecond.
     pub fn run(&mut self, span_us: u64) {
         let end_us = self.now_us + span_us;
         while self.now_us < end_us {
@@ -304,12 +307,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// A head of `from`'s chosen state reaches `node`.
+    /// Installs a snapshot of the chosen state of `from` on `node`. Returns whether `node` accepted
+    /// it.
     pub fn install_head(&mut self, node: NodeId, from: NodeId) -> Result<bool, String> {
         let now_us = self.now_us;
-        let giver = self.replica(from)?;
-        let position = giver.position_at(giver.chosen()).ok_or("nothing is chosen")?;
-        let members = giver.state().members.clone();
+        let source = self.replica(from)?;
+        let position = source.position_at(source.chosen()).ok_or("nothing is chosen")?;
+        let members = source.state().members.clone();
         let taken = self.replica(node)?.head_installed(now_us, position, &members);
         self.flush(node);
         Ok(taken)

@@ -1,6 +1,6 @@
-//! The protocol's scenarios as scripts: `golden/*.script`, each named after what it shows.
-//! `cluster.rs` says what the commands do. With `UPDATE_GOLDENFILES=1` in the
-//! environment the traces are written anew, to be reviewed as a diff.
+//! Runs the Paxos scenarios in `golden/`. Each script is named after the behaviour that it shows,
+//! and `runner.rs` describes the commands. `UPDATE_GOLDENFILES=1` rewrites the traces; review the
+//! diff.
 
 mod cluster;
 mod runner;

@@ -1,23 +1,31 @@
-//! The scripts' commands.
+//! The commands of the scenario scripts.
 //!
-//! - `cluster nodes=3 [lease=500ms] [zones="a,a,b"] [leader=n1] [chunk=BYTES] [cache=BYTES] [window=MESSAGES]
-//!   [empty]`: starts anew; founded, unless `empty`; with `leader` that node has been elected.
-//! - `run 500ms`: time passes for all; messages arrive at once. `settle`: messages arrive, no time.
-//! - `tick n1 10ms`: time passes, but only that node looks at its clock.
-//! - `elect n3`: time passes for that node only until it canvasses; what it sends stays in the bag.
-//! - `deliver n1 n2 [Kind]`, `drop n1 n2 [Kind]`, `repeat n1 n2 [Kind]`: what is in the bag from one
-//!   to the other arrives, is lost, or arrives and stays. `bag`: what is there.
-//! - `slow n1 n2`: messages of that link wait in the bag, until `fast n1 n2`.
-//!   `cut-off n2`: all links of a node are slow. `mend`: no link is slow or loses anything.
-//! - `losing n1 n2 Accept`: that link loses every message of that kind, until `mend`.
-//! - `catching-up n3`: it has much to apply, and so does not stand for election.
-//! - `stall n1`, `wake n1`: that process does not look at its clock meanwhile.
-//! - `isolate n3 ...`, `heal`: the network loses all messages of a node.
-//! - `hold-disk n2`, `sync n2`, `free-disk n2`: saves wait, reach the disk once, or at once again.
-//! - `crash n2` (what was not synced is lost), `restart n2`, `wipe n2 [life]`.
-//! - `recover n2`: what `arakoon recover` makes of a node that is down.
-//! - `propose n1 a b`, `step-down n1`, `hand-over n1`, `collapse n1 5`, `head n2 from=n1`.
-//! - `state`, `log n2`, `heartbeats on`.
+//! - `cluster nodes=3 [lease=500ms] [zones="a,a,b"] [leader=n1] [chunk=BYTES] [cache=BYTES]
+//!   [window=MESSAGES] [empty]`: starts a new cluster. It is already bootstrapped unless `empty` is
+//!   given, and `leader` is already elected.
+//! - `run 500ms`: advances time for all nodes, and delivers messages immediately.
+//! - `settle`: delivers messages without advancing time.
+//! - `tick n1 10ms`: advances time, but ticks only that node.
+//! - `elect n3`: ticks only that node until it starts a pre-vote. Its messages stay in flight.
+//! - `deliver n1 n2 [Kind]`, `drop n1 n2 [Kind]`, `repeat n1 n2 [Kind]`: delivers, drops or
+//!   duplicates the messages in flight on that link. `in-flight` lists all messages.
+//! - `slow n1 n2`: keeps the messages of that link in flight, until `fast n1 n2`.
+//! - `cut-off n2`: makes all links of a node slow.
+//! - `losing n1 n2 Accept`: drops every message of that kind on that link.
+//! - `mend`: undoes `slow`, `cut-off` and `losing`.
+//! - `catching-up n3`: marks a node as far behind in applying, so that it does not campaign.
+//! - `stall n1`, `wake n1`: stops and resumes the ticks of a node.
+//! - `isolate n3 ...`, `heal`: starts and stops dropping all messages of these nodes.
+//! - `hold-disk n2`, `sync n2`, `free-disk n2`: delays saves, makes the delayed saves durable once,
+//!   or stops delaying them.
+//! - `crash n2`, `restart n2`, `wipe n2 [INCARNATION]`: a crash loses unsynced saves, and a wipe
+//!   the whole disk.
+//! - `recover n2`: does what `arakoon recover` does to a stopped node.
+//! - `propose n1 a b`, `step-down n1`, `hand-over n1`: calls that method of the replica.
+//! - `compact n1 5`: drops the log up to that index.
+//! - `snapshot n2 from=n1`: installs a snapshot of n1 on n2.
+//! - `state`, `log n2`, `heartbeats on`: prints all nodes' state, a node's log, or heartbeats from
+//!   now on.
 
 use std::error::Error;
 
@@ -84,7 +92,7 @@ fn start(command: &Command) -> Result<Cluster, Failure> {
 fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
     let mut arguments = command.consume_args();
     match command.name.as_str() {
-        "run" => cluster.run(span_us(arguments.next_pos().ok_or("how long?")?)?),
+        "run" => cluster.run(span_us(arguments.next_pos().ok_or("missing duration")?)?),
         "settle" => cluster.settle(),
         "tick" => {
             let node = next_node(&mut arguments)?;
@@ -93,9 +101,9 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
         }
         "elect" => elect(cluster, next_node(&mut arguments)?)?,
         "deliver" | "drop" | "repeat" => pick(cluster, &command.name, &mut arguments)?,
-        "bag" => {
+        "in-flight" => {
             let lines: Vec<String> = cluster
-                .bag
+                .in_flight
                 .iter()
                 .map(|e| format!("{} -> {} {}", e.from, e.to, text::message(&e.message)))
                 .collect();
@@ -118,7 +126,7 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
         }
         "losing" => {
             let link = (next_node(&mut arguments)?, next_node(&mut arguments)?);
-            let kind = arguments.next_pos().ok_or("which messages?")?;
+            let kind = arguments.next_pos().ok_or("missing message kind")?;
             cluster.losing.insert((link.0, link.1, kind.to_owned()));
         }
         "catching-up" => cluster.replica(next_node(&mut arguments)?)?.set_catching_up(true),
@@ -169,24 +177,24 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
         }
         "step-down" => {
             let node = next_node(&mut arguments)?;
-            cluster.replica(node)?.step_down("it was told to");
+            cluster.replica(node)?.step_down("requested by the test");
             cluster.flush(node);
         }
         "hand-over" => {
             let node = next_node(&mut arguments)?;
-            cluster.replica(node)?.hand_over("it was told to");
+            cluster.replica(node)?.hand_over("requested by the test");
             cluster.flush(node);
         }
-        "collapse" => {
+        "compact" => {
             let node = next_node(&mut arguments)?;
-            let index = arguments.next_pos().ok_or("to which index?")?.parse()?;
+            let index = arguments.next_pos().ok_or("missing index")?.parse()?;
             cluster.collapse(node, Index(index))?;
         }
-        "head" => {
-            let from = text::node(arguments.take_key("from").ok_or("from=?")?)?;
+        "snapshot" => {
+            let from = text::node(arguments.take_key("from").ok_or("missing from=NODE")?)?;
             let node = next_node(&mut arguments)?;
             let taken = cluster.install_head(node, from)?;
-            cluster.note(format!("{node}: head taken={taken}"));
+            cluster.note(format!("{node}: snapshot installed={taken}"));
         }
         "state" => {
             for seat in 0..cluster.nodes.len() as u8 {
@@ -210,21 +218,23 @@ fn set_disk(cluster: &mut Cluster, node: NodeId, held: bool) {
     cluster.nodes[usize::from(node.0)].disk_held = held;
 }
 
-/// Ten leases at most: by then nothing that was granted still runs.
+/// Ticks a node until it starts a pre-vote. Gives up after ten leases, when every granted lease has
+/// expired.
 fn elect(cluster: &mut Cluster, node: NodeId) -> Result<(), Failure> {
     for _ in 0..cluster.lease_us() / 100 {
         cluster.now_us += 1_000;
         cluster.tick(node);
         let canvasses =
             |e: &crate::cluster::Envelope| e.from == node && e.message.name() == "Canvass";
-        if cluster.bag.iter().any(canvasses) {
+        if cluster.in_flight.iter().any(canvasses) {
             return Ok(());
         }
     }
-    Err(format!("{node} does not canvass").into())
+    Err(format!("{node} does not start a pre-vote").into())
 }
 
-/// Delivers, drops or repeats what is in the bag now, not what follows from it.
+/// Delivers, drops or duplicates the matching messages that are in flight now, but not the messages
+/// that they cause.
 fn pick(
     cluster: &mut Cluster,
     what: &str,
@@ -235,26 +245,26 @@ fn pick(
     let fits = |e: &crate::cluster::Envelope| {
         (e.from, e.to) == link && kind.is_none_or(|kind| e.message.name() == kind)
     };
-    let mut left = cluster.bag.iter().filter(|e| fits(e)).count();
+    let mut left = cluster.in_flight.iter().filter(|e| fits(e)).count();
     if left == 0 {
-        cluster.note(format!("nothing like that from {} to {}", link.0, link.1));
+        cluster.note(format!("no matching message from {} to {}", link.0, link.1));
         return Ok(());
     }
-    let mut place = 0;
+    let mut position = 0;
     while left > 0 {
-        if !fits(&cluster.bag[place]) {
-            place += 1;
+        if !fits(&cluster.in_flight[position]) {
+            position += 1;
             continue;
         }
         left -= 1;
         match what {
-            "deliver" => cluster.deliver(place, false),
+            "deliver" => cluster.deliver(position, false),
             "repeat" => {
-                cluster.deliver(place, true);
-                place += 1;
+                cluster.deliver(position, true);
+                position += 1;
             }
             _ => {
-                let lost = cluster.bag.remove(place);
+                let lost = cluster.in_flight.remove(position);
                 let (from, to) = link;
                 cluster.note(format!("lost: {from} -> {to} {}", text::message(&lost.message)));
             }
@@ -264,12 +274,12 @@ fn pick(
 }
 
 fn next_node(arguments: &mut goldenscript::ArgumentConsumer<'_>) -> Result<NodeId, Failure> {
-    Ok(text::node(arguments.next_pos().ok_or("which node?")?)?)
+    Ok(text::node(arguments.next_pos().ok_or("missing node")?)?)
 }
 
 fn span_us(text: &str) -> Result<u64, Failure> {
     match text.strip_suffix("ms") {
         Some(digits) => Ok(digits.parse::<u64>()? * 1_000),
-        None => Err(format!("not a span: {text}").into()),
+        None => Err(format!("not a duration: {text}").into()),
     }
 }

@@ -1,4 +1,4 @@
-//! How messages, events and logs look in a trace.
+//! Formats messages, events and logs for the traces.
 
 use arakoon::paxos::{Ballot, Entry, Event, Incarnation, Index, Message, NodeId, Position, Value};
 
@@ -13,11 +13,12 @@ pub fn value(value: &Value) -> String {
     match value {
         Value::Establish { .. } => "establish".into(),
         Value::Batch(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        Value::Admit { node, incarnation } => format!("admit({node} life {incarnation})"),
+        Value::Admit { node, incarnation } => format!("admit({node} incarnation {incarnation})"),
     }
 }
 
-/// As `3:a@1.n1`: index, value, ballot it was first proposed under.
+/// Formats each entry as `3:a@1.n1`: its index, its value, and the ballot under which it was first
+/// proposed.
 pub fn entries<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> String {
     let texts: Vec<String> = entries
         .into_iter()
@@ -51,7 +52,7 @@ pub fn message(message: &Message) -> String {
             let base = base.filter(|base| members.is_empty() && base.index > Index(0));
             let begins =
                 base.map_or(String::new(), |base| format!(", begins after {}", base.index));
-            format!("{name} to life {to}: {}{begins}", lives(members))
+            format!("{name} to incarnation {to}: {}{begins}", lives(members))
         }
         Message::Found { members } => format!("{name} {}", lives(members)),
         Message::Canvass { .. } => name.into(),
@@ -98,8 +99,8 @@ pub fn event(event: &Event) -> String {
             format!("elected with {}, establishes at {establish}", ballot(*b))
         }
         Event::Deposed { ballot: b, reason } => format!("deposed from {}: {reason}", ballot(*b)),
-        Event::HeadNeeded { from } => format!("needs a head from {from}"),
-        Event::Outlived { above } => format!("outlived by life {above}"),
+        Event::HeadNeeded { from } => format!("needs a snapshot from {from}"),
+        Event::Outlived { above } => format!("superseded by incarnation {above}"),
         Event::Joined { voting: true } => "joined, votes".into(),
         Event::Joined { voting: false } => "joined without a vote".into(),
         Event::Admitted => "admitted, votes".into(),

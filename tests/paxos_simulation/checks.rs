@@ -1,5 +1,5 @@
-//! What must hold at any time: each entry is chosen once, one node serves, and it has all that was
-//! acknowledged.
+//! The safety invariants: one value is chosen at each index, at most one node serves at a time, and
+//! that node has every acknowledged entry.
 
 use arakoon::paxos::{Ballot, Index};
 
@@ -7,11 +7,11 @@ use crate::node::Node;
 
 #[derive(Default)]
 pub struct Checks {
-    /// By index, the ballot of what is chosen there; `None`: nobody has shown it yet.
+    /// The ballot of the chosen entry at each index, or `None` if no node has reported it yet.
     chosen: Vec<Option<Ballot>>,
-    /// Some master had applied everything up to here.
+    /// The highest index that a serving master has reported as chosen.
     pub acknowledged: Index,
-    /// The first check that failed, and how.
+    /// The name of the first check that failed, and a description of the violation.
     pub failure: Option<(&'static str, String)>,
 }
 
@@ -22,7 +22,7 @@ impl Checks {
         }
     }
 
-    /// Something happened to this node.
+    /// Checks the invariants after an event on this node.
     pub fn after(&mut self, nodes: &mut [Node], node: usize, now_us: u64) {
         self.chosen_once(&mut nodes[node], node);
         if !nodes[node].serves(now_us) {
@@ -37,7 +37,7 @@ impl Checks {
         let chosen = replica.chosen();
         if chosen < self.acknowledged {
             let acknowledged = self.acknowledged;
-            self.fail("old reads", || {
+            self.fail("stale reads", || {
                 format!("n{} serves {chosen}, {acknowledged} was acknowledged", node + 1)
             });
         }

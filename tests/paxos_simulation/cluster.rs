@@ -1,7 +1,7 @@
-//! A cluster of replicas, and for each the little that its driver does.
+//! A simulated cluster: Paxos replicas, each with a minimal driver.
 
 use arakoon::paxos::{
-    Event as Told, Incarnation, Message, NodeId, Ready, Replica, Settings, Value,
+    Event as PaxosEvent, Incarnation, Message, NodeId, Ready, Replica, Settings, Value,
 };
 use bytes::Bytes;
 use fastrand::Rng;
@@ -13,9 +13,9 @@ use crate::node::{Clocks, Node};
 use crate::plan::Plan;
 use crate::steps::Progress;
 
-/// Events of one life, and more than any needs that comes to an end.
+/// The maximum number of events in one run. Only a message loop exceeds it.
 const EVENTS_MAX: u64 = 200_000;
-/// What a value may be; the protocol looks at its size alone.
+/// The bytes of proposed values. The protocol looks only at their length.
 static VALUE: [u8; 60] = [0; 60];
 
 pub struct Cluster {
@@ -26,13 +26,13 @@ pub struct Cluster {
     pub links: Links,
     pub nodes: Vec<Node>,
     pub checks: Checks,
-    /// The numbers of all lives there ever were.
+    /// All incarnation numbers that this run has used.
     pub lives: std::collections::BTreeSet<u64>,
     events: u64,
-    pub course: Progress,
-    /// Nothing goes wrong any more.
+    pub sequence: Progress,
+    /// Whether fault injection has ended.
     healed: bool,
-    /// What happened, if anybody wants to know.
+    /// The trace of all events, if tracing is enabled.
     pub trace: Option<Vec<String>>,
 }
 
@@ -64,7 +64,7 @@ impl Cluster {
             checks: Checks::default(),
             lives: [1].into(),
             events: 0,
-            course: Progress::default(),
+            sequence: Progress::default(),
             healed: false,
             trace: traced.then(Vec::new),
             plan,
@@ -77,7 +77,7 @@ impl Cluster {
         }
     }
 
-    /// Faults, then the way back to service.
+    /// Injects faults, then heals the cluster and checks that it acknowledges new entries.
     pub fn run(&mut self) {
         self.run_until(self.plan.faults_us, |_| false);
         if self.checks.failure.is_some() {
@@ -86,9 +86,10 @@ impl Cluster {
         self.heal();
         let held_us =
             self.nodes.iter().map(|node| node.stalled_until_us.max(node.disk_held_until_us));
-        let well_us = held_us.fold(self.now_us, u64::max) + self.plan.late_us_max;
-        // Two leases and a little until the first leader, ten until one is given up that cannot lead.
-        let served_by_us = well_us + 30 * self.plan.lease_us;
+        let healthy_at_us = held_us.fold(self.now_us, u64::max) + self.plan.late_us_max;
+        // The first election takes a little over two leases, and a leader that makes no progress
+        // steps down after ten.
+        let served_by_us = healthy_at_us + 30 * self.plan.lease_us;
         let logged = self.nodes.iter().filter_map(|node| Some(node.replica.as_ref()?.last().index));
         let logged = logged.max().unwrap_or_default();
         self.run_until(served_by_us, |cluster| cluster.checks.acknowledged > logged);
@@ -103,38 +104,38 @@ impl Cluster {
             self.now_us = self.now_us.max(at_us);
             self.events += 1;
             if self.events > EVENTS_MAX {
-                let message = "nodes answer each other without a pause";
-                self.checks.fail("chatter", || message.to_owned());
+                let message = "nodes exchange messages in an endless loop";
+                self.checks.fail("message loop", || message.to_owned());
             }
-            self.happen(event);
-            self.follow_course();
+            self.handle_event(event);
+            self.advance_sequence();
         }
     }
 
     fn heal(&mut self) {
         self.note(|| "healed".to_owned());
         self.healed = true;
-        (self.plan.lost, self.plan.late, self.plan.late_questions) = (0.0, 0.0, 0.0);
+        (self.plan.lost, self.plan.late, self.plan.late_prepares) = (0.0, 0.0, 0.0);
         (self.plan.stalled_candidates, self.plan.sync_us_max) = (0.0, 0);
         self.plan.propose_every_us = self.plan.lease_us / 10;
         self.queue.add(self.now_us, Event::Propose);
         self.links.heal();
         let leader = self.nodes.iter().position(|node| node.serves(self.now_us));
-        if let Some(leader) = leader.filter(|_| self.plan.ends_with_deaf_leader) {
+        if let Some(leader) = leader.filter(|_| self.plan.ends_with_stuck_leader) {
             let others = (0..self.plan.seats).filter(|node| *node != leader);
             if others.clone().filter(|node| self.nodes[*node].disk.state.voting).count()
                 > self.plan.seats / 2
             {
                 self.note(|| format!("only heartbeats pass between n{} and others", leader + 1));
                 for other in others {
-                    self.links.cut(leader, other, 0, Cut::Loses, u64::MAX);
-                    self.links.cut(other, leader, 0, Cut::Loses, u64::MAX);
+                    self.links.cut(leader, other, 0, Cut::Drops, u64::MAX);
+                    self.links.cut(other, leader, 0, Cut::Drops, u64::MAX);
                 }
             }
         }
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         if let Some((node, process)) = event.target() {
             let target = &self.nodes[node];
             if process.is_some_and(|process| process != target.process) {
@@ -159,7 +160,7 @@ impl Cluster {
             }
             Event::Synced { node, .. } => self.sync(node),
             Event::Start { node, .. } => self.start(node),
-            Event::End { node, .. } => self.crash(node, 1_000),
+            Event::Crash { node, .. } => self.crash(node, 1_000),
             Event::Head { node, .. } => self.fetch_head(node),
             Event::Propose => {
                 self.propose();
@@ -169,7 +170,7 @@ impl Cluster {
             Event::Fault | Event::Step if self.healed => {}
             Event::Step => self.take_step(),
             Event::Fault => {
-                self.strike();
+                self.inject_fault();
                 let after_us = self.rng.u64(..2 * self.plan.fault_every_us);
                 self.queue.add(self.now_us + after_us, Event::Fault);
             }
@@ -189,12 +190,12 @@ impl Cluster {
         seat.checked = recovered.base.index;
         seat.replica = Some(Replica::new(settings, recovered, seed, now_us));
         let (life, process) = (seat.life, seat.process);
-        self.note(|| format!("n{} starts as life {life}", node + 1));
+        self.note(|| format!("n{} starts as incarnation {life}", node + 1));
         self.queue.add(self.now_us, Event::Tick { node, process });
         self.flush(node);
     }
 
-    /// The replica of a node whose process runs and does not stand still.
+    /// Returns a node's replica if its process is running and not stalled.
     pub fn running(&mut self, node: usize) -> Option<&mut Replica> {
         let now_us = self.now_us;
         let node = &mut self.nodes[node];
@@ -217,11 +218,11 @@ impl Cluster {
         let size = self.rng.usize(..VALUE.len());
         self.with_leaders(|node, replica| {
             let proposed = replica.propose(Value::Batch(Bytes::from_static(&VALUE[..size])));
-            assert!(proposed.is_ok(), "n{} leads and proposes nothing", node + 1);
+            assert!(proposed.is_ok(), "n{} is the leader but refused a proposal", node + 1);
         });
     }
 
-    /// Carries out what a replica wants, until it wants nothing more, as `node/driver.rs` does.
+    /// Carries out a replica's `Ready` values until it has no more work, as the real driver does.
     pub fn flush(&mut self, node: usize) {
         self.install_head(node);
         loop {
@@ -231,7 +232,7 @@ impl Cluster {
                 break;
             }
             for event in events {
-                self.hear(node, event);
+                self.handle_paxos_event(node, event);
             }
             let at_once = self.plan.sync_us_max == 0
                 && self.nodes[node].disk_held_until_us <= self.now_us
@@ -289,20 +290,20 @@ impl Cluster {
 
     fn send(&mut self, from: usize, to: usize, message: Message) {
         let life = self.nodes[from].life;
-        let asks = matches!(message, Message::Prepare { .. });
-        if asks && self.rng.f64() < self.plan.stalled_candidates {
+        let is_prepare = matches!(message, Message::Prepare { .. });
+        if is_prepare && self.rng.f64() < self.plan.stalled_candidates {
             let until_us = self.now_us + self.rng.u64(..10 * self.plan.lease_us);
-            self.note(|| format!("n{} stands still with its question", from + 1));
+            self.note(|| format!("n{} stalls while sending Prepare", from + 1));
             self.stall(from, until_us);
         }
-        // Its other questions may not have left yet.
+        // A stalled candidate may not have sent its other Prepare messages yet.
         let is_stalled = self.nodes[from].stalled_until_us > self.now_us;
         if self.rng.f64() < self.plan.lost || (is_stalled && self.rng.bool()) {
             return;
         }
         let (link, delay_us) = ((from, to, channel(&message)), self.rng.u64(50..1_000));
         let Some(mut at_us) = self.links.arrives_us(link, self.now_us, delay_us) else { return };
-        let late = if asks { self.plan.late_questions } else { self.plan.late };
+        let late = if is_prepare { self.plan.late_prepares } else { self.plan.late };
         if self.rng.f64() < late {
             at_us += self.rng.u64(..self.plan.late_us_max);
         }
@@ -313,35 +314,35 @@ impl Cluster {
         self.queue.add(at_us, Event::Deliver { from, life, to, message });
     }
 
-    fn hear(&mut self, node: usize, event: Told) {
+    fn handle_paxos_event(&mut self, node: usize, event: PaxosEvent) {
         self.note(|| format!("n{}: {event:?}", node + 1));
         let seat = &mut self.nodes[node];
         let process = seat.process;
         match event {
-            Told::Elected { establish, .. } => {
+            PaxosEvent::Elected { establish, .. } => {
                 seat.establish = Some(establish);
                 seat.head_source = None;
             }
-            Told::Deposed { .. } => seat.establish = None,
-            Told::HeadNeeded { from } => {
+            PaxosEvent::Deposed { .. } => seat.establish = None,
+            PaxosEvent::HeadNeeded { from } => {
                 if seat.head_source.replace(from).is_none() {
                     let at_us = self.now_us + self.rng.u64(..self.plan.head_us_max);
                     self.queue.add(at_us, Event::Head { node, process });
                 }
             }
-            Told::Outlived { above } => {
+            PaxosEvent::Outlived { above } => {
                 seat.above = Some(above);
                 seat.end(0);
                 self.new_life(node);
                 let process = self.nodes[node].process;
                 self.queue.add(self.now_us + 1_000, Event::Start { node, process });
             }
-            Told::Joined { .. } | Told::Admitted => {}
+            PaxosEvent::Joined { .. } | PaxosEvent::Admitted => {}
         }
     }
 
-    /// The newest head of the node that it was told of, or of who leads by now: a source may have
-    /// written another one since it was asked.
+    /// Fetches the newest snapshot from the announced source or from the current leader. The source
+    /// may have written a newer snapshot since the request.
     fn fetch_head(&mut self, node: usize) {
         let seat = &self.nodes[node];
         let (Some(source), Some(replica)) = (seat.head_source, &seat.replica) else { return };
@@ -356,7 +357,9 @@ impl Cluster {
             let at_us = self.now_us + self.plan.lease_us / 4;
             return self.queue.add(at_us, Event::Head { node, process });
         };
-        self.note(|| format!("n{} has n{}'s head of {:?}", node + 1, from + 1, head.position));
+        self.note(|| {
+            format!("n{} fetched the snapshot of n{} at {:?}", node + 1, from + 1, head.position)
+        });
         let seat = &mut self.nodes[node];
         seat.head_source = None;
         seat.disk.keep_head(head.clone());
@@ -364,7 +367,7 @@ impl Cluster {
         self.flush(node);
     }
 
-    /// The log takes a head as soon as the protocol lets it.
+    /// Installs a fetched snapshot as soon as the protocol accepts it.
     fn install_head(&mut self, node: usize) {
         let now_us = self.nodes[node].clocks.now_us(self.now_us);
         let seat = &mut self.nodes[node];

@@ -1,8 +1,8 @@
-//! A node's disk: records in order, of which a crash keeps a beginning, and heads.
+//! A node's simulated disk: its durable state, its log and its snapshots.
 
 use arakoon::paxos::{DurableState, Entry, Incarnation, Index, Position, Recovered, Save, Value};
 
-/// What a head says that the protocol must know.
+/// The metadata of a snapshot that the protocol needs.
 #[derive(Clone, Debug)]
 pub struct Head {
     pub position: Position,
@@ -15,12 +15,12 @@ pub struct Disk {
     pub base: Position,
     entries: Vec<Entry>,
     chosen: Index,
-    /// The newest two, older first.
+    /// The two newest snapshots, older first.
     heads: Vec<Head>,
 }
 
 impl Disk {
-    /// Of a node of a cluster that was founded by these lives.
+    /// Returns the disk of a node whose cluster was bootstrapped by these incarnations.
     pub fn founded(members: Vec<Incarnation>) -> Disk {
         let state = DurableState { members, voting: true, ..DurableState::default() };
         Disk { state, ..Disk::default() }
@@ -48,7 +48,7 @@ impl Disk {
         self.chosen = self.chosen.max(save.chosen);
     }
 
-    /// Up to `count` entries of a range, or none if it begins before the log.
+    /// Returns up to `count` entries of a range, or none if the range starts before the log.
     pub fn read(&self, from: Index, to: Index, count: usize) -> Vec<Entry> {
         let Some(first) = from.0.checked_sub(self.base.index.0 + 1) else { return Vec::new() };
         let wanted = self.entries.iter().skip(first as usize);
@@ -66,7 +66,7 @@ impl Disk {
         self.heads.last()
     }
 
-    /// Keeps it if it is newer than the others.
+    /// Stores a snapshot if it is newer than the others.
     pub fn keep_head(&mut self, head: Head) {
         if self.heads.last().is_none_or(|newest| newest.position.index < head.position.index) {
             self.heads.push(head);
@@ -76,7 +76,8 @@ impl Disk {
         }
     }
 
-    /// Drops the log up to the older of two heads, or `most`; returns where it begins now.
+    /// Compacts the log up to the older snapshot, but not beyond `most`. Returns the new base
+    /// index.
     pub fn collapse(&mut self, most: Index) -> Option<Index> {
         let [older, _] = &self.heads[..] else { return None };
         let below = older.position.index.min(most);
@@ -86,8 +87,8 @@ impl Disk {
         Some(below)
     }
 
-    /// What a start finds, by the rules of `node/recovery.rs`: a head that the log does not hold
-    /// takes its place, since all in a head is chosen.
+    /// Returns the state at startup, by the rules of the real node's recovery. A snapshot that the
+    /// log does not contain replaces the log, because everything in a snapshot is chosen.
     pub fn recover(&mut self, seat: usize, life: Incarnation, lease_us: u64) -> Recovered {
         if let Some(head) = self.heads.last().cloned() {
             let held = self.position_at(head.position.index);

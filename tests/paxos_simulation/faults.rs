@@ -1,4 +1,4 @@
-//! What goes wrong.
+//! The faults that the simulation injects.
 
 use arakoon::paxos::{Incarnation, NodeId, Replica};
 
@@ -6,34 +6,34 @@ use crate::cluster::Cluster;
 use crate::disk::{Disk, Head};
 use crate::network::{CHANNELS, Cut, Event};
 
-/// A kind of fault, or of something rare that a driver does.
+/// A kind of fault, or a rare action of the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// A process ends and starts again.
+    /// A process crashes and restarts.
     Crash,
-    /// A machine loses its disk, and may be started more than once soon after.
+    /// A machine loses its disk, and may restart more than once soon afterwards.
     Wipe,
-    /// A process stands still.
+    /// A process stalls.
     Stall,
-    /// A machine is suspended: of its clocks only the boot clock goes on.
+    /// A machine is suspended. Only its boot clock keeps running.
     Suspend,
-    /// One connection, or both of a pair of nodes, one way or both ways.
+    /// One or both connections between two nodes are cut, in one or both directions.
     CutLink,
-    /// A node is not heard, hears nothing, or both.
+    /// A node cannot send, cannot receive, or both.
     CutNode,
-    /// A node reaches one other only.
+    /// A node reaches only one other node.
     LeaveOneLink,
-    /// All connections are whole again.
+    /// All connections are restored.
     HealLinks,
-    /// Nothing that a node writes becomes durable for a while.
+    /// A node's writes do not become durable for a while.
     HoldDisk,
-    /// A node writes a head, and its log begins later.
+    /// The nodes write snapshots and compact their logs.
     Head,
-    /// A node has much to apply.
+    /// A node is far behind in applying, and does not campaign.
     CatchUp,
     /// The leader hands over, or steps down.
     HandOver,
-    /// A node stands for election.
+    /// A node campaigns.
     Campaign,
 }
 
@@ -64,7 +64,7 @@ impl Fault {
 }
 
 impl Cluster {
-    pub fn strike(&mut self) {
+    pub fn inject_fault(&mut self) {
         let total: u32 = self.plan.weights.iter().sum();
         let mut at = self.rng.u32(..total.max(1));
         let chosen = FAULTS.iter().zip(self.plan.weights).find(|(_, weight)| {
@@ -75,17 +75,17 @@ impl Cluster {
         let Some((fault, _)) = chosen else { return };
         let (fault, node) = (*fault, self.rng.usize(..self.plan.seats));
         self.note(|| format!("FAULT {fault:?} n{}", node + 1));
-        // Short ones matter in the middle of something, long ones outlast a lease.
+        // Short faults interrupt an operation, and long faults outlast a lease.
         let longest_us =
             [50_000, self.plan.lease_us, 4 * self.plan.lease_us, 10 * self.plan.lease_us];
         let longest_us = longest_us[self.rng.usize(..4)];
         let span_us = self.rng.u64(..longest_us);
         let until_us = self.now_us + span_us;
-        let cut = if self.rng.bool() { Cut::Loses } else { Cut::Holds };
+        let cut = if self.rng.bool() { Cut::Drops } else { Cut::Delays };
         match fault {
             Fault::Crash => self.crash(node, span_us),
             Fault::Wipe => {
-                // Whoever sets a machine up anew often starts it twice.
+                // A machine that is being reinstalled often starts twice.
                 let again = u64::from(self.rng.bool());
                 self.wipe(node, again);
             }
@@ -110,13 +110,13 @@ impl Cluster {
                 }
             }
             Fault::CutNode => {
-                let (hears, is_heard) =
+                let (receives, sends) =
                     [(false, false), (false, true), (true, false)][self.rng.usize(..3)];
                 for other in 0..self.plan.seats {
-                    if !is_heard {
+                    if !sends {
                         self.links.cut_all(node, other, cut, until_us);
                     }
-                    if !hears {
+                    if !receives {
                         self.links.cut_all(other, node, cut, until_us);
                     }
                 }
@@ -133,10 +133,12 @@ impl Cluster {
             Fault::Head => (0..self.plan.seats).for_each(|node| self.write_head(node)),
             Fault::CatchUp => self.nodes[node].catches_up_until_us = until_us,
             Fault::HandOver => {
-                let (how, heir) = (self.rng.u8(..3), self.rng.usize(..self.plan.seats));
+                let (how, successor) = (self.rng.u8(..3), self.rng.usize(..self.plan.seats));
                 self.with_leaders(|leader, replica| match how {
                     0 => replica.step_down("a test"),
-                    1 if heir != leader => replica.hand_over_to(NodeId(heir as u8), "a test"),
+                    1 if successor != leader => {
+                        replica.hand_over_to(NodeId(successor as u8), "a test")
+                    }
                     _ => replica.hand_over("a test"),
                 });
             }
@@ -144,7 +146,7 @@ impl Cluster {
         }
     }
 
-    /// A node stands for election, if it may.
+    /// Makes a node campaign, if the protocol allows it.
     pub fn campaign(&mut self, node: usize) {
         if let Some(replica) = self.running(node) {
             replica.campaign();
@@ -157,14 +159,14 @@ impl Cluster {
         *stalled_until_us = until_us.max(*stalled_until_us);
     }
 
-    /// A process ends, and starts again after `down_us`.
+    /// Crashes a process, and restarts it after `down_us`.
     pub fn crash(&mut self, node: usize, down_us: u64) {
         if self.nodes[node].replica.is_none() {
             return;
         }
         let kept = self.rng.usize(..=self.nodes[node].unsynced.len());
         self.nodes[node].end(kept);
-        self.note(|| format!("n{} ends, {kept} records kept", node + 1));
+        self.note(|| format!("n{} crashes, {kept} unsynced saves kept", node + 1));
         self.restart(node, down_us);
     }
 
@@ -173,8 +175,9 @@ impl Cluster {
         self.queue.add(self.now_us + down_us, Event::Start { node, process });
     }
 
-    /// A machine loses its disk, starts, and is started so many times more soon after. Not if the
-    /// others that vote, durably, are no majority: an entry must be chosen to admit it.
+    /// Erases a node's disk, starts the node, and restarts it `restarts` more times soon
+    /// afterwards. Does nothing unless the other durable voters are a majority, because readmitting
+    /// the node needs a chosen entry.
     pub fn wipe(&mut self, node: usize, restarts: u64) {
         let votes = |seat: &usize| *seat != node && self.nodes[*seat].disk.state.voting;
         if (0..self.plan.seats).filter(votes).count() <= self.plan.seats / 2 {
@@ -187,12 +190,13 @@ impl Cluster {
         let process = self.nodes[node].process;
         for _ in 0..restarts {
             let after_us = down_us + self.rng.u64(..100_000);
-            self.queue.add(self.now_us + after_us, Event::End { node, process });
+            self.queue.add(self.now_us + after_us, Event::Crash { node, process });
         }
     }
 
-    /// The node has no log any more. Its life is one that this seat never had, above the one it
-    /// was told of; not told, it may be below others that are known.
+    /// Gives a node an empty disk and an unused incarnation number. The number is above the one
+    /// that the cluster reported to the node, if any. Otherwise it may be below earlier
+    /// incarnations.
     pub fn new_life(&mut self, node: usize) {
         let above = self.nodes[node].above.take();
         let life = loop {
@@ -217,7 +221,7 @@ impl Cluster {
         let chosen = replica.chosen();
         let Some(position) = replica.position_at(chosen).filter(|_| chosen.0 > 0) else { return };
         seat.disk.keep_head(Head { position, members: replica.state().members.clone() });
-        // What still waits for the disk may cut what the log would begin with.
+        // An unsynced save may still truncate the entry that would become the base of the log.
         if seat.unsynced.is_empty()
             && let Some(below) = seat.disk.collapse(chosen.min(replica.durable()))
         {
@@ -225,7 +229,7 @@ impl Cluster {
         }
     }
 
-    /// Does something with each node that believes to lead.
+    /// Calls `act` on each running node that believes it is the leader.
     pub fn with_leaders(&mut self, act: impl Fn(usize, &mut Replica)) {
         for node in 0..self.plan.seats {
             if let Some(replica) = self.running(node).filter(|replica| replica.is_leader()) {

@@ -1,9 +1,9 @@
-//! The protocol alone, in short random lives: replicas without log, store or clients, under any order
-//! and loss of messages, crashes, lost disks, heads, and clocks that drift. See `docs/testing.md`.
+//! A randomized simulation of Paxos alone, without the transaction log, store or clients. Each
+//! short run reorders and drops messages, crashes nodes, erases disks, takes snapshots and lets
+//! clocks drift. See `docs/testing.md`.
 
 mod checks;
 mod cluster;
-mod courses;
 mod disk;
 mod faults;
 mod network;
@@ -12,6 +12,7 @@ mod plan;
 #[cfg(feature = "planted-bugs")]
 mod planted;
 mod runner;
+mod sequences;
 mod slewed_clocks;
 mod steps;
 
@@ -20,11 +21,11 @@ use std::time::Duration;
 use plan::Plan;
 use runner::{run, run_many};
 
-/// The program's.
+/// The allocator that the server uses.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Lives of an ordinary test run.
+/// The seeds of an ordinary test run.
 const SEEDS: std::ops::Range<u64> = 0..2_000;
 
 fn variable<T>(name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
@@ -32,8 +33,8 @@ fn variable<T>(name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
     Some(parse(&text).unwrap_or_else(|| panic!("{name} is {text:?}")))
 }
 
-/// `ARAKOON_SEEDS=FROM..TO` chooses others; with `ARAKOON_SECONDS=N` it goes on from `FROM` until the
-/// time is over.
+/// `ARAKOON_SEEDS=FROM..TO` selects other seeds. With `ARAKOON_SECONDS=N`, the test runs seeds from
+/// `FROM` on for that long.
 #[test]
 fn many_seeds() {
     let range = |text: &str| {
@@ -52,13 +53,13 @@ fn one_plan(seed: u64) -> Plan {
     Plan::new(seed)
 }
 
-/// With `ARAKOON_BUG=Name` the plan under which that fault is searched for, and the fault.
+/// With `ARAKOON_BUG=Name`, plants that bug and returns the plan that the search for it uses.
 #[cfg(feature = "planted-bugs")]
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG").map_or_else(|_| Plan::new(seed), |name| planted::of(seed, &name))
 }
 
-/// `ARAKOON_SEED=N` chooses which; all that happens is printed.
+/// Runs the seed `ARAKOON_SEED`, and prints its trace.
 #[test]
 fn one_seed() {
     let seed = variable("ARAKOON_SEED", |text| text.parse().ok()).unwrap_or(7);

@@ -1,4 +1,4 @@
-//! The connections between nodes, and events in the order of true time.
+//! The simulated connections between nodes, and the queue of events ordered by true time.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use arakoon::paxos::{Incarnation, Message};
 
-/// What happens at some time.
+/// A scheduled event.
 pub enum Event {
     Deliver {
         from: usize,
@@ -26,41 +26,42 @@ pub enum Event {
         node: usize,
         process: u32,
     },
-    /// The process ends and starts again at once.
-    End {
+    /// The process crashes and restarts immediately.
+    Crash {
         node: usize,
         process: u32,
     },
-    /// A head that a node fetches is there, if its source is.
+    /// A snapshot transfer completes, if its source is reachable.
     Head {
         node: usize,
         process: u32,
     },
     Propose,
     Fault,
-    /// The next step of the course strikes.
+    /// The next step of the fault sequence runs.
     Step,
 }
 
 impl Event {
-    /// The node that it happens to, and the process that it is meant for, if for one.
+    /// Returns the node that the event is for, and the process number if it is for one process
+    /// only.
     pub fn target(&self) -> Option<(usize, Option<u32>)> {
         match self {
             Event::Deliver { to, .. } => Some((*to, None)),
             Event::Tick { node, process }
             | Event::Synced { node, process }
             | Event::Start { node, process }
-            | Event::End { node, process }
+            | Event::Crash { node, process }
             | Event::Head { node, process } => Some((*node, Some(*process))),
             Event::Propose | Event::Fault | Event::Step => None,
         }
     }
 }
 
-/// Events by time; those of one time in the order in which they were added.
+/// Events ordered by time. Simultaneous events keep their insertion order.
 #[derive(Default)]
 pub struct Queue {
-    /// Time, order, and the place in `events`, which is not moved about with them.
+    /// The time, insertion number and index in `events` of each event. The heap moves only these.
     order: BinaryHeap<Reverse<(u64, u64, usize)>>,
     events: Vec<Option<Event>>,
     free: Vec<usize>,
@@ -69,44 +70,44 @@ pub struct Queue {
 
 impl Queue {
     pub fn add(&mut self, at_us: u64, event: Event) {
-        let place = self.free.pop().unwrap_or_else(|| {
+        let index = self.free.pop().unwrap_or_else(|| {
             self.events.push(None);
             self.events.len() - 1
         });
-        self.events[place] = Some(event);
+        self.events[index] = Some(event);
         self.added += 1;
-        self.order.push(Reverse((at_us, self.added, place)));
+        self.order.push(Reverse((at_us, self.added, index)));
     }
 
     pub fn take(&mut self) -> Option<(u64, Event)> {
-        let Reverse((at_us, _, place)) = self.order.pop()?;
-        self.free.push(place);
-        self.events[place].take().map(|event| (at_us, event))
+        let Reverse((at_us, _, index)) = self.order.pop()?;
+        self.free.push(index);
+        self.events[index].take().map(|event| (at_us, event))
     }
 }
 
-/// Two connections lead from each node to each other one: heartbeats have their own.
+/// The number of connections from each node to each other node. Heartbeats have their own.
 pub const CHANNELS: usize = 2;
-/// All but heartbeats.
+/// The channels that carry everything except heartbeats.
 pub const ENTRIES: Range<usize> = 0..1;
 
 pub fn channel(message: &Message) -> usize {
     usize::from(matches!(message, Message::Heartbeat { .. } | Message::HeartbeatReply { .. }))
 }
 
-/// What a connection does that is cut.
+/// What happens to messages on a cut connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cut {
-    Loses,
-    /// What was sent arrives once it is whole again.
-    Holds,
+    Drops,
+    /// They arrive when the connection is restored.
+    Delays,
 }
 
 #[derive(Clone, Copy)]
 struct Link {
     cut: Cut,
     cut_until_us: u64,
-    /// When the last message arrives that keeps its place in the line.
+    /// The arrival time of the last in-order message.
     last_us: u64,
 }
 
@@ -117,7 +118,7 @@ pub struct Links {
 
 impl Links {
     pub fn new(seats: usize) -> Links {
-        let link = Link { cut: Cut::Loses, cut_until_us: 0, last_us: 0 };
+        let link = Link { cut: Cut::Drops, cut_until_us: 0, last_us: 0 };
         Links { seats, links: vec![link; seats * seats * CHANNELS] }
     }
 
@@ -138,7 +139,8 @@ impl Links {
         self.link(from, to, channel).cut_until_us > now_us
     }
 
-    /// When a message arrives that is sent now and takes so long; `None`: never.
+    /// Returns the arrival time of a message that is sent now with this delay, or `None` if it is
+    /// lost.
     pub fn arrives_us(
         &mut self,
         (from, to, channel): (usize, usize, usize),
@@ -146,7 +148,7 @@ impl Links {
         delay_us: u64,
     ) -> Option<u64> {
         let link = self.link(from, to, channel);
-        if link.cut_until_us > now_us && link.cut == Cut::Loses {
+        if link.cut_until_us > now_us && link.cut == Cut::Drops {
             return None;
         }
         link.last_us = link.last_us.max(now_us.max(link.cut_until_us) + delay_us);

@@ -1,4 +1,4 @@
-//! One node: its machine's clocks and disk, and the process on it.
+//! One simulated node: its clocks, its disk and its process.
 
 use std::collections::VecDeque;
 
@@ -10,9 +10,9 @@ use crate::disk::{Disk, Head};
 /// The clocks of a machine, as functions of true time.
 pub struct Clocks {
     offset_us: i64,
-    /// How much faster than true time its oscillator runs.
+    /// How much faster the oscillator runs than true time.
     drift_ppm: i64,
-    /// How much faster than the oscillator a time daemon has the steered clocks run.
+    /// How much faster a time daemon makes the adjusted clocks run than the oscillator.
     slew_ppm: i64,
     suspended_us: i64,
 }
@@ -22,7 +22,7 @@ impl Clocks {
         Clocks { offset_us, drift_ppm, slew_ppm, suspended_us: 0 }
     }
 
-    /// What the node takes for the time at this moment.
+    /// Returns the node's clock reading at this true time.
     pub fn now_us(&self, true_us: u64) -> u64 {
         let ran_us = true_us as i64 - self.suspended_us;
         let raw_us = self.offset_us + ran_us + ran_us * self.drift_ppm / 1_000_000;
@@ -30,7 +30,7 @@ impl Clocks {
         Reading { raw_us, monotonic_us, boot_us: monotonic_us + self.suspended_us }.elapsed_us()
     }
 
-    /// The machine was suspended for so long, and its boot clock alone knows.
+    /// Records a suspension of this length, which only the boot clock counts.
     pub fn suspended(&mut self, us: u64) {
         self.suspended_us += us as i64;
     }
@@ -40,26 +40,26 @@ pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
     pub life: Incarnation,
-    /// A life of this seat that the cluster knows: the next one is above it.
+    /// An incarnation of this member that the cluster knows. The next incarnation must be higher.
     pub above: Option<Incarnation>,
-    /// `None`: the process does not run.
+    /// The replica, or `None` while the process is down.
     pub replica: Option<Replica>,
-    /// Counts processes, so that what was meant for an earlier one is recognized.
+    /// The process number, which identifies events that were meant for an earlier process.
     pub process: u32,
-    /// Handed out by the replica, not on disk yet, each with the time when it will be.
+    /// Saves that are not durable yet, each with the time at which it becomes durable.
     pub unsynced: VecDeque<(u64, Save)>,
     pub synced_us: u64,
     pub stalled_until_us: u64,
     pub disk_held_until_us: u64,
-    /// Until then it has much to apply, and does not stand for election.
+    /// Until this time the node is far behind in applying, and does not campaign.
     pub catches_up_until_us: u64,
-    /// Whom it fetches a head from.
+    /// The node from which it is fetching a snapshot.
     pub head_source: Option<NodeId>,
-    /// A head that is here and that the log has not taken yet.
+    /// A snapshot that was fetched but is not installed yet.
     pub head: Option<Head>,
-    /// The first entry of its reign.
+    /// The index of the first entry of its leadership.
     pub establish: Option<Index>,
-    /// Its chosen entries are checked up to here.
+    /// The index up to which its chosen entries have been checked.
     pub checked: Index,
 }
 
@@ -84,7 +84,7 @@ impl Node {
         }
     }
 
-    /// The process ends. Of what it had handed to the disk the first `kept` records are there.
+    /// Ends the process. Only the first `kept` unsynced saves reach the disk.
     pub fn end(&mut self, kept: usize) {
         let unsynced = std::mem::take(&mut self.unsynced);
         unsynced.into_iter().take(kept).for_each(|(_, save)| self.disk.apply(save));
@@ -96,7 +96,7 @@ impl Node {
         self.establish = None;
     }
 
-    /// Whether it may answer reads and updates now, by its own clock.
+    /// Returns whether the node may serve reads and writes now, by its own clock.
     pub fn serves(&self, true_us: u64) -> bool {
         let (Some(replica), Some(establish)) = (&self.replica, self.establish) else {
             return false;

@@ -1,56 +1,57 @@
-//! What a seed decides before the run: the cluster's shape, its sizes, and how often what goes wrong.
+//! The parameters that a seed determines before the run: cluster size, buffer sizes and fault
+//! rates.
 
 use fastrand::Rng;
 
-use crate::courses::{
-    late_question_after_a_head, voter_forgets_its_promise, wiped_voter_hears_an_old_leader,
-};
 use crate::faults::{FAULTS, Fault};
-use crate::steps::Course;
+use crate::sequences::{
+    late_prepare_after_a_snapshot, voter_forgets_its_promise, wiped_voter_hears_an_old_leader,
+};
+use crate::steps::FaultSequence;
 
-/// All of a seed's choices.
+/// The parameters of one run.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
     pub seats: usize,
     pub lease_us: u64,
-    /// Faults strike for so long; then everything is healed.
+    /// How long faults are injected before the cluster is healed.
     pub faults_us: u64,
     /// Mean time between faults.
     pub fault_every_us: u64,
-    /// In the order of [`FAULTS`].
+    /// The relative frequency of each fault, in the order of [`FAULTS`].
     pub weights: [u32; FAULTS.len()],
     /// Mean time between proposals.
     pub propose_every_us: u64,
     /// The longest time between two ticks of a node.
     pub tick_us_max: u64,
-    /// Shares of messages.
+    /// The fractions of messages that are lost, duplicated and delayed.
     pub lost: f64,
     pub repeated: f64,
     pub late: f64,
-    /// Share of the questions for a promise that are late, each to one node.
-    pub late_questions: f64,
+    /// The fraction of Prepare messages that are delayed.
+    pub late_prepares: f64,
     pub late_us_max: u64,
-    /// How often a candidate's process stands still once it has asked for promises.
+    /// The probability that a candidate stalls when it sends a Prepare.
     pub stalled_candidates: f64,
-    /// The longest sync; 0: saves are durable at once.
+    /// The maximum duration of a sync. With 0, saves are durable immediately.
     pub sync_us_max: u64,
-    /// The longest way of a head from one node to another.
+    /// The maximum duration of a snapshot transfer.
     pub head_us_max: u64,
-    /// How far machines' oscillators are off at most.
+    /// The maximum error of a machine's oscillator.
     pub drift_ppm: i64,
-    /// How much faster or slower a time daemon makes the clocks that it steers.
+    /// How much faster or slower a time daemon makes the clocks that it adjusts.
     pub slew_ppm: i64,
     pub chunk_bytes: usize,
     pub window_messages: usize,
     pub window_bytes: usize,
     pub cache_bytes: usize,
-    /// One node always has much to apply, and stands for no election.
+    /// Whether one node is always far behind in applying, and never campaigns.
     pub one_catches_up: bool,
-    /// Faults beside those that come by chance.
-    pub course: Course,
-    /// After the faults one node that leads can send heartbeats only.
-    pub ends_with_deaf_leader: bool,
+    /// A fixed sequence of faults, in addition to the random ones.
+    pub sequence: FaultSequence,
+    /// Whether only heartbeats pass between the leader and the other nodes after healing.
+    pub ends_with_stuck_leader: bool,
 }
 
 impl Plan {
@@ -58,7 +59,7 @@ impl Plan {
         let mut rng = Rng::with_seed(seed ^ 0x0070_a405);
         let lease_us = [500_000, 500_000, 3_000_000][rng.usize(..3)];
         let mut weights = [0; FAULTS.len()];
-        // Few kinds, half of them, or most: all together they would hide each other.
+        // Enable a few, half or most kinds of fault. All kinds together would mask each other.
         let share = [0.3, 0.6, 0.9][rng.usize(..3)];
         for (weight, fault) in weights.iter_mut().zip(FAULTS) {
             if rng.f64() < share {
@@ -78,7 +79,7 @@ impl Plan {
             lost: [0.0, 0.0, 0.02, 0.1][rng.usize(..4)],
             repeated: [0.0, 0.0, 0.05][rng.usize(..3)],
             late: [0.0, 0.02, 0.2][rng.usize(..3)],
-            late_questions: [0.0, 0.2, 0.5][rng.usize(..3)],
+            late_prepares: [0.0, 0.2, 0.5][rng.usize(..3)],
             late_us_max: [lease_us / 4, 3 * lease_us, 10 * lease_us][rng.usize(..3)],
             stalled_candidates: [0.0, 0.05, 0.2][rng.usize(..3)],
             sync_us_max: [0, 0, 5_000, 100_000][rng.usize(..4)],
@@ -90,37 +91,43 @@ impl Plan {
             window_bytes: [100, 1 << 20][rng.usize(..2)],
             cache_bytes: [0, 200, 1 << 20][rng.usize(..3)],
             one_catches_up: rng.u8(..3) == 0,
-            course: Vec::new(),
-            ends_with_deaf_leader: rng.u8(..4) == 0,
+            sequence: Vec::new(),
+            ends_with_stuck_leader: rng.u8(..4) == 0,
         };
         match rng.u8(..16) {
-            0 => plan.with_late_question(),
+            0 => plan.with_late_prepare(),
             1 => plan.with_wiped_voter(),
             2 => plan.with_forgetful_voter(),
             _ => plan,
         }
     }
 
-    /// See [`late_question_after_a_head`].
-    pub fn with_late_question(self) -> Plan {
-        let course = late_question_after_a_head(&mut Rng::with_seed(self.seed));
-        Plan { course, one_catches_up: true, head_us_max: 100_000, ..self.calm(5, 500_000) }
+    /// See [`late_prepare_after_a_snapshot`].
+    pub fn with_late_prepare(self) -> Plan {
+        let sequence = late_prepare_after_a_snapshot(&mut Rng::with_seed(self.seed));
+        Plan {
+            sequence,
+            one_catches_up: true,
+            head_us_max: 100_000,
+            ..self.with_fewer_faults(5, 500_000)
+        }
     }
 
     /// See [`wiped_voter_hears_an_old_leader`].
     pub fn with_wiped_voter(self) -> Plan {
-        let course = wiped_voter_hears_an_old_leader(&mut Rng::with_seed(self.seed));
-        Plan { course, one_catches_up: true, ..self.calm(3, 3_000_000) }
+        let sequence = wiped_voter_hears_an_old_leader(&mut Rng::with_seed(self.seed));
+        Plan { sequence, one_catches_up: true, ..self.with_fewer_faults(3, 3_000_000) }
     }
 
     /// See [`voter_forgets_its_promise`].
     pub fn with_forgetful_voter(self) -> Plan {
-        let course = voter_forgets_its_promise(&mut Rng::with_seed(self.seed));
-        Plan { course, ..self.calm(3, 500_000) }
+        let sequence = voter_forgets_its_promise(&mut Rng::with_seed(self.seed));
+        Plan { sequence, ..self.with_fewer_faults(3, 500_000) }
     }
 
-    /// Beside the course the same may go wrong as in other lives, a tenth as often. Disks are quick.
-    pub fn calm(self, seats: usize, lease_us: u64) -> Plan {
+    /// Makes random faults ten times rarer and syncs immediate, so that a fault sequence can play
+    /// out.
+    pub fn with_fewer_faults(self, seats: usize, lease_us: u64) -> Plan {
         Plan {
             seats,
             lease_us,
@@ -129,7 +136,7 @@ impl Plan {
             propose_every_us: 20_000,
             lost: self.lost / 10.0,
             late: self.late / 10.0,
-            late_questions: self.late_questions / 10.0,
+            late_prepares: self.late_prepares / 10.0,
             stalled_candidates: self.stalled_candidates / 10.0,
             sync_us_max: 0,
             ..self

@@ -1,7 +1,7 @@
-//! The tester, tested: deliberate faults in the protocol, each of which some life must find.
+//! Tests the simulation itself: it must find each bug that is planted in the protocol.
 //!
-//! Each is searched for under the ordinary plans, with what it needs made more frequent.
-//! `ARAKOON_BUG=Name` searches for one only.
+//! Each search uses the ordinary plans, with the faults that the bug needs made more frequent.
+//! `ARAKOON_BUG=Name` searches for one bug only.
 
 use arakoon::planted::{Bug, plant};
 
@@ -9,46 +9,47 @@ use crate::faults::{FAULTS, Fault};
 use crate::plan::Plan;
 use crate::runner::run;
 
-/// Lives within which each must be found.
+/// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 40_000;
 
-/// With the checks of which one must find it.
+/// Each bug, with the checks that are expected to detect it.
 const BUGS: [(Bug, &[&str]); 9] = [
-    (Bug::BallotReused, &["chosen once", "one master", "old reads"]),
-    (Bug::PromiseBeforeDisk, &["chosen once", "one master", "old reads"]),
-    (Bug::LeaseFromAnswer, &["one master", "old reads"]),
-    (Bug::NoWaitAfterRestart, &["one master", "old reads"]),
-    (Bug::HalfSyncedOutranks, &["chosen once", "one master", "old reads"]),
+    (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
+    (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
+    (Bug::LeaseFromAnswer, &["one master", "stale reads"]),
+    (Bug::NoWaitAfterRestart, &["one master", "stale reads"]),
+    (Bug::HalfSyncedOutranks, &["chosen once", "one master", "stale reads"]),
     (Bug::BelievesEveryChosen, &["chosen once"]),
-    (Bug::ReleaseEndsInheritedWait, &["one master", "old reads"]),
-    (Bug::LeasesBySteeredClock, &["one master", "old reads"]),
+    (Bug::ReleaseEndsInheritedWait, &["one master", "stale reads"]),
+    (Bug::LeasesBySteeredClock, &["one master", "stale reads"]),
     (Bug::StuckLeaderStays, &["liveness"]),
 ];
 
-/// The plan of a seed in which what a fault needs is frequent.
+/// Returns the plan of a seed, adjusted to make the conditions of this bug frequent.
 fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
-    plan.ends_with_deaf_leader = bug == Bug::StuckLeaderStays;
+    plan.ends_with_stuck_leader = bug == Bug::StuckLeaderStays;
     match bug {
-        Bug::BelievesEveryChosen => return plan.with_late_question(),
+        Bug::BelievesEveryChosen => return plan.with_late_prepare(),
         Bug::ReleaseEndsInheritedWait => return plan.with_wiped_voter(),
-        // A new leader's log goes out one entry at a time, so that many followers have half of it.
+        // A new leader sends its log one entry at a time, so followers often have only part of it.
         Bug::HalfSyncedOutranks => {
             plan.chunk_bytes = 1;
-            plan.strike_often(&[Fault::CutNode, Fault::Crash]);
+            plan.inject_often(&[Fault::CutNode, Fault::Crash]);
         }
         Bug::PromiseBeforeDisk => return plan.with_forgetful_voter(),
-        // Answers to a candidate's earlier life tell the next one of no higher ballot.
+        // Delayed replies to a candidate's earlier process reach the next one, and report no higher
+        // ballot.
         Bug::BallotReused => {
-            plan = Plan { course: Vec::new(), ..plan.calm(3, 500_000) };
+            plan = Plan { sequence: Vec::new(), ..plan.with_fewer_faults(3, 500_000) };
             (plan.repeated, plan.late, plan.late_us_max) = (0.3, 0.3, 50_000);
-            plan.strike_often(&[Fault::HoldDisk, Fault::Crash, Fault::Campaign]);
+            plan.inject_often(&[Fault::HoldDisk, Fault::Crash, Fault::Campaign]);
         }
-        Bug::LeaseFromAnswer => plan.strike_often(&[Fault::CutNode, Fault::Stall]),
-        Bug::NoWaitAfterRestart => plan.strike_often(&[Fault::CutNode, Fault::Crash]),
+        Bug::LeaseFromAnswer => plan.inject_often(&[Fault::CutNode, Fault::Stall]),
+        Bug::NoWaitAfterRestart => plan.inject_often(&[Fault::CutNode, Fault::Crash]),
         Bug::LeasesBySteeredClock => {
             plan.slew_ppm = 100_000;
-            plan.strike_often(&[Fault::CutNode]);
+            plan.inject_often(&[Fault::CutNode]);
         }
         _ => {}
     }
@@ -56,8 +57,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
 }
 
 impl Plan {
-    /// These faults strike more often than any other.
-    fn strike_often(&mut self, faults: &[Fault]) {
+    /// Makes these faults more frequent than any other.
+    fn inject_often(&mut self, faults: &[Fault]) {
         self.fault_every_us = 100_000;
         for (weight, fault) in self.weights.iter_mut().zip(FAULTS) {
             *weight = if faults.contains(&fault) { 30 } else { (*weight).min(3) };
@@ -65,7 +66,7 @@ impl Plan {
     }
 }
 
-/// The plan for a fault by its name, which is switched on.
+/// Plants the bug with this name, and returns the plan for it.
 pub fn of(seed: u64, name: &str) -> Plan {
     let named = BUGS.iter().map(|(bug, _)| *bug).find(|bug| format!("{bug:?}") == name);
     let bug = named.unwrap_or_else(|| panic!("ARAKOON_BUG is {name:?}"));
@@ -85,7 +86,7 @@ fn planted_bugs_are_found() {
         plant(None);
         match found {
             Some((seed, (check, what))) if checks.contains(&check) => {
-                println!("{bug:?}: {} lives, {check}: {what}", seed + 1);
+                println!("{bug:?}: {} runs, {check}: {what}", seed + 1);
                 let healthy = run(plan(seed, bug), false);
                 assert!(healthy.is_none(), "{bug:?}: seed {seed} fails without it: {healthy:?}");
             }

@@ -1,4 +1,4 @@
-//! Runs seeds and tells what failed.
+//! Runs seeds and reports failures.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use crate::cluster::Cluster;
 use crate::plan::Plan;
 
-/// A check that failed, and how.
+/// The name of a failed check, and a description of the violation.
 pub type Failure = (&'static str, String);
 
-/// Runs one seed; prints what happens, if `traced`. A panic in the protocol is a failure like others.
+/// Runs one plan, and prints its trace if `traced` is set. A panic in the protocol counts as a
+/// failure.
 pub fn run(plan: Plan, traced: bool) -> Option<Failure> {
     if traced {
         println!("{plan:?}");
@@ -30,8 +31,8 @@ pub fn run(plan: Plan, traced: bool) -> Option<Failure> {
     }
 }
 
-/// Runs these seeds, for so long at most, on all processors. Returns those that failed, after it
-/// has printed why and how to see each again.
+/// Runs the seeds on all processors, for no longer than `at_most`. Prints each failure with the
+/// command that replays it, and returns the failed seeds.
 pub fn run_many(seeds: Range<u64>, at_most: Option<Duration>) -> Vec<u64> {
     let (began, threads) =
         (Instant::now(), std::thread::available_parallelism().map_or(1, usize::from));
@@ -64,7 +65,7 @@ pub fn run_many(seeds: Range<u64>, at_most: Option<Duration>) -> Vec<u64> {
     });
     let seconds = began.elapsed().as_secs_f64();
     println!(
-        "{count} lives from seed {} on: {} failed; {seconds:.0} s, {:.0} a minute",
+        "{count} runs from seed {} on: {} failed; {seconds:.0} s, {:.0} a minute",
         seeds.start,
         failed.len(),
         f64::from(count) / seconds * 60.0

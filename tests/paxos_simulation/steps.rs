@@ -1,5 +1,4 @@
-//! What a course is made of: steps that strike one after the other, each as soon as what makes it
-//! dangerous is there.
+//! Runs a fault sequence. Each step waits for a condition, and then injects its faults.
 
 use std::ops::Range;
 
@@ -8,73 +7,73 @@ use arakoon::paxos::{Index, NodeId};
 use crate::cluster::Cluster;
 use crate::network::{CHANNELS, Cut, ENTRIES, Event};
 
-/// What a step waits for.
+/// The condition that a step waits for.
 #[derive(Clone, Copy, Debug)]
 pub enum When {
-    /// So many milliseconds have passed since the step before.
+    /// This many milliseconds have passed since the previous step.
     After(u64),
-    /// This node leads and has a lease.
+    /// This node is the leader and has a lease.
     Serves(usize),
-    /// This node hears that leader.
+    /// `node` follows `leader`.
     Follows { node: usize, leader: usize },
-    /// This node has promised that one its vote, and taken nothing from it yet.
+    /// `node` has promised a ballot of `to`, and has not accepted an entry under it yet.
     Promised { node: usize, to: usize },
-    /// The last entry that this node knows to be chosen is of a reign of that one.
+    /// The last entry that `node` knows to be chosen was proposed by `of`.
     Knows { node: usize, of: usize },
-    /// This node fetches a head.
+    /// This node is fetching a snapshot.
     WantsHead(usize),
-    /// This node has a vote.
+    /// This node is a voter.
     Votes(usize),
 }
 
-/// What it does.
+/// An action of a step.
 #[derive(Clone, Debug)]
 pub enum Act {
-    /// This node and those do not hear each other any more.
-    Part(usize, Vec<usize>),
-    /// They do again.
-    Join(usize, Vec<usize>),
-    /// They do again, but for heartbeats.
-    JoinForEntries(usize, Vec<usize>),
+    /// Cuts all connections between this node and the others.
+    Partition(usize, Vec<usize>),
+    /// Restores those connections.
+    Reconnect(usize, Vec<usize>),
+    /// Restores those connections, except the ones for heartbeats.
+    ReconnectExceptHeartbeats(usize, Vec<usize>),
     /// The leader hands over to this node.
     HandOverTo(usize),
     /// The leader steps down.
     Depose,
-    /// This node stands for election.
+    /// This node campaigns.
     Campaign(usize),
-    /// Nothing that this node writes becomes durable for so many milliseconds.
+    /// This node's writes do not become durable for this many milliseconds.
     HoldDisk(usize, u64),
     /// This node loses its disk.
     Wipe(usize),
-    /// A process ends and starts again.
-    End(usize),
-    /// All nodes write heads, and their logs begin later.
+    /// This node crashes and restarts.
+    Crash(usize),
+    /// All nodes write snapshots and compact their logs.
     Heads,
 }
 
-/// Steps in their order. What one does happens at once, in the order given.
-pub type Course = Vec<(When, Vec<Act>)>;
+/// Steps in order. The actions of one step happen at the same time, in the order given.
+pub type FaultSequence = Vec<(When, Vec<Act>)>;
 
-/// The longest time until a step strikes once what it waits for is there.
+/// The maximum delay between a step's condition becoming true and its actions.
 const DELAY_US_MAX: u64 = 2_000;
 
-/// How far a life is in its course.
+/// The progress of a run through its fault sequence.
 #[derive(Default)]
 pub struct Progress {
-    /// The step that is next.
+    /// The index of the next step.
     at: usize,
-    /// What it waits for is there.
+    /// Whether that step is already scheduled.
     is_due: bool,
-    /// When the one before struck.
-    struck_us: u64,
+    /// The time of the previous step.
+    previous_step_us: u64,
 }
 
 impl Cluster {
-    /// Looks whether what the next step waits for is there.
-    pub fn follow_course(&mut self) {
-        let Some((when, _)) = self.plan.course.get(self.course.at) else { return };
-        if !self.course.is_due && self.holds(*when) {
-            self.course.is_due = true;
+    /// Schedules the next step if its condition holds.
+    pub fn advance_sequence(&mut self) {
+        let Some((when, _)) = self.plan.sequence.get(self.sequence.at) else { return };
+        if !self.sequence.is_due && self.holds(*when) {
+            self.sequence.is_due = true;
             let delay_us = self.rng.u64(..DELAY_US_MAX);
             self.queue.add(self.now_us + delay_us, Event::Step);
         }
@@ -84,7 +83,7 @@ impl Cluster {
         let is = |id: NodeId, node: usize| usize::from(id.0) == node;
         let replica = |node: usize| self.nodes[node].replica.as_ref();
         match when {
-            When::After(ms) => self.now_us >= self.course.struck_us + ms * 1_000,
+            When::After(ms) => self.now_us >= self.sequence.previous_step_us + ms * 1_000,
             When::Serves(node) => self.nodes[node].serves(self.now_us),
             When::Follows { node, leader } => replica(node)
                 .and_then(|replica| replica.leader())
@@ -102,19 +101,24 @@ impl Cluster {
         }
     }
 
-    /// The next step strikes.
+    /// Runs the next step.
     pub fn take_step(&mut self) {
-        let (when, acts) = self.plan.course[self.course.at].clone();
+        let (when, acts) = self.plan.sequence[self.sequence.at].clone();
         self.note(|| format!("STEP {when:?}: {acts:?}"));
-        self.course = Progress { at: self.course.at + 1, is_due: false, struck_us: self.now_us };
+        self.sequence =
+            Progress { at: self.sequence.at + 1, is_due: false, previous_step_us: self.now_us };
         for act in acts {
             match act {
-                Act::Part(node, others) => self.cut_until(node, &others, 0..CHANNELS, u64::MAX),
-                Act::Join(node, others) => self.cut_until(node, &others, 0..CHANNELS, 0),
-                Act::JoinForEntries(node, others) => self.cut_until(node, &others, ENTRIES, 0),
-                Act::HandOverTo(heir) => self.with_leaders(|leader, replica| {
-                    if leader != heir {
-                        replica.hand_over_to(NodeId(heir as u8), "a test");
+                Act::Partition(node, others) => {
+                    self.cut_until(node, &others, 0..CHANNELS, u64::MAX)
+                }
+                Act::Reconnect(node, others) => self.cut_until(node, &others, 0..CHANNELS, 0),
+                Act::ReconnectExceptHeartbeats(node, others) => {
+                    self.cut_until(node, &others, ENTRIES, 0)
+                }
+                Act::HandOverTo(successor) => self.with_leaders(|leader, replica| {
+                    if leader != successor {
+                        replica.hand_over_to(NodeId(successor as u8), "a test");
                     }
                 }),
                 Act::Depose => self.with_leaders(|_, replica| replica.step_down("a test")),
@@ -123,18 +127,19 @@ impl Cluster {
                     self.nodes[node].disk_held_until_us = self.now_us + ms * 1_000;
                 }
                 Act::Wipe(node) => self.wipe(node, 0),
-                Act::End(node) => self.crash(node, 1_000),
+                Act::Crash(node) => self.crash(node, 1_000),
                 Act::Heads => (0..self.plan.seats).for_each(|node| self.write_head(node)),
             }
         }
     }
 
-    /// What one of these sends to the other is lost until then.
+    /// Drops messages in both directions between `node` and `others` on these channels, until
+    /// `until_us`.
     fn cut_until(&mut self, node: usize, others: &[usize], channels: Range<usize>, until_us: u64) {
         for other in others {
             for channel in channels.clone() {
-                self.links.cut(node, *other, channel, Cut::Loses, until_us);
-                self.links.cut(*other, node, channel, Cut::Loses, until_us);
+                self.links.cut(node, *other, channel, Cut::Drops, until_us);
+                self.links.cut(*other, node, channel, Cut::Drops, until_us);
             }
         }
     }

@@ -1,8 +1,8 @@
-//! Replies as one line of text, with the sign of their RESP type.
+//! Formats a reply as one line of text that shows its RESP type.
 
 use resp::Reply;
 
-/// The reply as it is shown in scripts.
+/// Returns the reply as golden scripts show it.
 pub fn of(reply: &Reply) -> String {
     let list = |replies: &[Reply]| replies.iter().map(of).collect::<Vec<_>>().join(", ");
     match reply {

@@ -1,5 +1,5 @@
-//! Commands that act on real processes: heads on demand, a stop by a client's word, limits that
-//! change while a node runs, DEBUG SLEEP.
+//! Administrative commands that need real processes: SAVE, SHUTDOWN, DEBUG SLEEP, MONITOR and
+//! CLIENT KILL.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use test_support::{Client, Cluster, eventually};
 
 use crate::wire::Wire;
 
-/// A field of INFO.
+/// Returns a field of INFO.
 fn field(cluster: &Cluster, seat: usize, name: &str) -> String {
     let text = cluster.redis_cli(seat, &["INFO", "everything"]);
     let line = text.lines().find_map(|line| line.trim_end().strip_prefix(name)?.strip_prefix(':'));
@@ -18,7 +18,7 @@ fn field(cluster: &Cluster, seat: usize, name: &str) -> String {
 }
 
 #[test]
-fn a_head_is_written_by_all_nodes_when_it_is_asked_for() {
+fn save_makes_every_node_write_a_snapshot() {
     let cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["SET", "a", "1"]).trim(), "OK");
@@ -27,16 +27,16 @@ fn a_head_is_written_by_all_nodes_when_it_is_asked_for() {
     assert_eq!(field(&cluster, master, "rdb_changes_since_last_save"), "0");
     for seat in 0..3 {
         let head = || cluster.report(seat).map(|_| field(&cluster, seat, "head_index"));
-        eventually("a head on every node", || head().filter(|index| index != "0"));
+        eventually("every node has a snapshot", || head().filter(|index| index != "0"));
     }
 }
 
 #[test]
-fn info_counts_a_change_as_soon_as_it_is_answered() {
+fn info_counts_a_write_as_soon_as_it_is_acknowledged() {
     let cluster = Cluster::start();
     let timeout = Duration::from_secs(10);
     let mut client =
-        Client::connect(cluster.address(cluster.master()), timeout).expect("it listens");
+        Client::connect(cluster.address(cluster.master()), timeout).expect("connect to the node");
     let mut changes = || {
         let Ok(Reply::Bulk(text)) = client.call(&["INFO", "persistence"]) else {
             panic!("no text")
@@ -44,7 +44,7 @@ fn info_counts_a_change_as_soon_as_it_is_answered() {
         let text = String::from_utf8_lossy(&text).into_owned();
         let line = text.lines().find_map(|it| it.strip_prefix("rdb_changes_since_last_save:"));
         let changes: u64 = line.and_then(|it| it.trim_end().parse().ok()).expect("a number");
-        (changes, client.call(&["SET", "a", "1"]).expect("an answer"))
+        (changes, client.call(&["SET", "a", "1"]).expect("a reply"))
     };
     let (before, _) = changes();
     for count in 1..=200 {
@@ -53,18 +53,18 @@ fn info_counts_a_change_as_soon_as_it_is_answered() {
 }
 
 #[test]
-fn a_client_stops_a_node_and_another_takes_over() {
+fn shutdown_stops_the_master_and_a_replica_takes_over() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["SET", "a", "1"]).trim(), "OK");
     cluster.redis_cli(master, &["SHUTDOWN", "NOSAVE"]);
-    assert!(cluster.wait_for_exit(master).success(), "it stops in order");
+    assert!(cluster.wait_for_exit(master).success(), "the node stops gracefully");
     let next = eventually("another master", || cluster.master_now().filter(|it| *it != master));
     assert_eq!(cluster.redis_cli(next, &["GET", "a"]).trim(), "1");
 }
 
 #[test]
-fn debug_sleep_holds_up_its_own_connection_alone() {
+fn debug_sleep_blocks_only_its_own_connection() {
     let cluster = Cluster::start_with("enable_debug_command = \"local\"\n");
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["CONFIG", "RESETSTAT"]).trim(), "OK");
@@ -75,10 +75,14 @@ fn debug_sleep_holds_up_its_own_connection_alone() {
             let asked = Instant::now();
             assert_eq!(cluster.redis_cli(master, &["SET", "a", "1"]).trim(), "OK");
             let took = asked.elapsed();
-            assert!(took < Duration::from_secs(1), "an update took {took:?} meanwhile");
+            assert!(took < Duration::from_secs(1), "a write took {took:?} during the sleep");
         }
-        assert!(begun.elapsed() > Duration::from_secs(1), "it slept {:?}", begun.elapsed());
-        assert_eq!(sleeping.join().expect("no panic").trim(), "OK");
+        assert!(
+            begun.elapsed() > Duration::from_secs(1),
+            "DEBUG SLEEP took only {:?}",
+            begun.elapsed()
+        );
+        assert_eq!(sleeping.join().expect("the thread does not panic").trim(), "OK");
     });
     let log = cluster.redis_cli(master, &["SLOWLOG", "GET", "1"]);
     assert!(log.contains("sleep") || log.contains("SLEEP"), "{log}");
@@ -86,7 +90,7 @@ fn debug_sleep_holds_up_its_own_connection_alone() {
     assert!(calls.starts_with("calls=1,usec=2"), "{calls}");
 }
 
-/// Six reads of some seconds each stand in line, and nobody waits for them any more.
+/// Six reads that take seconds each are queued when the node is stopped.
 #[test]
 fn a_stop_does_not_wait_for_long_reads() {
     let mut cluster = Cluster::single_node();
@@ -97,90 +101,91 @@ fn a_stop_does_not_wait_for_long_reads() {
     }
     let mut clients = Vec::new();
     for _ in 0..6 {
-        let mut client = TcpStream::connect(cluster.address(0)).expect("it listens");
-        client.write_all(b"LCS long longer\r\n").expect("it reads");
+        let mut client = TcpStream::connect(cluster.address(0)).expect("connect to the node");
+        client.write_all(b"LCS long longer\r\n").expect("send the request");
         clients.push(client);
     }
-    let busy = || field(&cluster, 0, "used_cpu_user").parse::<f64>().expect("it is a number");
+    let busy = || field(&cluster, 0, "used_cpu_user").parse::<f64>().expect("a number");
     let before = busy();
-    eventually("a read that is under way", || (busy() > before + 0.05).then_some(()));
+    eventually("a long read is running", || (busy() > before + 0.05).then_some(()));
     let asked_at = Instant::now();
     let exit = cluster.stop(0);
-    assert!(exit.success(), "a stop in order, not {exit}: {}", cluster.log(0));
+    assert!(exit.success(), "the graceful stop failed with {exit}: {}", cluster.log(0));
     assert!(asked_at.elapsed() < Duration::from_secs(3), "{:?}", asked_at.elapsed());
 }
 
-/// Says this on a connection of its own.
-fn say(cluster: &Cluster, seat: usize, words: &[&[u8]]) -> TcpStream {
-    let mut stream = TcpStream::connect(cluster.address(seat)).expect("it listens");
-    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("it is open");
+/// Sends a command on a new connection, and returns that connection.
+fn send_on_new_connection(cluster: &Cluster, seat: usize, words: &[&[u8]]) -> TcpStream {
+    let mut stream = TcpStream::connect(cluster.address(seat)).expect("connect to the node");
+    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("the connection is open");
     let mut out = format!("*{}\r\n", words.len()).into_bytes();
     for word in words {
         out.extend_from_slice(format!("${}\r\n", word.len()).as_bytes());
         out.extend_from_slice(word);
         out.extend_from_slice(b"\r\n");
     }
-    stream.write_all(&out).expect("it takes that");
+    stream.write_all(&out).expect("send the request");
     stream
 }
 
 #[test]
-fn a_monitor_is_sent_what_others_run_and_closed_when_it_reads_nothing() {
+fn a_monitor_receives_commands_and_is_disconnected_when_it_stops_reading() {
     let cluster = Cluster::start();
     let master = cluster.master();
-    let mut lines = BufReader::new(say(&cluster, master, &[b"MONITOR"])).lines();
-    let mut next = || lines.next().expect("a line").expect("it is open");
+    let mut lines = BufReader::new(send_on_new_connection(&cluster, master, &[b"MONITOR"])).lines();
+    let mut next = || lines.next().expect("read a line").expect("the connection is open");
     assert_eq!(next(), "+OK");
     assert_eq!(cluster.redis_cli(master, &["SET", "a", "1"]).trim(), "OK");
     let line = next();
     assert!(line.starts_with('+') && line.ends_with("\"SET\" \"a\" \"1\""), "{line}");
 
-    // Long values and nobody who reads: its own queue is bounded, and so are the sockets' buffers.
+    // This monitor never reads. Large values fill its socket buffers and then its bounded queue.
     let listed = || cluster.redis_cli(master, &["CLIENT", "LIST"]);
-    let deaf = say(&cluster, master, &[b"MONITOR"]);
-    let port = deaf.local_addr().expect("it is open").port();
-    let is_there = |list: String| list.contains(&format!("addr=127.0.0.1:{port} "));
-    eventually("it is a monitor", || is_there(listed()).then_some(()));
+    let slow_monitor = send_on_new_connection(&cluster, master, &[b"MONITOR"]);
+    let port = slow_monitor.local_addr().expect("the connection is open").port();
+    let is_listed = |list: String| list.contains(&format!("addr=127.0.0.1:{port} "));
+    eventually("the monitor is listed", || is_listed(listed()).then_some(()));
     let long = vec![0; 4 << 20];
-    eventually("it is closed", || {
-        // What becomes of it on a busy machine does not matter.
-        let answer = say(&cluster, master, &[b"SET", b"b", &long]).read_exact(&mut [0; 1]);
-        answer.expect("an answer");
-        (!is_there(listed())).then_some(())
+    eventually("the monitor is disconnected", || {
+        // The write may fail on a busy machine, which does not matter here.
+        let answer = send_on_new_connection(&cluster, master, &[b"SET", b"b", &long])
+            .read_exact(&mut [0; 1]);
+        answer.expect("a reply");
+        (!is_listed(listed())).then_some(())
     });
 }
 
 #[test]
-fn client_kill_ends_a_read_that_takes_long() {
+fn client_kill_cancels_a_long_read() {
     let cluster = Cluster::start();
     let master = cluster.master();
-    // To compare one of these keys with the pattern takes many milliseconds.
+    // Matching one of these keys against the pattern takes many milliseconds.
     let key = |number: usize| format!("{number:04}{}", "a".repeat(8000)).into_bytes();
     for first in (0..2000).step_by(500) {
         let keys: Vec<Vec<u8>> = (first..first + 500).map(key).collect();
         let mut words: Vec<&[u8]> = vec![b"MSET"];
         keys.iter().for_each(|key| words.extend([&key[..], b"1"]));
         let mut reply = [0; 5];
-        say(&cluster, master, &words).read_exact(&mut reply).expect("an answer");
+        send_on_new_connection(&cluster, master, &words).read_exact(&mut reply).expect("a reply");
         assert_eq!(&reply, b"+OK\r\n");
     }
     let pattern = format!("*{}b", "a".repeat(3000));
-    let mut reading = say(&cluster, master, &[b"KEYS", pattern.as_bytes()]);
-    let address = reading.local_addr().expect("it is open").to_string();
+    let mut reading = send_on_new_connection(&cluster, master, &[b"KEYS", pattern.as_bytes()]);
+    let address = reading.local_addr().expect("the connection is open").to_string();
     std::thread::sleep(Duration::from_millis(300));
     let killed = Instant::now();
     let asked = ["CLIENT", "KILL", "ADDR", &address];
-    assert_eq!(cluster.redis_cli(master, &asked).trim(), "1", "it has not been answered yet");
+    assert_eq!(cluster.redis_cli(master, &asked).trim(), "1", "the read is still running");
     let mut rest = Vec::new();
-    // A reset is an end as well.
+    // A connection reset also counts as closed.
     let _ = reading.read_to_end(&mut rest);
     assert!(rest.is_empty(), "{}", String::from_utf8_lossy(&rest));
     let took = killed.elapsed();
-    assert!(took < Duration::from_secs(10), "it ended {took:?} after it was killed");
-    // A read that takes its turn behind it does not wait either.
-    let mut next = say(&cluster, master, &[b"KEYS", b"0001*b"]);
+    assert!(took < Duration::from_secs(10), "the read ended {took:?} after it was killed");
+    // The killed read no longer delays the next long read.
+    let mut next = send_on_new_connection(&cluster, master, &[b"KEYS", b"0001*b"]);
     let mut reply = [0; 4];
-    next.read_exact(&mut reply).expect("an answer");
+    next.read_exact(&mut reply).expect("a reply");
     assert_eq!(&reply, b"*0\r\n");
 }
 

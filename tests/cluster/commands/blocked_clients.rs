@@ -1,4 +1,5 @@
-//! Blocked clients beside each other, beside pipelines, and when they leave.
+//! How blocked clients interact with each other and with pipelines, and what happens when they
+//! disconnect.
 
 use resp::Reply;
 use test_support::Cluster;
@@ -48,7 +49,7 @@ fn a_waiter_is_woken_only_by_its_own_type() {
 }
 
 #[test]
-fn no_write_behind_a_push_overtakes_a_waiter() {
+fn a_waiter_is_served_before_the_write_that_follows_a_push() {
     let cluster = Cluster::start();
     let mut wire = Wire::to_master(&cluster);
     let pushes = ["RPUSH jobs job", "EVAL \"redis.call('rpush', KEYS[1], 'job')\" 1 jobs"];
@@ -76,7 +77,7 @@ fn no_write_behind_a_push_overtakes_a_waiter() {
 }
 
 #[test]
-fn a_waiter_that_leaves_behind_unread_requests_takes_nothing() {
+fn a_waiter_that_disconnects_with_pending_requests_pops_nothing() {
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     let mut worker = block(&cluster, &mut wire, "BRPOP jobs 0", 1);
@@ -85,9 +86,10 @@ fn a_waiter_that_leaves_behind_unread_requests_takes_nothing() {
     wire.await_info("blocked_clients", 0);
     assert_eq!(wire.ask("LPUSH jobs job; LLEN jobs"), Reply::Integer(1));
 
-    // An element that is there already goes to a client that has only closed its sending half.
+    // A client that has closed only its sending half still receives an element that is available
+    // immediately.
     let mut brief = wire.another(&cluster);
     brief.send("BRPOP jobs 0");
-    brief.stream.shutdown(std::net::Shutdown::Write).expect("it is open");
+    brief.stream.shutdown(std::net::Shutdown::Write).expect("the connection is open");
     assert_eq!(brief.reply(), popped("jobs", "job"));
 }

@@ -1,4 +1,4 @@
-//! Clients that wait for elements, while masters come and go.
+//! Blocking reads and pops while the master changes.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -13,18 +13,19 @@ const JOBS: usize = 300;
 #[derive(Default)]
 struct Taken {
     jobs: Mutex<Vec<String>>,
-    /// Waits that ended without a reply: each may have taken a job that nobody will see.
+    /// The number of pops with an unknown outcome. Each may have removed a job that no worker
+    /// received.
     unanswered: AtomicUsize,
-    no_more: AtomicBool,
+    stop: AtomicBool,
 }
 
-/// Takes jobs at whichever node is the master.
+/// Pops jobs from whichever node is the master, until `stop` is set.
 fn work(addresses: &[String], taken: &Taken) {
     let mut seats = (0..addresses.len()).cycle();
     let mut client = None;
-    while !taken.no_more.load(Ordering::Relaxed) {
+    while !taken.stop.load(Ordering::Relaxed) {
         let Some(open) = &mut client else {
-            let seat = seats.next().expect("they go round");
+            let seat = seats.next().expect("a cycle has no end");
             client = Client::connect(&addresses[seat], REPLY_TIMEOUT).ok();
             continue;
         };
@@ -32,7 +33,7 @@ fn work(addresses: &[String], taken: &Taken) {
             Ok(Reply::Array(reply)) => {
                 let [_, Reply::Bulk(job)] = &reply[..] else { panic!("{reply:?}") };
                 let job = String::from_utf8(job.to_vec()).expect("a number");
-                taken.jobs.lock().expect("no worker panics with it").push(job);
+                taken.jobs.lock().expect("no worker panicked").push(job);
             }
             Ok(Reply::Null | Reply::NullArray) => (),
             Ok(Reply::Error(text)) => {
@@ -50,9 +51,9 @@ fn work(addresses: &[String], taken: &Taken) {
     }
 }
 
-/// Pushes one; whether that was acknowledged.
+/// Pushes a job, and returns whether the push was acknowledged.
 fn push(cluster: &Cluster, job: &str) -> bool {
-    eventually("a master takes the job, or nobody knows", || {
+    eventually("the push is acknowledged or its outcome is unknown", || {
         match cluster.call(cluster.master(), &["RPUSH", "jobs", job]) {
             Ok(Reply::Integer(_)) => Some(true),
             Ok(Reply::Error(text)) if !text.starts_with("UNCERTAIN") => None,
@@ -62,7 +63,7 @@ fn push(cluster: &Cluster, job: &str) -> bool {
 }
 
 #[test]
-fn each_job_is_given_to_one_worker_whatever_becomes_of_the_master() {
+fn each_job_goes_to_one_worker_across_failovers() {
     let mut cluster = Cluster::start();
     let (addresses, taken) = (cluster.addresses(), Taken::default());
     let mut acknowledged = BTreeSet::new();
@@ -90,29 +91,33 @@ fn each_job_is_given_to_one_worker_whatever_becomes_of_the_master() {
             let left = cluster.call(cluster.master(), &["LLEN", "jobs"]).ok()?;
             (left == Reply::Integer(0)).then_some(())
         });
-        taken.no_more.store(true, Ordering::Relaxed);
+        taken.stop.store(true, Ordering::Relaxed);
     });
     let jobs = taken.jobs.into_inner().expect("no worker panicked");
     let once: BTreeSet<String> = jobs.iter().cloned().collect();
     assert_eq!(once.len(), jobs.len(), "a job was given twice: {jobs:?}");
     let (missing, unanswered) =
         (acknowledged.difference(&once).count(), taken.unanswered.into_inner());
-    assert!(missing <= unanswered, "{missing} jobs are missing, {unanswered} waits had no answer");
+    assert!(
+        missing <= unanswered,
+        "{missing} jobs are missing, but only {unanswered} pops had an unknown outcome"
+    );
     // Each worker loses its connection to each of the two masters.
-    assert!(unanswered <= 2 * WORKERS, "{unanswered} waits had no answer");
+    assert!(unanswered <= 2 * WORKERS, "{unanswered} pops had an unknown outcome");
     assert!(acknowledged.len() > JOBS * 9 / 10, "only {} of {JOBS} pushes", acknowledged.len());
 }
 
 #[test]
-fn a_reader_on_a_replica_gets_entries_times_out_and_hears_when_the_master_is_lost() {
+fn xread_on_a_replica_returns_entries_times_out_and_fails_without_a_master() {
     let mut cluster = Cluster::start();
     let (master, replica) = (cluster.master(), cluster.replica());
-    let mut reader = Client::connect(cluster.address(replica), REPLY_TIMEOUT).expect("connects");
+    let mut reader =
+        Client::connect(cluster.address(replica), REPLY_TIMEOUT).expect("connect to the node");
     assert_eq!(reader.call(&["READONLY"]).expect("a reply"), Reply::OK);
     let mut read = |timeout_ms| {
         reader.call(&["XREAD", "BLOCK", timeout_ms, "STREAMS", "events", "$"]).expect("a reply")
     };
-    eventually("nil when the time is over", || (read("10") == Reply::NullArray).then_some(()));
+    eventually("XREAD times out with nil", || (read("10") == Reply::NullArray).then_some(()));
     let mut read_during = |event: &dyn Fn(&mut Cluster)| {
         std::thread::scope(|scope| {
             let reply = scope.spawn(|| read("0"));
@@ -121,7 +126,7 @@ fn a_reader_on_a_replica_gets_entries_times_out_and_hears_when_the_master_is_los
                 info.contains("blocked_clients:1").then_some(())
             });
             event(&mut cluster);
-            reply.join().expect("the reader is answered")
+            reply.join().expect("the reader does not panic")
         })
     };
     let entries = read_during(&|cluster| {

@@ -1,4 +1,4 @@
-//! Messages for subscribers of all nodes, while masters come and go.
+//! Pub/sub across nodes, during failovers, and with slow or many subscribers.
 
 use std::time::{Duration, Instant};
 
@@ -8,8 +8,9 @@ use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually};
 const CHANNEL: &str = "news";
 
 fn subscriber(cluster: &Cluster, seat: usize) -> Client {
-    let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
-    let reply = client.call(&["SUBSCRIBE", CHANNEL]).expect("an answer");
+    let mut client =
+        Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
+    let reply = client.call(&["SUBSCRIBE", CHANNEL]).expect("a reply");
     assert_eq!(reply, push(&["subscribe", CHANNEL], Some(1)));
     client
 }
@@ -19,9 +20,9 @@ fn push(words: &[&str], count: Option<i64>) -> Reply {
     Reply::Array(words.chain(count.map(Reply::Integer)).collect())
 }
 
-/// The next message must be this one.
+/// Asserts that this is the subscriber's next message.
 fn expect(subscriber: &mut Client, message: &str) {
-    let received = subscriber.receive().expect("a message");
+    let received = subscriber.receive().expect("receive a message");
     assert_eq!(received, push(&["message", CHANNEL, message], None));
 }
 
@@ -30,42 +31,43 @@ fn publish(cluster: &Cluster, seat: usize, message: &str) -> std::io::Result<Rep
 }
 
 #[test]
-fn subscribers_of_all_nodes_get_what_any_master_publishes() {
+fn subscribers_on_all_nodes_receive_messages_across_a_failover() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     let others: Vec<usize> = (0..3).filter(|seat| *seat != master).collect();
     let mut at_master = subscriber(&cluster, master);
     let mut at_replicas = [subscriber(&cluster, others[0]), subscriber(&cluster, others[1])];
 
-    assert_eq!(publish(&cluster, master, "one").expect("an answer"), Reply::Integer(3));
-    // From the log: the entry is applied on all nodes, and only the master publishes.
-    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it listens");
+    assert_eq!(publish(&cluster, master, "one").expect("a reply"), Reply::Integer(3));
+    // These messages go through the log. All nodes apply the entry, but only the master publishes.
+    let mut client =
+        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
     let calls: [&[&str]; 4] =
         [&["MULTI"], &["SET", "key", "value"], &["PUBLISH", CHANNEL, "two"], &["EXEC"]];
-    let replies = calls.map(|call| client.call(call).expect("an answer"));
+    let replies = calls.map(|call| client.call(call).expect("a reply"));
     assert_eq!(replies[3], Reply::Array(vec![Reply::OK, Reply::Integer(1)]));
     let script = "redis.call('set', 'key', 1) return redis.call('publish', KEYS[1], 'three')";
-    let reply = client.call(&["EVAL", script, "1", CHANNEL]).expect("an answer");
+    let reply = client.call(&["EVAL", script, "1", CHANNEL]).expect("a reply");
     assert_eq!(reply, Reply::Integer(0));
     for subscriber in at_replicas.iter_mut().chain([&mut at_master]) {
         ["one", "two", "three"].iter().for_each(|message| expect(subscriber, message));
     }
-    match publish(&cluster, others[0], "never").expect("an answer") {
+    match publish(&cluster, others[0], "never").expect("a reply") {
         Reply::Error(text) => assert!(text.starts_with("MOVED "), "{text}"),
         reply => panic!("a replica published: {reply:?}"),
     }
 
     cluster.kill(master);
     let next = cluster.master();
-    assert_eq!(publish(&cluster, next, "four").expect("an answer"), Reply::Integer(2));
+    assert_eq!(publish(&cluster, next, "four").expect("a reply"), Reply::Integer(2));
     at_replicas.iter_mut().for_each(|subscriber| expect(subscriber, "four"));
 
-    // A node that comes back gets what is published from then on.
+    // A restarted node receives the messages that are published after its restart.
     cluster.start_node(master);
     cluster.wait_until_healthy();
     let mut again = subscriber(&cluster, master);
     eventually("the node is reached again", || {
-        let reply = publish(&cluster, cluster.master(), "five").expect("an answer");
+        let reply = publish(&cluster, cluster.master(), "five").expect("a reply");
         (reply == Reply::Integer(3)).then_some(())
     });
     expect(&mut again, "five");
@@ -78,16 +80,16 @@ fn a_deposed_master_publishes_nothing() {
     let others: Vec<usize> = (0..3).filter(|seat| *seat != stalled).collect();
     let mut subscribers = [subscriber(&cluster, others[0]), subscriber(&cluster, stalled)];
     let mut publisher =
-        Client::connect(cluster.address(stalled), WAIT_TIMEOUT).expect("it takes connections");
-    assert_eq!(publisher.call(&["PUBLISH", CHANNEL, "old"]).expect("an answer"), Reply::Integer(2));
+        Client::connect(cluster.address(stalled), WAIT_TIMEOUT).expect("connect to the node");
+    assert_eq!(publisher.call(&["PUBLISH", CHANNEL, "old"]).expect("a reply"), Reply::Integer(2));
 
     cluster.stall(stalled);
     let published = eventually("another node publishes", || {
         let publish = |seat: &usize| publish(&cluster, *seat, "new").ok();
         others.iter().filter_map(publish).find(|reply| matches!(reply, Reply::Integer(_)))
     });
-    assert_eq!(published, Reply::Integer(1), "the stalled node counts nobody");
-    // It reads this when it goes on, with a lease that is long over.
+    assert_eq!(published, Reply::Integer(1), "the stalled node's subscriber is not counted");
+    // The node reads this command when it resumes, long after its lease has expired.
     let asked = std::thread::spawn(move || publisher.call(&["PUBLISH", CHANNEL, "never"]));
     std::thread::sleep(Duration::from_millis(100));
     cluster.resume(stalled);
@@ -96,11 +98,11 @@ fn a_deposed_master_publishes_nothing() {
             let word = text.split(' ').next().unwrap_or_default();
             assert!(matches!(word, "MOVED" | "CLUSTERDOWN" | "TRYAGAIN"), "{text}");
         }
-        // Closed, since it is the master no more.
+        // The node closed the connection when it lost leadership.
         Err(_) => {}
-        Ok(reply) => panic!("a deposed master answered {reply:?}"),
+        Ok(reply) => panic!("a deposed master replied {reply:?}"),
     }
-    // The stalled node has taken "new" from its socket, late: its subscriber goes on.
+    // The stalled node receives "new" late from its socket, and its subscriber stays connected.
     let last = eventually("a master publishes", || {
         let reply = publish(&cluster, cluster.master(), "last").ok()?;
         matches!(reply, Reply::Integer(2)).then_some("last")
@@ -109,8 +111,8 @@ fn a_deposed_master_publishes_nothing() {
         expect(subscriber, "old");
         let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
-            assert!(Instant::now() < deadline, "{last} does not come");
-            let received = subscriber.receive().expect("a message");
+            assert!(Instant::now() < deadline, "the message {last} did not arrive");
+            let received = subscriber.receive().expect("receive a message");
             assert_ne!(received, push(&["message", CHANNEL, "never"], None));
             if received == push(&["message", CHANNEL, last], None) {
                 break;
@@ -120,41 +122,45 @@ fn a_deposed_master_publishes_nothing() {
 }
 
 #[test]
-fn who_does_not_read_is_parted_from_and_costs_others_nothing() {
+fn a_slow_subscriber_is_disconnected_without_affecting_others() {
     let cluster = Cluster::single_node();
     let _silent = subscriber(&cluster, 0);
     let mut reader = subscriber(&cluster, 0);
-    let mut publisher = Client::connect(cluster.address(0), WAIT_TIMEOUT).expect("it listens");
+    let mut publisher =
+        Client::connect(cluster.address(0), WAIT_TIMEOUT).expect("connect to the node");
     let message = "m".repeat(1 << 20);
-    // What the sockets take, then what waits at the node.
+    // The messages first fill the socket buffers and then the subscriber's output buffer.
     let mut published = 0;
     loop {
-        let reply = publisher.call(&["PUBLISH", CHANNEL, &message]).expect("an answer");
+        let reply = publisher.call(&["PUBLISH", CHANNEL, &message]).expect("a reply");
         expect(&mut reader, &message);
         published += 1;
         if reply == Reply::Integer(1) {
             break;
         }
-        assert!(published < 200, "so many MiB wait for one client");
+        assert!(published < 200, "200 MiB are buffered for one subscriber");
     }
-    assert!(published > 32, "{published} MiB are less than the bound");
+    assert!(published > 32, "disconnected after only {published} MiB");
     let subscribers = || cluster.redis_cli(0, &["pubsub", "numsub", CHANNEL]);
-    eventually("it is gone", || (subscribers() == format!("{CHANNEL}\n1")).then_some(()));
+    eventually("the slow subscriber is disconnected", || {
+        (subscribers() == format!("{CHANNEL}\n1")).then_some(())
+    });
 }
 
-/// More than are called at once.
+/// There are more subscribers than the wake queue wakes in one batch.
 #[test]
-fn a_crowd_of_subscribers_gets_all_messages_in_order() {
+fn many_subscribers_receive_all_messages_in_order() {
     let cluster = Cluster::start();
     let master = cluster.master();
-    let mut crowd: Vec<Client> = (0..450).map(|_| subscriber(&cluster, master)).collect();
+    let mut subscribers: Vec<Client> = (0..450).map(|_| subscriber(&cluster, master)).collect();
     let messages: Vec<String> = (0..20).map(|number| number.to_string()).collect();
-    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it listens");
+    let mut client =
+        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
     for message in &messages {
-        let reply = client.call(&["PUBLISH", CHANNEL, message]).expect("an answer");
+        let reply = client.call(&["PUBLISH", CHANNEL, message]).expect("a reply");
         assert_eq!(reply, Reply::Integer(450));
     }
-    for subscriber in &mut crowd {
+    for subscriber in &mut subscribers {
         messages.iter().for_each(|message| expect(subscriber, message));
     }
 }

@@ -1,5 +1,5 @@
-//! Large ranges deleted while others work, and across a change of master; questions that need more
-//! than one node.
+//! Deleting a large range beside other clients and across a failover, and reading from a replica
+//! with AK.ATLEAST.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,23 +10,23 @@ use resp::Reply;
 use test_support::{Client, Cluster, eventually};
 
 const KEYS: usize = 30_000;
-/// Of 100 bytes.
+/// A value of 100 bytes.
 const VALUE: &str = "0123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789";
-/// Keys that stay.
+/// The number of keys outside the deleted range.
 const KEPT: usize = 10_000;
-/// Deleting that many takes 120 steps, with a rest after each.
-const WITHIN: Duration = Duration::from_secs(60);
+/// The reply timeout. Deleting `KEYS` keys takes 120 steps with a pause after each.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn connect(cluster: &Cluster, seat: usize) -> Client {
-    Client::connect(cluster.address(seat), WITHIN).expect("it is there")
+    Client::connect(cluster.address(seat), TIMEOUT).expect("connect to the node")
 }
 
 fn ask(client: &mut Client, words: &[&str]) -> Reply {
-    client.set_timeout(WITHIN);
-    client.call(words).expect("an answer")
+    client.set_timeout(TIMEOUT);
+    client.call(words).expect("a reply")
 }
 
-/// Sets so many keys.
+/// Sets `count` keys with this prefix.
 fn fill(client: &mut Client, prefix: &str, count: usize) {
     for first in (0..count).step_by(1000) {
         let keys: Vec<String> = (first..first + 1000).map(|n| format!("{prefix}{n:06}")).collect();
@@ -36,18 +36,18 @@ fn fill(client: &mut Client, prefix: &str, count: usize) {
     }
 }
 
-/// What one client's commands took, and when the long ones began.
-struct Took {
+/// The latencies of one client's commands, and the start time and latency of each slow one.
+struct Latencies {
     name: &'static str,
     times: Vec<Duration>,
     long: Vec<(Duration, Duration)>,
 }
 
-/// Commands that take longer are listed.
+/// Commands that take longer than this are printed individually.
 const LONG: Duration = Duration::from_millis(100);
 
-impl Took {
-    fn greatest(&self) -> Duration {
+impl Latencies {
+    fn max(&self) -> Duration {
         self.times.iter().max().copied().unwrap_or_default()
     }
 
@@ -55,28 +55,32 @@ impl Took {
         self.times.sort_unstable();
         let at = |part: f64| self.times[((self.times.len() - 1) as f64 * part) as usize];
         println!(
-            "{} {when}: {} answers, p50 {:?}, p99 {:?}, greatest {:?}, {} above {LONG:?}: {:?}",
+            "{} {when}: {} replies, p50 {:?}, p99 {:?}, max {:?}, {} above {LONG:?}: {:?}",
             self.name,
             self.times.len(),
             at(0.5),
             at(0.99),
-            self.greatest(),
+            self.max(),
             self.long.len(),
             self.long,
         );
     }
 }
 
-/// GETs and SETs of two clients, one after the other each, until told to stop.
-fn ask_until(cluster: &Cluster, master: usize, done: &Arc<AtomicBool>) -> Vec<JoinHandle<Took>> {
+/// Starts one client that repeats GET and one that repeats SET, until `done` is set.
+fn start_clients(
+    cluster: &Cluster,
+    master: usize,
+    done: &Arc<AtomicBool>,
+) -> Vec<JoinHandle<Latencies>> {
     let began = Instant::now();
     let mut working = Vec::new();
     for name in ["GET", "SET"] {
         let (mut client, done) = (connect(cluster, master), done.clone());
         working.push(std::thread::spawn(move || {
-            let mut took = Took { name, times: Vec::new(), long: Vec::new() };
+            let mut took = Latencies { name, times: Vec::new(), long: Vec::new() };
             let mut random = fastrand::Rng::with_seed(7);
-            client.set_timeout(WITHIN);
+            client.set_timeout(TIMEOUT);
             while !done.load(Ordering::SeqCst) {
                 let key = format!("kept:{:06}", random.usize(..KEPT));
                 let asked = Instant::now();
@@ -98,15 +102,15 @@ fn ask_until(cluster: &Cluster, master: usize, done: &Arc<AtomicBool>) -> Vec<Jo
     working
 }
 
-fn end(working: Vec<JoinHandle<Took>>, done: &AtomicBool) -> Vec<Took> {
+fn end(working: Vec<JoinHandle<Latencies>>, done: &AtomicBool) -> Vec<Latencies> {
     done.store(true, Ordering::SeqCst);
-    working.into_iter().map(|client| client.join().expect("it only asks")).collect()
+    working.into_iter().map(|client| client.join().expect("the thread does not panic")).collect()
 }
 
-/// With `ARAKOON_RANGE_KEYS=1000000` that many are deleted, and the same clients go on for as long
-/// afterwards: what both prints have is the machine's.
+/// `ARAKOON_RANGE_KEYS=1000000` sets the number of deleted keys. The clients then also run for the
+/// same time without a deletion, as a baseline for the machine's own latency.
 #[test]
-fn others_are_answered_while_a_large_range_is_deleted() {
+fn other_clients_are_served_while_a_large_range_is_deleted() {
     let asked_for = std::env::var("ARAKOON_RANGE_KEYS").ok();
     let keys = asked_for.as_ref().map_or(KEYS, |keys| keys.parse().expect("a number"));
     let cluster = Cluster::start();
@@ -116,10 +120,10 @@ fn others_are_answered_while_a_large_range_is_deleted() {
     fill(&mut client, "kept:", KEPT);
 
     let done = Arc::new(AtomicBool::new(false));
-    let working = ask_until(&cluster, master, &done);
+    let working = start_clients(&cluster, master, &done);
     let began = Instant::now();
     client.set_timeout(Duration::from_secs(600));
-    let count = client.call(&["AK.DELPREFIX", "large:"]).expect("an answer");
+    let count = client.call(&["AK.DELPREFIX", "large:"]).expect("a reply");
     let took = began.elapsed();
     let mut meanwhile = end(working, &done);
     assert_eq!(count, Reply::Integer(keys as i64));
@@ -128,14 +132,15 @@ fn others_are_answered_while_a_large_range_is_deleted() {
     println!("{keys} keys in {took:?}");
     meanwhile.iter_mut().for_each(|client| client.print("meanwhile"));
     for client in &meanwhile {
-        // How long each waits depends on the machine; that they do not wait for the end does not.
-        let (count, greatest) = (client.times.len(), client.greatest());
-        assert!(count > 20, "{count} answers to {} in {took:?}", client.name);
-        assert!(greatest < took / 2, "a {} took {greatest:?} of {took:?}", client.name);
+        // Latency depends on the machine, so check only that clients do not wait for the whole
+        // deletion.
+        let (count, max) = (client.times.len(), client.max());
+        assert!(count > 20, "{count} replies to {} in {took:?}", client.name);
+        assert!(max < took / 2, "a {} took {max:?} of {took:?}", client.name);
     }
     if asked_for.is_some() {
         done.store(false, Ordering::SeqCst);
-        let working = ask_until(&cluster, master, &done);
+        let working = start_clients(&cluster, master, &done);
         std::thread::sleep(took);
         let mut without = end(working, &done);
         without.iter_mut().for_each(|client| client.print("without it"));
@@ -150,17 +155,17 @@ fn a_large_range_stays_deleted_when_the_master_dies() {
     fill(&mut client, "large:", KEYS);
     let mut deleting = connect(&cluster, master);
     let waiting = std::thread::spawn(move || {
-        deleting.set_timeout(WITHIN);
+        deleting.set_timeout(TIMEOUT);
         deleting.call(&["AK.DELPREFIX", "large:"])
     });
-    // Once nobody sees the keys, the entry is chosen; their rows are still there.
+    // The keys become invisible when the entry is applied, before their rows are removed.
     eventually("the range is gone", || {
         let found = ask(&mut client, &["AK.PREFIX", "large:", "LIMIT", "1"]);
         (found == Reply::Array(Vec::new())).then_some(())
     });
     cluster.kill(master);
-    // Its connection broke, or it was very fast.
-    let answer = waiting.join().expect("it only asks");
+    // Either the connection broke, or the deletion finished first.
+    let answer = waiting.join().expect("the thread does not panic");
     assert!(!matches!(&answer, Ok(Reply::Integer(n)) if *n != KEYS as i64), "{answer:?}");
 
     let master = cluster.master();
@@ -173,13 +178,15 @@ fn a_large_range_stays_deleted_when_the_master_dies() {
 }
 
 #[test]
-fn a_replica_answers_from_a_state_that_is_new_enough() {
+fn a_replica_serves_reads_only_after_reaching_the_requested_index() {
     let cluster = Cluster::start();
     let master = cluster.master();
     let mut client = connect(&cluster, master);
     assert_eq!(ask(&mut client, &["SET", "a", "1"]), Reply::OK);
-    let Reply::Integer(index) = ask(&mut client, &["AK.TXID"]) else { panic!("it is a number") };
-    // With all three there, both others have it soon.
+    let Reply::Integer(index) = ask(&mut client, &["AK.TXID"]) else {
+        panic!("AK.TXID did not return a number")
+    };
+    // All three nodes are up, so both replicas soon have the write.
     assert_eq!(ask(&mut client, &["WAIT", "2", "5000"]), Reply::Integer(2));
     assert_eq!(ask(&mut client, &["AK.PROGRESS"]), Reply::Integer(1));
 
@@ -205,7 +212,7 @@ fn a_replica_answers_from_a_state_that_is_new_enough() {
 /// The keyspace runs 64 large deletions at once. The others must wait for a slot instead of failing.
 #[test]
 fn more_concurrent_range_deletions_than_slots_all_succeed() {
-    let cluster = Cluster::alone();
+    let cluster = Cluster::single_node();
     let master = cluster.master();
     let mut clients: Vec<Client> = (0..100).map(|_| connect(&cluster, master)).collect();
     for (number, client) in clients.iter_mut().enumerate() {

@@ -1,4 +1,4 @@
-//! Scripts that run for long, and scripts that outlive nodes.
+//! Long-running Lua scripts, and scripts that survive the loss of a node.
 
 use std::thread::{self, JoinHandle};
 
@@ -12,7 +12,7 @@ const LIBRARY: &str = "#!lua name=library
 
 fn ask(client: &mut Client, call: &[&str]) -> Reply {
     client.set_timeout(REPLY_TIMEOUT);
-    client.call(call).expect("an answer")
+    client.call(call).expect("a reply")
 }
 
 #[track_caller]
@@ -21,10 +21,11 @@ fn assert_error(reply: Reply, begin: &str) {
 }
 
 fn connect(cluster: &Cluster, seat: usize) -> Client {
-    Client::connect(cluster.address(seat), REPLY_TIMEOUT).expect("it listens")
+    Client::connect(cluster.address(seat), REPLY_TIMEOUT).expect("connect to the node")
 }
 
-/// A cluster whose endless scripts outlast a test, its master, and a client there.
+/// Starts a cluster whose instruction limit lets an endless script run for the whole test. Returns
+/// it with its master and a client of the master.
 fn start() -> (Cluster, usize, Client) {
     let cluster = Cluster::start();
     cluster.wait_until_healthy();
@@ -42,27 +43,30 @@ fn start() -> (Cluster, usize, Client) {
 }
 
 fn begin(cluster: &Cluster, seat: usize, call: [&'static str; 3]) -> JoinHandle<Option<Reply>> {
-    let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
+    let mut client =
+        Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
     thread::spawn(move || client.call(&call).ok())
 }
 
-/// For how long a function has been running, if one is.
+/// Returns how long the current function has been running, if there is one.
 fn running_ms(client: &mut Client) -> Option<i64> {
-    let Reply::Array(stats) = ask(client, &["FUNCTION", "STATS"]) else { panic!("it is refused") };
+    let Reply::Array(stats) = ask(client, &["FUNCTION", "STATS"]) else {
+        panic!("FUNCTION STATS failed")
+    };
     let Reply::Array(running) = &stats[1] else { return None };
     let Reply::Integer(duration_ms) = running[5] else { panic!("{running:?}") };
     Some(duration_ms)
 }
 
 #[test]
-fn a_long_script_in_the_log_holds_up_neither_reads_nor_the_mastership() {
+fn a_long_writing_script_blocks_neither_reads_nor_heartbeats() {
     let (mut cluster, master, mut client) = start();
     let mut queuing = connect(&cluster, master);
     ask(&mut queuing, &["MULTI"]);
     assert_eq!(ask(&mut queuing, &["SET", "key", "queued"]), Reply::QUEUED);
     let script = begin(&cluster, master, ["FCALL", "write", "0"]);
-    // Each read needs the lease, and only heartbeats renew that.
-    eventually("it has run for several leases", || {
+    // Each read needs the lease, so heartbeats must continue while the script runs.
+    eventually("the script has run for several leases", || {
         assert_eq!(ask(&mut client, &["GET", "key"]), Reply::bulk("old"));
         running_ms(&mut client).filter(|ms| *ms > 4000)
     });
@@ -77,18 +81,20 @@ fn a_long_script_in_the_log_holds_up_neither_reads_nor_the_mastership() {
     assert_error(ask(&mut connect(&cluster, cluster.replica()), &["DEL", "key"]), "MOVED ");
     assert_eq!(cluster.master_now(), Some(master));
     cluster.kill_all();
-    assert_eq!(script.join().expect("no panic"), None);
+    assert_eq!(script.join().expect("the thread does not panic"), None);
 }
 
 #[test]
-fn a_long_script_that_has_not_written_holds_up_no_update_and_can_be_killed() {
+fn a_long_script_that_has_not_written_blocks_no_write_and_can_be_killed() {
     let (cluster, master, mut client) = start();
     let was_killed = |script: JoinHandle<Option<Reply>>| {
-        let reply = script.join().expect("no panic").expect("an answer");
+        let reply = script.join().expect("the thread does not panic").expect("a reply");
         assert_error(reply, "ERR Script killed by user with SCRIPT KILL... script: ");
     };
     let function = begin(&cluster, master, ["FCALL", "spin", "0"]);
-    eventually("it is past the threshold", || running_ms(&mut client).filter(|ms| *ms > 10));
+    eventually("the script exceeds lua-time-limit", || {
+        running_ms(&mut client).filter(|ms| *ms > 10)
+    });
     assert_eq!(ask(&mut client, &["SET", "key", "new"]), Reply::OK);
     assert_error(ask(&mut client, &["EVAL", "for _ = 1, 1e7 do end", "0"]), "BUSY ");
     assert_error(ask(&mut client, &["SCRIPT", "KILL"]), "BUSY ");
@@ -96,7 +102,7 @@ fn a_long_script_that_has_not_written_holds_up_no_update_and_can_be_killed() {
     was_killed(function);
     for command in ["EVAL", "EVAL_RO"] {
         let script = begin(&cluster, master, [command, "while true do end", "0"]);
-        eventually("it is killed", || {
+        eventually("the script is killed", || {
             (ask(&mut client, &["SCRIPT", "KILL"]) == Reply::OK).then_some(())
         });
         was_killed(script);
@@ -105,12 +111,12 @@ fn a_long_script_that_has_not_written_holds_up_no_update_and_can_be_killed() {
 }
 
 #[test]
-fn scripts_and_functions_outlive_the_master_and_its_disk() {
+fn scripts_and_functions_survive_the_loss_of_the_master_and_its_disk() {
     let (mut cluster, first, mut client) = start();
     let loaded = ask(&mut client, &["SCRIPT", "LOAD", "return redis.call('get', 'count')"]);
     let Reply::Bulk(name) = loaded else { panic!("{loaded:?}") };
     cluster.kill(first);
-    std::fs::remove_dir_all(cluster.dir(first)).expect("it is there");
+    std::fs::remove_dir_all(cluster.dir(first)).expect("the path exists");
     let mut client = connect(&cluster, cluster.master());
     assert_eq!(ask(&mut client, &["FCALL", "count", "0"]), Reply::Integer(1));
     cluster.start_node(first);
@@ -126,22 +132,23 @@ fn scripts_and_functions_outlive_the_master_and_its_disk() {
 }
 
 #[test]
-fn a_text_that_takes_long_to_compile_holds_up_no_heartbeat() {
+fn compiling_a_large_script_does_not_block_heartbeats() {
     let (cluster, master, mut client) = start();
     let scope = format!("local b{} return function() ", ",b".repeat(190));
     let text = format!("{}{}{}", scope.repeat(90), "a() ".repeat(100_000), " end".repeat(90));
     let library = format!("#!lua name=slow\n{text}");
-    let mut compiling = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("it listens");
+    let mut compiling =
+        Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect to the node");
     let calls = thread::spawn(move || {
         for call in
             [["EVAL_RO", &text, "0"], ["SCRIPT", "LOAD", &text], ["FUNCTION", "LOAD", &library]]
         {
-            assert_error(compiling.call(&call).expect("an answer"), "ERR Error compiling");
+            assert_error(compiling.call(&call).expect("a reply"), "ERR Error compiling");
         }
     });
     while !calls.is_finished() {
         assert_eq!(ask(&mut client, &["SET", "key", "new"]), Reply::OK);
     }
-    calls.join().expect("all are refused");
+    calls.join().expect("the thread does not panic");
     assert_eq!(cluster.master_now(), Some(master));
 }

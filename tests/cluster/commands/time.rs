@@ -57,7 +57,7 @@ fn a_key_that_expires_is_read_as_its_value_or_nil() {
 }
 
 #[test]
-fn after_readonly_a_script_sees_the_present_and_only_the_master_judges_its_writes() {
+fn in_readonly_mode_a_script_sees_the_current_time_and_writes_only_on_the_master() {
     let cluster = Cluster::start();
     let mut master = Wire::to_master(&cluster);
     let mut replica = Wire::connect(&cluster, cluster.replica());

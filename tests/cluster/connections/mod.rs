@@ -1,4 +1,4 @@
-//! What a client connection sees of the cluster: redirects, discovery and session state.
+//! Client connections: redirects, master discovery and session state.
 
 mod multiple_databases;
 mod redirect;

@@ -1,5 +1,5 @@
-//! `redis_cluster = false`, for those who use several databases: the nodes answer as Redis does without a
-//! cluster.
+//! With `redis_cluster = false`, nodes reply as a standalone Redis does, so clients can use several
+//! databases.
 
 use std::process::{Child, Command, Stdio};
 
@@ -28,7 +28,8 @@ fn without_a_redis_cluster_every_client_sees_all_databases() {
 fn a_flag_of_serve_and_dev_switches_the_redis_cluster_off() {
     let _lock = lock_machine();
     for command in ["serve", "dev"] {
-        let (dir, port) = (tempfile::tempdir().expect("a directory"), free_ports(3).to_string());
+        let (dir, port) =
+            (tempfile::tempdir().expect("create a directory"), free_ports(3).to_string());
         let process = Command::new(program())
             .args([command, "--no-redis-cluster", "--port", &port, "--dir"])
             .arg(dir.path())
@@ -36,7 +37,7 @@ fn a_flag_of_serve_and_dev_switches_the_redis_cluster_off() {
             .stderr(Stdio::null())
             .spawn();
         let _process = Killed(process.expect("the program starts"));
-        eventually("it has loaded", || {
+        eventually("the node has loaded its data", || {
             redis_cli(&port, &["info", "arakoon"]).contains("log_rank").then_some(())
         });
         assert!(redis_cli(&port, &["info", "cluster"]).ends_with("cluster_enabled:0"), "{command}");

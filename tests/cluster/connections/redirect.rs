@@ -1,4 +1,4 @@
-//! What redis-cli sees at a node that is not the master.
+//! A replica redirects redis-cli to the master.
 
 use test_support::Cluster;
 
@@ -18,5 +18,5 @@ fn replicas_name_the_master_and_redis_cli_follows() {
     assert_eq!(cluster.redis_cli(replica, &["-c", "get", "a"]), "1");
     assert_eq!(cluster.redis_cli(replica, &["-c", "set", "a", "3"]), "OK");
     assert_eq!(cluster.redis_cli(master, &["get", "a"]), "3");
-    assert_eq!(cluster.redis_cli(replica, &["ping"]), "PONG", "no need of a master");
+    assert_eq!(cluster.redis_cli(replica, &["ping"]), "PONG", "PING needs no master");
 }

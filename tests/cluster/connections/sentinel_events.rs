@@ -1,30 +1,31 @@
-//! What clients hear that take a node for a Sentinel, when the master is lost, handed over, or back.
+//! The events that Sentinel clients receive when the master fails, hands over or returns.
 
 use std::time::{Duration, Instant};
 
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
-/// One who listens to everything, and what was heard so far under the name `mymaster`, or under none.
+/// A subscriber to all channels. It records the events that name `mymaster` or no master at all.
 struct Listener {
     client: Client,
-    heard: Vec<(String, String)>,
+    received: Vec<(String, String)>,
 }
 
 impl Listener {
     fn at(cluster: &Cluster, seat: usize) -> Listener {
-        let mut client = Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("it listens");
-        client.call(&["PSUBSCRIBE", "*"]).expect("an answer");
-        Listener { client, heard: Vec::new() }
+        let mut client =
+            Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
+        client.call(&["PSUBSCRIBE", "*"]).expect("a reply");
+        Listener { client, received: Vec::new() }
     }
 
-    /// Listens until such an event has come; returns its message.
-    fn hear(&mut self, channel: &str, part: &str) -> String {
+    /// Waits for an event on `channel` whose message contains `part`, and returns that message.
+    fn wait_for(&mut self, channel: &str, part: &str) -> String {
         let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             self.client.set_timeout(deadline.saturating_duration_since(Instant::now()));
             let event = self.client.receive().unwrap_or_else(|error| {
-                panic!("{error}, waiting for {channel} with {part:?}; heard {:?}", self.heard)
+                panic!("{error}, waiting for {channel} with {part:?}; received {:?}", self.received)
             });
             let (Reply::Array(parts) | Reply::Push(parts)) = event else { panic!("{event:?}") };
             let text = |at: usize| match &parts[at] {
@@ -32,11 +33,11 @@ impl Listener {
                 other => panic!("{other:?}"),
             };
             let (name, message) = (text(2), text(3));
-            // The same comes again under the cluster's id.
+            // Each event is also published under the cluster's id. Skip that copy.
             if message.split(' ').any(|word| word == "test") {
                 continue;
             }
-            self.heard.push((name.clone(), message.clone()));
+            self.received.push((name.clone(), message.clone()));
             if name == channel && message.contains(part) {
                 return message;
             }
@@ -44,18 +45,18 @@ impl Listener {
     }
 
     fn channels(&self) -> Vec<&str> {
-        self.heard.iter().map(|(channel, _)| channel.as_str()).collect()
+        self.received.iter().map(|(channel, _)| channel.as_str()).collect()
     }
 }
 
-/// Whether these are all there, in this order, among others.
+/// Returns whether `wanted` is a subsequence of `all`.
 fn in_order(all: &[&str], wanted: &[&str]) -> bool {
     let mut all = all.iter();
     wanted.iter().all(|wanted| all.any(|channel| channel == wanted))
 }
 
 #[test]
-fn a_lost_master_is_told_as_sentinel_tells_it() {
+fn a_failover_publishes_the_events_that_sentinel_does() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     let mut listeners: Vec<Listener> =
@@ -63,56 +64,57 @@ fn a_lost_master_is_told_as_sentinel_tells_it() {
     let old = format!("127.0.0.1 {}", cluster.port(master));
     let replica = cluster.replica();
     cluster.kill(master);
-    // Whoever asks before the lease is over must not take it for a master that answers.
+    // Even before the lease expires, the dead node must not be reported as a healthy master.
     eventually("the lost master is flagged, or replaced", || {
         let described = cluster.redis_cli(replica, &["sentinel", "master", "mymaster"]);
         let answers = described.contains("\nflags\nmaster\n");
         (!answers || !described.contains(&old.replace(' ', "\nport\n"))).then_some(())
     });
     for listener in &mut listeners {
-        let switch = listener.hear("+switch-master", &old);
-        let new =
-            switch.strip_prefix(&format!("mymaster {old} ")).expect("the old one, then the new");
-        // node-redis looks for the master again when it hears one of these, and not of the switch.
-        let replica = listener.hear("+slave", &old);
+        let switch = listener.wait_for("+switch-master", &old);
+        let new = switch
+            .strip_prefix(&format!("mymaster {old} "))
+            .expect("the event names the old master, then the new one");
+        // node-redis rediscovers the master on these events, not on +switch-master.
+        let replica = listener.wait_for("+slave", &old);
         assert!(replica.ends_with(&format!("@ mymaster {new}")), "{replica}");
-        listener.hear("+sdown", "slave");
-        let told = listener.channels();
+        listener.wait_for("+sdown", "slave");
+        let channels = listener.channels();
         let order =
             ["+sdown", "+odown", "+new-epoch", "+switch-master", "+slave", "+slave", "+sdown"];
-        assert!(in_order(&told, &order), "{told:?}");
+        assert!(in_order(&channels, &order), "{channels:?}");
     }
     let led = listeners.iter().filter(|it| it.channels().contains(&"+failover-end")).count();
     assert_eq!(led, 1, "the new master has led the failover");
     cluster.start_node(master);
     for listener in &mut listeners {
-        listener.hear("-sdown", &old);
+        listener.wait_for("-sdown", &old);
     }
 }
 
 #[test]
-fn a_handover_is_told_without_anybody_being_down() {
+fn a_handover_publishes_a_switch_but_no_odown() {
     let cluster = Cluster::start();
     let (master, target) = (cluster.master(), cluster.replica());
     let mut listeners: Vec<Listener> = (0..3).map(|seat| Listener::at(&cluster, seat)).collect();
     assert_eq!(cluster.redis_cli(target, &["sentinel", "failover", "mymaster"]), "OK");
     for listener in &mut listeners {
-        listener.hear("+switch-master", cluster.port(master));
-        listener.hear("+slave", cluster.port(master));
-        let told = listener.channels();
-        assert!(!told.contains(&"+odown"), "{told:?}");
+        listener.wait_for("+switch-master", cluster.port(master));
+        listener.wait_for("+slave", cluster.port(master));
+        let channels = listener.channels();
+        assert!(!channels.contains(&"+odown"), "{channels:?}");
     }
 }
 
 #[test]
-fn the_last_master_is_named_while_there_is_none() {
+fn the_last_master_is_reported_while_there_is_no_master() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     let last = cluster.replica();
     let port = cluster.port(master).to_owned();
     let mut listener = Listener::at(&cluster, last);
     (0..3).filter(|seat| *seat != last).for_each(|seat| cluster.kill(seat));
-    listener.hear("+odown", &port);
+    listener.wait_for("+odown", &port);
     let ask = |name: &str| {
         let asked = Instant::now();
         let answer = cluster.redis_cli(last, &["sentinel", "get-master-addr-by-name", name]);

@@ -1,30 +1,31 @@
-//! What a connection has asked for at a node that could not answer: it is never served later as if it had
-//! not asked.
+//! A SELECT or WATCH that a client sent to a replica is not forgotten when that replica becomes the
+//! master.
 
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
 /// A connection to a replica, which then becomes the master.
-struct Stayed {
+struct ReplicaClient {
     cluster: Cluster,
     replica: usize,
     client: Client,
 }
 
-impl Stayed {
-    fn connect() -> Stayed {
+impl ReplicaClient {
+    fn connect() -> ReplicaClient {
         let cluster = Cluster::start();
         let replica = cluster.replica();
-        let client = Client::connect(cluster.address(replica), WAIT_TIMEOUT).expect("it listens");
-        Stayed { cluster, replica, client }
+        let client =
+            Client::connect(cluster.address(replica), WAIT_TIMEOUT).expect("connect to the node");
+        ReplicaClient { cluster, replica, client }
     }
 
     fn ask(&mut self, words: &[&str]) -> Reply {
-        self.client.call(words).expect("the connection stays")
+        self.client.call(words).expect("the connection stays open")
     }
 
     fn becomes_master(&self) {
-        let Stayed { cluster, replica, .. } = self;
+        let ReplicaClient { cluster, replica, .. } = self;
         assert_eq!(cluster.redis_cli(*replica, &["cluster", "failover"]), "OK");
         eventually("the replica is the master", || {
             (cluster.master_now() == Some(*replica)).then_some(())
@@ -38,13 +39,13 @@ fn starts_with(reply: &Reply, word: &str) -> bool {
 
 #[test]
 fn a_database_selected_at_a_replica_is_selected_once_it_is_master() {
-    let mut it = Stayed::connect();
+    let mut it = ReplicaClient::connect();
     let master = it.cluster.master();
     assert_eq!(it.cluster.redis_cli(master, &["set", "order", "of database 0"]), "OK");
     assert_eq!(it.ask(&["SELECT", "3"]), Reply::OK);
     for words in [&["SET", "order", "of database 3"][..], &["GET", "order"], &["FLUSHDB"]] {
         let refused = it.ask(words);
-        // Not MOVED: whoever follows that is in database 0.
+        // The error must not be MOVED: a client that followed the redirect would be in database 0.
         assert!(starts_with(&refused, "READONLY "), "{words:?}: {refused:?}");
     }
     it.becomes_master();
@@ -57,7 +58,7 @@ fn a_database_selected_at_a_replica_is_selected_once_it_is_master() {
 
 #[test]
 fn a_transaction_does_not_run_without_the_watch_that_was_refused() {
-    let mut it = Stayed::connect();
+    let mut it = ReplicaClient::connect();
     assert!(starts_with(&it.ask(&["WATCH", "a"]), "MOVED "));
     it.becomes_master();
     assert_eq!(it.ask(&["MULTI"]), Reply::OK);

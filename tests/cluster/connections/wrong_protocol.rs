@@ -1,4 +1,4 @@
-//! Whoever is no Redis client and connects to the client port: told so, and parted from.
+//! A client that speaks another protocol on the client port gets an error and is disconnected.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -6,22 +6,22 @@ use std::time::Duration;
 
 use test_support::{Cluster, eventually};
 
-/// Sends, and returns all that comes until the node closes the connection.
+/// Sends the bytes, and returns everything that arrives until the node closes the connection.
 fn until_closed(address: &str, bytes: &[u8]) -> String {
-    let mut stream = TcpStream::connect(address).expect("it accepts");
-    stream.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout");
-    stream.write_all(bytes).expect("it takes bytes");
-    let mut heard = Vec::new();
-    match stream.read_to_end(&mut heard) {
+    let mut stream = TcpStream::connect(address).expect("connect to the node");
+    stream.set_read_timeout(Some(Duration::from_secs(10))).expect("set the timeout");
+    stream.write_all(bytes).expect("send the request");
+    let mut received = Vec::new();
+    match stream.read_to_end(&mut received) {
         Ok(_) => {}
         Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => {}
-        Err(error) => panic!("{error}, not closed, after {:?}", String::from_utf8_lossy(&heard)),
+        Err(error) => panic!("{error}, not closed, after {:?}", String::from_utf8_lossy(&received)),
     }
-    String::from_utf8_lossy(&heard).into_owned()
+    String::from_utf8_lossy(&received).into_owned()
 }
 
 #[test]
-fn http_tls_and_garbage_are_answered_with_an_error_and_closed() {
+fn http_tls_and_garbage_get_an_error_and_are_disconnected() {
     let cluster = Cluster::single_node();
     let address = cluster.address(0);
     let hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03aaaaaaaaaaaaaaaaaaaaaaaa";
@@ -37,14 +37,14 @@ fn http_tls_and_garbage_are_answered_with_an_error_and_closed() {
         ("a long string", b"*1\r\n$99999999999\r\n"),
         ("quotes", b"SET a \"b\r\n"),
     ] {
-        let heard = until_closed(address, bytes);
-        assert!(heard.starts_with("-ERR "), "{what}: {heard:?}");
-        assert!(heard.ends_with("\r\n"), "{what}: {heard:?}");
+        let received = until_closed(address, bytes);
+        assert!(received.starts_with("-ERR "), "{what}: {received:?}");
+        assert!(received.ends_with("\r\n"), "{what}: {received:?}");
     }
-    eventually("its log says so", || {
+    eventually("the node logs both protocols", || {
         let log = cluster.log(0);
         (log.contains("speaks HTTP") && log.contains("speaks TLS")).then_some(())
     });
-    // Nothing of it was taken for a command, and the node serves others.
+    // None of the input was run as a command, and the node still serves other clients.
     assert_eq!(cluster.redis_cli(0, &["get", "a"]), "");
 }

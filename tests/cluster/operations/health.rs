@@ -11,15 +11,15 @@ use crate::operations::recover::set;
 fn a_healthy_start_logs_no_warning() {
     let mut cluster = Cluster::start_with("lease = \"1s\"");
     cluster.stop_all();
-    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed"));
-    // A new cluster and then a restart, each with nodes that wait long enough to say so.
+    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path"));
+    // First a bootstrap, then a restart. In each, n1 runs alone until it logs that it is waiting.
     for waits in ["waits for ", "follows no master"] {
         cluster.start_node(0);
-        eventually("n1 says that it waits", || cluster.log(0).contains(waits).then_some(()));
+        eventually("n1 logs that it is waiting", || cluster.log(0).contains(waits).then_some(()));
         cluster.start_node(1);
         cluster.start_node(2);
         cluster.wait_until_healthy();
-        // The nodes of a new cluster may greet each other again after ten seconds.
+        // The nodes of a new cluster may repeat their handshake after ten seconds.
         let until =
             Instant::now() + Duration::from_secs(if waits == "waits for " { 11 } else { 0 });
         eventually("the cluster has run for a while", || {
@@ -29,7 +29,7 @@ fn a_healthy_start_logs_no_warning() {
         cluster.stop_all();
     }
     for log in (0..3).map(|seat| cluster.log(seat)) {
-        // The limit of open files is the machine's.
+        // The warning about the open file limit depends on the machine.
         let warns = |line: &&str| {
             (line.contains("WARN") || line.contains("ERROR")) && !line.contains("ulimit")
         };
@@ -51,11 +51,12 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     cluster.kill(0);
     cluster.kill(1);
     // n2 goes back to an old copy of its directory, which the manual forbids.
-    std::fs::remove_dir_all(cluster.dir(1)).expect("it can be removed");
-    std::fs::rename(&copy, cluster.dir(1)).expect("it can be renamed");
+    std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
+    std::fs::rename(&copy, cluster.dir(1)).expect("rename the path");
     cluster.start_node(1);
     cluster.start_node(2);
-    // The copy has forgotten a ballot, too; a later one keeps n1 from deposing the new master.
+    // The copy has also forgotten a ballot. Electing a higher one keeps n1 from deposing the new
+    // master.
     for seat in [1, 2, 1, 2] {
         set(&cluster, "b");
         cluster.stop(seat);
@@ -73,7 +74,7 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     });
     assert!(!failed.success());
     cluster.kill(0);
-    std::fs::remove_dir_all(cluster.dir(0)).expect("it can be removed");
+    std::fs::remove_dir_all(cluster.dir(0)).expect("remove the path");
     cluster.start_node(0);
     cluster.wait_until_healthy();
     assert!(status(&cluster).status.success());

@@ -1,4 +1,4 @@
-//! Whoever reads the log or the output may stand still, go away or have a full disk.
+//! A node keeps serving when its log output is blocked, closed or on a full disk.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, pipe};
@@ -9,7 +9,7 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
 use test_support::{Cluster, eventually, program};
 
 fn set(cluster: &Cluster, value: &str) {
-    let reply = cluster.call(0, &["SET", "key", value]).expect("it answers");
+    let reply = cluster.call(0, &["SET", "key", value]).expect("a reply");
     assert_eq!(reply, Reply::OK);
 }
 
@@ -17,7 +17,7 @@ fn lines_waiting(cluster: &Cluster) -> Option<u64> {
     cluster.report(0)?.number("log_lines_waiting")
 }
 
-/// Has the node log some lines while clients write.
+/// Makes the node log some lines while a client writes.
 fn log_and_write(cluster: &Cluster) {
     for number in 0..20 {
         cluster.signal(0, Signal::HUP);
@@ -26,10 +26,10 @@ fn log_and_write(cluster: &Cluster) {
 }
 
 #[test]
-fn a_log_that_nobody_reads_holds_no_client_up() {
+fn a_blocked_log_pipe_does_not_block_clients() {
     let mut cluster = Cluster::single_node();
     cluster.stop(0);
-    let (reader, writer) = pipe().expect("a pipe");
+    let (reader, writer) = pipe().expect("create a pipe");
     cluster.start_node_logging(0, "info", writer.into());
     cluster.wait_until_healthy();
     eventually("the pipe is full", || {
@@ -38,73 +38,74 @@ fn a_log_that_nobody_reads_holds_no_client_up() {
     });
     log_and_write(&cluster);
 
-    // Somebody reads again.
-    let mut lines = BufReader::new(reader).lines().map(|line| line.expect("it is text"));
+    // The reader resumes.
+    let mut lines = BufReader::new(reader).lines().map(|line| line.expect("valid UTF-8"));
     eventually("all lines are written", || {
         lines.next();
         lines_waiting(&cluster).filter(|lines| *lines == 0)
     });
-    // And goes away.
+    // The reader closes the pipe.
     drop(lines);
     log_and_write(&cluster);
-    assert!(cluster.stop(0).success(), "a stop in order");
+    assert!(cluster.stop(0).success(), "the node stops gracefully");
 }
 
 #[test]
-fn a_log_on_a_full_disk_holds_no_client_up() {
+fn a_log_on_a_full_disk_does_not_block_clients() {
     let mut cluster = Cluster::single_node();
     cluster.stop(0);
-    let full = File::options().write(true).open("/dev/full").expect("Linux has it");
+    let full =
+        File::options().write(true).open("/dev/full").expect("the Linux kernel provides this");
     cluster.start_node_logging(0, "info", full.into());
     cluster.wait_until_healthy();
     set(&cluster, "value");
-    assert!(lines_waiting(&cluster).is_some_and(|lines| lines > 0), "it could write them");
-    assert!(cluster.stop(0).success(), "a stop in order");
+    assert!(lines_waiting(&cluster).is_some_and(|lines| lines > 0), "no log lines are queued");
+    assert!(cluster.stop(0).success(), "the node stops gracefully");
 }
 
 #[test]
-fn the_last_lines_before_the_end_are_there() {
+fn the_last_log_lines_are_written_before_exit() {
     let mut cluster = Cluster::single_node();
     cluster.stop(0);
-    let (mut reader, writer) = pipe().expect("a pipe");
+    let (mut reader, writer) = pipe().expect("create a pipe");
     cluster.start_node_logging(0, "info", writer.into());
     cluster.wait_until_healthy();
-    assert!(cluster.stop(0).success(), "a stop in order");
-    let mut said = String::new();
-    reader.read_to_string(&mut said).expect("it is text");
-    assert!(said.lines().last().is_some_and(|line| line.contains("leads no more")), "{said}");
+    assert!(cluster.stop(0).success(), "the node stops gracefully");
+    let mut output = String::new();
+    reader.read_to_string(&mut output).expect("valid UTF-8");
+    assert!(output.lines().last().is_some_and(|line| line.contains("leads no more")), "{output}");
 }
 
 #[test]
-fn a_node_whose_disk_fails_says_so_before_it_ends() {
+fn a_node_logs_a_disk_failure_before_it_exits() {
     let mut cluster = Cluster::single_node();
     cluster.stop(0);
-    let (mut reader, writer) = pipe().expect("a pipe");
+    let (mut reader, writer) = pipe().expect("create a pipe");
     cluster.start_node_logging(0, "info", writer.into());
     cluster.wait_until_healthy();
-    // From now on no file takes anything.
+    // From now on, every write to a file fails.
     let none = Rlimit { current: Some(0), maximum: Some(0) };
     let pid = Pid::from_raw(cluster.pid(0) as i32);
-    prlimit(pid, Resource::Fsize, none).expect("its limits can be changed");
-    cluster.call(0, &["SET", "key", "value"]).expect_err("it ends");
+    prlimit(pid, Resource::Fsize, none).expect("set the file size limit");
+    cluster.call(0, &["SET", "key", "value"]).expect_err("the node exits without a reply");
     assert_eq!(cluster.wait_for_exit(0).code(), Some(3));
-    let mut said = String::new();
-    reader.read_to_string(&mut said).expect("it is text");
-    assert!(said.contains("File too large"), "{said}");
-    assert!(said.lines().last().is_some_and(|line| line.contains("stops at once")), "{said}");
+    let mut output = String::new();
+    reader.read_to_string(&mut output).expect("valid UTF-8");
+    assert!(output.contains("File too large"), "{output}");
+    assert!(output.lines().last().is_some_and(|line| line.contains("stops at once")), "{output}");
 }
 
 #[test]
-fn status_has_its_exit_code_though_nobody_reads_it() {
+fn status_keeps_its_exit_code_when_stdout_is_closed() {
     let cluster = Cluster::single_node();
-    let (reader, writer) = pipe().expect("a pipe");
+    let (reader, writer) = pipe().expect("create a pipe");
     drop(reader);
     let output = Command::new(program())
         .args(["status", "--config"])
         .arg(cluster.file())
         .stdout(Stdio::from(writer))
         .output()
-        .expect("it runs");
+        .expect("the process is running");
     assert!(output.status.success(), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
 }

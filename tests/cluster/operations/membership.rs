@@ -1,4 +1,4 @@
-//! Who belongs to a cluster is decided by its data, not by what a config file says today.
+//! A cluster's data determines its membership. Editing the config file does not change it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,17 +8,17 @@ use resp::Reply;
 use tempfile::TempDir;
 use test_support::{Client, Cluster, eventually, program, run};
 
-/// The config with the nodes that `order` names, in that order, each once.
+/// Returns the config text with only the nodes in `order`, in that order.
 fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
-    let text = std::fs::read_to_string(cluster.file()).expect("it is there");
+    let text = std::fs::read_to_string(cluster.file()).expect("the path exists");
     let mut parts = text.split("[[node]]");
-    let head = parts.next().expect("there is always a first part").to_owned();
+    let preamble = parts.next().expect("split returns a first part").to_owned();
     let nodes: Vec<&str> = parts.collect();
-    order.iter().fold(head, |text, seat| text + "[[node]]" + nodes[*seat])
+    order.iter().fold(preamble, |text, seat| text + "[[node]]" + nodes[*seat])
 }
 
 fn write_config(cluster: &Cluster, text: &str) {
-    std::fs::write(cluster.file(), text).expect("it can be written");
+    std::fs::write(cluster.file(), text).expect("write the file");
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -26,10 +26,10 @@ fn copy(from: &Path, to: &Path) {
     assert!(copied.status.success(), "{copied:?}");
 }
 
-/// Each file of the directory that says which cluster it belongs to is there.
+/// Waits until every data directory has the file that identifies its cluster.
 fn wait_until_known(cluster: &Cluster) {
     for seat in 0..cluster.addresses().len() {
-        eventually("the directory says whose it is", || {
+        eventually("the data directory has a cluster record", || {
             cluster.dir(seat).join("cluster").exists().then_some(())
         });
     }
@@ -39,17 +39,20 @@ fn wait_until_known(cluster: &Cluster) {
 fn a_config_that_lists_other_nodes_is_refused_with_both_lists() {
     let mut cluster = Cluster::start();
     wait_until_known(&cluster);
-    let whole = with_nodes(&cluster, &[0, 1, 2]);
+    let complete = with_nodes(&cluster, &[0, 1, 2]);
     let lone = cluster.replica();
     cluster.stop(lone);
     for listed in [vec![lone], vec![lone, (lone + 1) % 3]] {
         write_config(&cluster, &with_nodes(&cluster, &listed));
-        let (exit, told) = cluster.refuses_to_start(lone);
-        assert!(!exit.success(), "{told}");
+        let (exit, output) = cluster.refuses_to_start(lone);
+        assert!(!exit.success(), "{output}");
         let names: Vec<String> = (0..3).filter(|seat| listed.contains(seat)).map(name).collect();
         let expected = format!("but the config lists {};", names.join(", "));
-        assert!(told.contains("of the nodes n1, n2, n3,") && told.contains(&expected), "{told}");
-        write_config(&cluster, &whole);
+        assert!(
+            output.contains("of the nodes n1, n2, n3,") && output.contains(&expected),
+            "{output}"
+        );
+        write_config(&cluster, &complete);
     }
     cluster.start_node(lone);
     cluster.wait_until_caught_up(lone);
@@ -60,7 +63,7 @@ fn name(seat: usize) -> String {
 }
 
 #[test]
-fn the_order_of_the_nodes_may_change_also_for_one_that_lost_its_disk() {
+fn nodes_can_be_reordered_in_the_config_even_for_a_wiped_node() {
     let mut cluster = Cluster::start();
     wait_until_known(&cluster);
     let master = cluster.master();
@@ -69,7 +72,7 @@ fn the_order_of_the_nodes_may_change_also_for_one_that_lost_its_disk() {
     for seat in 0..3 {
         cluster.stop(seat);
         if seat == 1 {
-            std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed");
+            std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path");
         }
         cluster.start_node(seat);
         cluster.wait_until_caught_up(seat);
@@ -78,60 +81,63 @@ fn the_order_of_the_nodes_may_change_also_for_one_that_lost_its_disk() {
 }
 
 #[test]
-fn a_directory_of_another_cluster_answers_nothing_and_says_why() {
+fn a_node_with_data_of_another_cluster_serves_nothing_and_reports_why() {
     let mut cluster = Cluster::start();
     wait_until_known(&cluster);
     assert_eq!(cluster.redis_cli(cluster.master(), &["set", "a", "of the first"]), "OK");
     cluster.wait_until_healthy();
     cluster.stop_all();
-    let kept = TempDir::new().expect("a directory");
+    let kept = TempDir::new().expect("create a directory");
     copy(cluster.dir(2), &kept.path().join("n3"));
-    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed"));
-    // The same config, and so the same id and names: another cluster all the same.
+    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path"));
+    // This is a different cluster, although it has the same config, id and node names.
     cluster.start_all();
     cluster.wait_until_healthy();
     wait_until_known(&cluster);
     cluster.stop(2);
-    std::fs::remove_dir_all(cluster.dir(2)).expect("it can be removed");
+    std::fs::remove_dir_all(cluster.dir(2)).expect("remove the path");
     copy(&kept.path().join("n3"), cluster.dir(2));
     cluster.start_node(2);
 
-    let trouble = eventually("n3 says what is wrong", || {
+    let trouble = eventually("n3 reports the problem", || {
         let report = cluster.report(2)?;
-        let told = report.text("trouble").contains("another cluster");
-        (told && report.text("part") == "leaderless").then(|| report.text("trouble").to_owned())
+        let is_reported = report.text("trouble").contains("another cluster");
+        (is_reported && report.text("part") == "leaderless")
+            .then(|| report.text("trouble").to_owned())
     });
     assert!(trouble.starts_with("follows no master: "), "{trouble}");
     let mut client =
-        Client::connect(cluster.address(2), Duration::from_secs(5)).expect("it listens");
-    assert_eq!(client.call(&["READONLY"]).expect("an answer"), Reply::OK);
-    let Reply::Error(text) = client.call(&["GET", "a"]).expect("an answer") else {
-        panic!("answered from data of another cluster")
+        Client::connect(cluster.address(2), Duration::from_secs(5)).expect("connect to the node");
+    assert_eq!(client.call(&["READONLY"]).expect("a reply"), Reply::OK);
+    let Reply::Error(text) = client.call(&["GET", "a"]).expect("a reply") else {
+        panic!("the node served data of another cluster")
     };
     assert!(text.starts_with("LOADING "), "{text}");
-    eventually("the log says it, too", || cluster.log(2).contains(&trouble).then_some(()));
-    assert!(cluster.master_now().is_some(), "the others go on");
+    eventually("the node logs the problem", || cluster.log(2).contains(&trouble).then_some(()));
+    assert!(cluster.master_now().is_some(), "the other nodes still have a master");
 }
 
 #[test]
-fn nodes_that_wait_for_their_cluster_say_for_whom() {
+fn nodes_waiting_to_bootstrap_name_the_missing_node() {
     let mut cluster = Cluster::start();
     cluster.stop_all();
-    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed"));
+    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path"));
     cluster.start_node(0);
     cluster.start_node(2);
     eventually("n1 names n2 alone", || {
         let report = cluster.report(0)?;
         report.text("trouble").starts_with("waits for n2: ").then_some(())
     });
-    eventually("the log says it, too", || cluster.log(2).contains("waits for n2: ").then_some(()));
+    eventually("the node logs the problem", || {
+        cluster.log(2).contains("waits for n2: ").then_some(())
+    });
     cluster.start_node(1);
     cluster.wait_until_healthy();
 }
 
-/// Three racks, one node each; one is gone.
+/// Each of the three nodes is in its own zone, and one of them is down.
 #[test]
-fn a_zone_without_a_node_is_named_wherever_one_looks() {
+fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     let mut cluster = Cluster::start();
     let mut text = String::new();
     for line in with_nodes(&cluster, &[0, 1, 2]).lines() {
@@ -149,15 +155,15 @@ fn a_zone_without_a_node_is_named_wherever_one_looks() {
     let dead = cluster.replica();
     let rack = format!("rack{}", dead + 1);
     cluster.kill(dead);
-    let refused = eventually("updates are refused at once", || {
+    let refused = eventually("writes are refused immediately", || {
         let answer = cluster.redis_cli(master, &["set", "a", "2"]);
         answer.starts_with("NOREPLICAS ").then_some(answer)
     });
     assert!(refused.contains(&rack), "{refused}");
-    assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1", "reads go on");
-    let other = (0..3).find(|seat| *seat != master && *seat != dead).expect("a third");
+    assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1", "reads are still served");
+    let other = (0..3).find(|seat| *seat != master && *seat != dead).expect("a third node exists");
     for seat in [master, other] {
-        eventually("every node has heard", || {
+        eventually("the node reports the missing zone", || {
             cluster.report(seat)?.text("trouble").contains(&rack).then_some(())
         });
         let info = cluster.redis_cli(seat, &["cluster", "info"]);
@@ -167,49 +173,52 @@ fn a_zone_without_a_node_is_named_wherever_one_looks() {
     assert!(!status.status.success());
     assert!(String::from_utf8_lossy(&status.stdout).contains(&rack), "{status:?}");
     cluster.start_node(dead);
-    eventually("updates are taken again", || {
+    eventually("writes are accepted again", || {
         (cluster.redis_cli(cluster.master_now()?, &["set", "a", "3"]) == "OK").then_some(())
     });
 }
 
-/// Whether `arakoon recover` has done it, and what it said.
+/// Returns whether `arakoon recover` succeeded, and what it printed.
 fn recover_n3(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
     let command = ["recover", "--node", "n3", "--config"];
     let output = run(Command::new(program()).args(command).arg(cluster.file()).args(arguments));
-    let told = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8_lossy(&told).into_owned())
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-/// The example of docs/operations.md: n1 and n2 are lost for good, with their disks.
+/// The example from the manual: n1 and n2 are lost permanently, with their disks.
 #[test]
-fn one_node_that_is_left_becomes_the_start_of_a_new_cluster() {
+fn the_last_surviving_node_seeds_a_new_cluster() {
     let mut cluster = Cluster::start();
     wait_until_known(&cluster);
     assert_eq!(cluster.redis_cli(cluster.master(), &["set", "a", "1"]), "OK");
     cluster.wait_until_healthy();
-    let (done, told) = recover_n3(&cluster, &["--yes"]);
-    assert!(!done && told.contains("nothing to recover"), "{told}");
+    let (done, output) = recover_n3(&cluster, &["--yes"]);
+    assert!(!done && output.contains("nothing to recover"), "{output}");
 
     let old: PathBuf = cluster.dir(0).with_file_name("old-n1");
     cluster.kill_all();
-    std::fs::rename(cluster.dir(0), &old).expect("it can be renamed");
-    std::fs::remove_dir_all(cluster.dir(1)).expect("it can be removed");
-    let (done, told) = recover_n3(&cluster, &[]);
-    assert!(!done && told.contains("Lost is") && told.contains("Nothing was changed"), "{told}");
-    let (done, told) = recover_n3(&cluster, &["--yes"]);
-    assert!(done && told.contains("start of a new cluster of n1, n2, n3"), "{told}");
+    std::fs::rename(cluster.dir(0), &old).expect("rename the path");
+    std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
+    let (done, output) = recover_n3(&cluster, &[]);
+    assert!(
+        !done && output.contains("Lost is") && output.contains("Nothing was changed"),
+        "{output}"
+    );
+    let (done, output) = recover_n3(&cluster, &["--yes"]);
+    assert!(done && output.contains("start of a new cluster of n1, n2, n3"), "{output}");
     cluster.start_all();
     cluster.wait_until_healthy();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1");
     assert_eq!(cluster.redis_cli(master, &["set", "a", "2"]), "OK");
 
-    // n1's old disk turns up again.
+    // n1 comes back with its old disk.
     cluster.stop(0);
-    std::fs::remove_dir_all(cluster.dir(0)).expect("it can be removed");
-    std::fs::rename(&old, cluster.dir(0)).expect("it can be renamed");
+    std::fs::remove_dir_all(cluster.dir(0)).expect("remove the path");
+    std::fs::rename(&old, cluster.dir(0)).expect("rename the path");
     cluster.start_node(0);
-    eventually("it is refused", || {
+    eventually("the node is refused", || {
         cluster.report(0)?.text("trouble").contains("another cluster").then_some(())
     });
 }

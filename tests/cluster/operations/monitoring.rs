@@ -1,4 +1,4 @@
-//! What monitors and load balancers need of a new cluster, beside the fields of INFO.
+//! Values that monitoring tools check on a new cluster, and TCP keepalive for load balancers.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -12,7 +12,8 @@ fn a_new_cluster_raises_no_alarm() {
     let master = cluster.master();
     let ask = |words: &[&str]| cluster.redis_cli(master, words);
     assert_eq!(ask(&["set", "session", "1", "ex", "100"]), "OK");
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    let now =
+        SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970").as_secs();
     let saved: u64 = ask(&["lastsave"]).parse().expect("a number");
     assert!(saved.abs_diff(now) < 600, "the last backup was at {saved}, it is {now}");
     let info = ask(&["info"]);
@@ -24,10 +25,10 @@ fn a_new_cluster_raises_no_alarm() {
     assert!(dir.is_absolute() && dir.join("log").is_dir(), "{}", dir.display());
 }
 
-/// What the kernel's table says of the timer of a node's side of a connection: its kind, and when it
-/// expires, in s. A timer of kind 2 is the one of keepalive, while nothing else is on its way.
+/// Returns the kind and the remaining seconds of the kernel's timer on the node's side of a
+/// connection. Kind 2 is the keepalive timer, which is shown while no data is in flight.
 fn timer(node: u16, client: u16) -> Option<(u8, u64)> {
-    let table = std::fs::read_to_string("/proc/net/tcp").expect("the kernel's table");
+    let table = std::fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
     let (local, remote) = (format!(":{node:04X}"), format!(":{client:04X}"));
     let fields = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     let mut lines = table.lines().map(fields);
@@ -37,12 +38,12 @@ fn timer(node: u16, client: u16) -> Option<(u8, u64)> {
 }
 
 #[test]
-fn silent_connections_are_kept_alive_as_by_redis() {
+fn idle_connections_use_tcp_keepalive_as_in_redis() {
     let cluster = Cluster::single_node();
     let port = cluster.port(0).parse().expect("a port");
     let expect = |seconds: std::ops::RangeInclusive<u64>| {
-        let client = TcpStream::connect(cluster.address(0)).expect("it listens");
-        let own = client.local_addr().expect("it is open").port();
+        let client = TcpStream::connect(cluster.address(0)).expect("connect to the node");
+        let own = client.local_addr().expect("the connection is open").port();
         eventually("the timer", || match timer(port, own) {
             Some((2, left)) => seconds.contains(&left).then_some(()),
             _ => None,
@@ -51,7 +52,7 @@ fn silent_connections_are_kept_alive_as_by_redis() {
     expect(290..=300);
     assert_eq!(cluster.redis_cli(0, &["config", "set", "tcp-keepalive", "60"]), "OK");
     expect(50..=60);
-    // More than the kernel takes, and none: both serve.
+    // The node still serves with a value above the kernel's maximum, and with keepalive off.
     for seconds in ["100000", "0"] {
         assert_eq!(cluster.redis_cli(0, &["config", "set", "tcp-keepalive", seconds]), "OK");
         assert_eq!(cluster.redis_cli(0, &["ping"]), "PONG");

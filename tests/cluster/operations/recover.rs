@@ -8,16 +8,16 @@ use std::process::Command;
 use resp::Reply;
 use test_support::{Cluster, eventually, program, run};
 
-/// Whether `arakoon recover` succeeded, and what it printed.
+/// Returns whether `arakoon recover` succeeded, and what it printed.
 fn recover(cluster: &Cluster, seat: usize, arguments: &[&str]) -> (bool, String) {
     let command = ["recover", "--node", &format!("n{}", seat + 1), "--config"];
     let output = run(Command::new(program()).args(command).arg(cluster.file()).args(arguments));
-    let told = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8_lossy(&told).into_owned())
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
 fn wipe(cluster: &Cluster, seat: usize) {
-    std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be removed");
+    std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path");
 }
 
 /// Sets a key on whichever node is the master.
@@ -38,7 +38,7 @@ pub fn depose_master_with_a_tail(cluster: &mut Cluster) -> usize {
     let master = cluster.master();
     let others = [(master + 1) % 3, (master + 2) % 3];
     let last = |cluster: &Cluster| cluster.report(master)?.number("last_index");
-    let before = eventually("its last index", || last(cluster));
+    let before = eventually("the node reports its last index", || last(cluster));
     others.iter().for_each(|seat| cluster.kill(*seat));
     let mut clients = Vec::new();
     eventually("the master has a tail", || {
@@ -64,42 +64,42 @@ fn a_deposed_master_with_the_longer_log_is_refused() {
     cluster.kill(best);
     wipe(&cluster, lost);
     let advice = format!("recover n{} instead", best + 1);
-    let (done, told) = recover(&cluster, deposed, &["--yes"]);
-    assert!(!done && told.contains(&advice), "by its directory: {told}");
-    let (_, told) = recover(&cluster, deposed, &["--without", &format!("n{}", best + 1)]);
-    assert!(told.contains("With --yes"), "{told}");
+    let (done, output) = recover(&cluster, deposed, &["--yes"]);
+    assert!(!done && output.contains(&advice), "by its directory: {output}");
+    let (_, output) = recover(&cluster, deposed, &["--without", &format!("n{}", best + 1)]);
+    assert!(output.contains("With --yes"), "{output}");
 
     cluster.start_node(best);
-    eventually("it has loaded", || {
+    eventually("the node has loaded its data", || {
         (!cluster.report(best)?.text("log_rank").is_empty()).then_some(())
     });
-    let (done, told) = recover(&cluster, deposed, &["--yes"]);
-    assert!(!done && told.contains(&advice), "by its reply: {told}");
+    let (done, output) = recover(&cluster, deposed, &["--yes"]);
+    assert!(!done && output.contains(&advice), "by its reply: {output}");
     cluster.stop(best);
 
-    let (done, told) = recover(&cluster, best, &["--yes"]);
-    assert!(done && told.contains("writing the snapshot"), "{told}");
-    let (done, told) = recover(&cluster, deposed, &["--yes"]);
-    assert!(!done && told.contains("recovered earlier"), "{told}");
+    let (done, output) = recover(&cluster, best, &["--yes"]);
+    assert!(done && output.contains("writing the snapshot"), "{output}");
+    let (done, output) = recover(&cluster, deposed, &["--yes"]);
+    assert!(!done && output.contains("recovered earlier"), "{output}");
     wipe(&cluster, deposed);
     cluster.start_all();
     assert_has(&cluster, "paid");
 }
 
-/// A cluster of which n1 still has its old data, n2 is empty and n3 is recovered. No node runs.
+/// Returns a stopped cluster in which n1 still has its old data, n2 is empty and n3 is recovered.
 fn recovered_n3() -> Cluster {
     let mut cluster = Cluster::start();
     set(&cluster, "paid");
     cluster.wait_until_healthy();
     cluster.kill_all();
     wipe(&cluster, 1);
-    let inode = || cluster.dir(2).metadata().expect("it is there").ino();
+    let inode = || cluster.dir(2).metadata().expect("the path exists").ino();
     let before = inode();
-    let (done, told) = recover(&cluster, 2, &["--yes", "--without", "n1"]);
-    assert!(done, "{told}");
+    let (done, output) = recover(&cluster, 2, &["--yes", "--without", "n1"]);
+    assert!(done, "{output}");
     assert_eq!(inode(), before, "the directory may be a mount point, which cannot be renamed");
-    let (done, told) = recover(&cluster, 2, &["--yes"]);
-    assert!(done && told.contains("already"), "{told}");
+    let (done, output) = recover(&cluster, 2, &["--yes"]);
+    assert!(done && output.contains("already"), "{output}");
     cluster
 }
 
@@ -131,7 +131,7 @@ fn an_empty_node_that_met_the_old_cluster_joins_the_new_one_and_every_node_can_b
 }
 
 #[test]
-fn a_copy_survives_the_loss_of_the_recovered_node_before_the_cluster_is_founded() {
+fn a_copy_survives_the_loss_of_the_recovered_node_before_bootstrap() {
     let mut cluster = recovered_n3();
     wipe(&cluster, 0);
     cluster.start_node(2);
@@ -145,11 +145,13 @@ fn a_copy_survives_the_loss_of_the_recovered_node_before_the_cluster_is_founded(
 }
 
 #[test]
-fn a_damaged_first_snapshot_is_replaced_before_the_cluster_is_founded() {
+fn a_damaged_first_snapshot_is_replaced_before_bootstrap() {
     let mut cluster = recovered_n3();
     wipe(&cluster, 0);
     cluster.start_node(2);
-    eventually("it has loaded", || (cluster.report(2)?.text("part") == "joining").then_some(()));
+    eventually("the node has loaded its data", || {
+        (cluster.report(2)?.text("part") == "joining").then_some(())
+    });
     crate::replication::snapshot_transfer::damage_newest_snapshot(&cluster, 2);
     cluster.start_node(0);
     cluster.start_node(1);
@@ -163,12 +165,12 @@ fn a_command_that_panics_in_the_replay_is_skipped_only_on_request() {
     let mut cluster = Cluster::single_node();
     ["poison", "paid"].iter().for_each(|key| set(&cluster, key));
     cluster.kill(0);
-    std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it can be removed");
+    std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the path");
     let mut command = Command::new(program());
     command.args(["recover", "--node", "n1", "--yes", "--config"]).arg(cluster.file());
     let refused = run(command.env("ARAKOON_PLANTED_PANIC", "poison"));
-    let told = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && told.contains("--skip-failed-commands"), "{told}");
+    let output = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && output.contains("--skip-failed-commands"), "{output}");
     assert!(run(command.arg("--skip-failed-commands")).status.success());
     cluster.start_node(0);
     assert_has(&cluster, "paid");

@@ -1,29 +1,30 @@
-//! Signals that operators' tools send.
+//! A node survives signals that do not ask it to stop, and reports no clock offset before it has a
+//! master.
 
 use rustix::process::Signal;
 use test_support::{Cluster, eventually};
 
 #[test]
-fn a_node_goes_on_after_signals_that_ask_for_no_end() {
+fn a_node_survives_sighup_sigusr_and_sigpipe() {
     let cluster = Cluster::single_node();
     for (signal, name) in
         [(Signal::HUP, "SIGHUP"), (Signal::USR1, "SIGUSR1"), (Signal::USR2, "SIGUSR2")]
     {
         cluster.signal(0, signal);
-        let told = format!("{name}: goes on");
-        eventually("the log tells of it", || cluster.log(0).contains(&told).then_some(()));
+        let line = format!("{name}: goes on");
+        eventually("the node logs the signal", || cluster.log(0).contains(&line).then_some(()));
     }
     cluster.signal(0, Signal::PIPE);
-    cluster.call(0, &["PING"]).expect("it serves");
+    cluster.call(0, &["PING"]).expect("the node still replies");
 }
 
-/// Its own clock is right, and the log has none yet.
+/// The node's own clock is correct, and it has no log clock to compare it with yet.
 #[test]
 fn a_node_that_waits_for_its_first_master_reports_no_wrong_clock() {
     let mut cluster = Cluster::start();
     cluster.kill_all();
     cluster.start_node(0);
-    let report = eventually("it answers", || {
+    let report = eventually("the node replies", || {
         cluster.report(0).filter(|report| !report.text("clock_off_ms").is_empty())
     });
     assert_eq!(report.text("clock_off_ms"), "0");

@@ -38,7 +38,7 @@ impl Upgrading {
             report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
             return None;
         };
-        let dir = TempDir::new().expect("a directory");
+        let dir = TempDir::new().expect("create a directory");
         let cluster = Cluster::start_with_program(dir, 3, "", &released);
         let mut upgrading = Upgrading { cluster, released, acknowledged: 0 };
         upgrading.write();
@@ -47,7 +47,7 @@ impl Upgrading {
 
     /// Increments the counter, and checks that no acknowledged increment was lost.
     fn write(&mut self) {
-        let count = eventually("an update is acknowledged", || {
+        let count = eventually("a write is acknowledged", || {
             let reply = self.cluster.redis_cli(self.cluster.master_now()?, &["incr", "count"]);
             reply.parse::<u64>().ok()
         });
@@ -131,7 +131,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let (exit, output) = it.cluster.refuses_to_start(2);
     assert!(!exit.success() && output.contains("has format version 3"), "{exit}: {output}");
 
-    // Without data the old program starts, but the others keep it out.
+    // Without data the old program starts, but the other nodes refuse to admit it.
     std::fs::remove_dir_all(it.cluster.dir(2)).expect("the node has a directory");
     it.cluster.start_node(2);
     eventually("the old node is refused", || it.cluster.log(2).contains(&obstacle).then_some(()));

@@ -1,4 +1,4 @@
-//! A node that was away finds its way back by itself while clients are served.
+//! A node that was down or wiped catches up by itself while clients are served.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -8,24 +8,26 @@ use test_support::{Cluster, eventually};
 
 use crate::load::{Load, Written};
 
-/// Keys of 64 KiB in a head, so that sending it takes a while.
+/// The number of 64 KiB values in the snapshot, which is enough for its transfer to be observed.
 const KEYS: usize = 200;
 
-/// After this only `seat` and one other are left, so what is acknowledged has its vote.
-fn leave_it_with_one_other(cluster: &mut Cluster, seat: usize) {
+/// Kills a node other than `seat` and checks that a write succeeds, which now needs the vote of
+/// `seat`.
+fn require_its_vote(cluster: &mut Cluster, seat: usize) {
     let master = cluster.master();
     let other = (0..3).find(|other| *other != seat && *other != master);
-    // With `seat` as the master, either of the others may go.
-    cluster.kill(other.expect("three nodes less at most two"));
-    let answer = eventually("the rest answers", || {
+    // If `seat` is the master, either of the other nodes can be killed.
+    cluster.kill(other.expect("a third node exists"));
+    let answer = eventually("the remaining nodes acknowledge a write", || {
         let answer = cluster.call(cluster.master_now()?, &["SET", "rest", "1"]).ok()?;
         (answer == Reply::OK).then_some(answer)
     });
     assert_eq!(answer, Reply::OK);
 }
 
-/// Between `killed_at` and `current_at` a replica was away and came back.
-fn clients_noticed_nothing(
+/// Checks that clients were not disturbed between `killed_at` and `current_at`, while a replica was
+/// down and caught up.
+fn assert_clients_undisturbed(
     written: &Written,
     undisturbed_at: Instant,
     killed_at: Instant,
@@ -44,7 +46,7 @@ fn clients_noticed_nothing(
 }
 
 #[test]
-fn a_node_that_lags_catches_up_and_counts_again() {
+fn a_lagging_node_catches_up_and_votes_again() {
     let mut cluster = Cluster::start();
     let replica = cluster.replica();
     cluster.kill(replica);
@@ -52,7 +54,7 @@ fn a_node_that_lags_catches_up_and_counts_again() {
     load.wait_for(2000);
     cluster.start_node(replica);
     cluster.wait_until_caught_up(replica);
-    leave_it_with_one_other(&mut cluster, replica);
+    require_its_vote(&mut cluster, replica);
     load.wait_for(100);
     load.stop().check(&cluster);
 }
@@ -64,7 +66,7 @@ fn a_wiped_node_comes_back_under_load_as_a_new_incarnation() {
     load.wait_for(500);
     let replica = cluster.replica();
     let incarnation = |cluster: &Cluster| {
-        eventually("its incarnation", || {
+        eventually("the node reports its incarnation", || {
             let text = cluster.report(replica)?.text("incarnation").to_string();
             (!text.is_empty()).then_some(text)
         })
@@ -74,23 +76,23 @@ fn a_wiped_node_comes_back_under_load_as_a_new_incarnation() {
     load.wait_for(500);
     cluster.kill(replica);
     let killed_at = Instant::now();
-    std::fs::remove_dir_all(cluster.dir(replica)).expect("it can be deleted");
+    std::fs::remove_dir_all(cluster.dir(replica)).expect("remove the directory");
     load.wait_for(200);
     cluster.start_node(replica);
     cluster.wait_until_caught_up(replica);
     load.wait_for(100);
     let current_at = Instant::now();
-    assert_ne!(incarnation(&cluster), before, "the node without its log is a new one");
-    leave_it_with_one_other(&mut cluster, replica);
+    assert_ne!(incarnation(&cluster), before, "a wiped node gets a new incarnation");
+    require_its_vote(&mut cluster, replica);
     load.wait_for(100);
     let written = load.stop();
     written.check(&cluster);
-    clients_noticed_nothing(&written, undisturbed_at, killed_at, current_at);
+    assert_clients_undisturbed(&written, undisturbed_at, killed_at, current_at);
 }
 
-/// Names and scheduling policies of a process' threads, see proc(5).
+/// Returns the name and scheduling policy of each thread of a process. See proc(5).
 fn threads(pid: u32) -> Vec<(String, String)> {
-    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).expect("it runs");
+    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).expect("the process is running");
     tasks
         .filter_map(|task| {
             let stat = std::fs::read_to_string(task.ok()?.path().join("stat")).ok()?;
@@ -100,10 +102,10 @@ fn threads(pid: u32) -> Vec<(String, String)> {
         .collect()
 }
 
-/// While it catches up some of its threads only run where nobody else wants to, and what these started
-/// would stay like that.
+/// During catch-up some threads run at idle priority. A thread that they spawn would inherit that
+/// priority and keep it.
 #[test]
-fn a_wiped_node_that_took_a_head_is_a_node_like_others() {
+fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
     let mut cluster =
         Cluster::start_with("head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"");
     let value = "v".repeat(64 << 10);
@@ -117,13 +119,13 @@ fn a_wiped_node_that_took_a_head_is_a_node_like_others() {
     });
     for seat in 0..3 {
         cluster.kill(seat);
-        std::fs::remove_dir_all(cluster.dir(seat)).expect("it can be deleted");
+        std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the directory");
         cluster.start_node(seat);
         cluster.wait_until_caught_up(seat);
         let log = cluster.log(seat);
         assert!(log.contains("caught up by a head"), "{log}");
         const SCHED_OTHER: &str = "0";
-        eventually("no thread stands back", || {
+        eventually("no thread has idle priority", || {
             let threads = threads(cluster.pid(seat));
             assert!(threads.iter().any(|(name, _)| name == "drain"), "{threads:?}");
             let ordinary =
@@ -134,22 +136,24 @@ fn a_wiped_node_that_took_a_head_is_a_node_like_others() {
 }
 
 #[test]
-fn a_node_whose_log_is_gone_on_the_others_is_sent_a_head() {
+fn a_node_behind_the_compacted_log_receives_a_snapshot() {
     let mut cluster =
         Cluster::start_with("head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"");
     let load = Load::start(&cluster);
     load.wait_for(100);
     let replica = cluster.replica();
-    let last = eventually("its last index", || cluster.report(replica)?.number("last_index"));
+    let last = eventually("the node reports its last index", || {
+        cluster.report(replica)?.number("last_index")
+    });
     let undisturbed_at = Instant::now();
     load.wait_for(500);
     cluster.kill(replica);
     let killed_at = Instant::now();
-    // Random, so that a head cannot compress it and takes its time.
+    // The value is random, so that the snapshot does not compress and its transfer takes a while.
     let value: String = (0..64 * 1024).map(|_| fastrand::alphanumeric()).collect();
     let mut number = 0;
     let others: Vec<usize> = (0..3).filter(|seat| *seat != replica).collect();
-    eventually("the others have dropped what it needs next", || {
+    eventually("the others have compacted the entries that it needs", || {
         for _ in 0..16 {
             number += 1;
             let key = format!("big:{}", number % KEYS);
@@ -161,7 +165,7 @@ fn a_node_whose_log_is_gone_on_the_others_is_sent_a_head() {
     });
     cluster.start_node(replica);
     let (mut progress, mut chosen) = (BTreeSet::new(), None);
-    eventually("it is up to date", || {
+    eventually("the replica has caught up", || {
         let report = cluster.report(replica)?;
         progress.insert(report.text("catch_up").to_string());
         let votes = report.text("part") == "replica";
@@ -170,15 +174,17 @@ fn a_node_whose_log_is_gone_on_the_others_is_sent_a_head() {
     load.wait_for(100);
     let current_at = Instant::now();
     assert!(progress.iter().any(|text| text.starts_with("head, ")), "progress: {progress:?}");
-    let head = eventually("its head", || cluster.report(replica)?.number("head_index"));
-    assert!(head > last, "head {head} of a node that had the log up to {last}");
+    let head = eventually("the node reports its snapshot", || {
+        cluster.report(replica)?.number("head_index")
+    });
+    assert!(head > last, "the snapshot at {head} is not beyond the old log end {last}");
     eprintln!("its progress as status shows it: {progress:?}");
-    leave_it_with_one_other(&mut cluster, replica);
+    require_its_vote(&mut cluster, replica);
     load.wait_for(100);
     let written = load.stop();
     written.check(&cluster);
-    clients_noticed_nothing(&written, undisturbed_at, killed_at, current_at);
+    assert_clients_undisturbed(&written, undisturbed_at, killed_at, current_at);
     let mismatch =
         eventually("a report", || Some(cluster.report(replica)?.text("head_mismatch").to_string()));
-    assert!(matches!(mismatch.as_str(), "" | "0"), "heads differ: {mismatch}");
+    assert!(matches!(mismatch.as_str(), "" | "0"), "snapshots differ: {mismatch}");
 }

@@ -1,4 +1,4 @@
-//! The master dies, or is stopped, while clients write.
+//! The master is killed, stopped or stalled while clients write.
 
 use std::time::{Duration, Instant};
 
@@ -31,11 +31,12 @@ fn acknowledged_writes_survive_kills_of_the_master() {
     assert!(longest < Duration::from_secs(2), "longest gap {longest:?}");
 }
 
-/// So many that the driver leaves its disk to the log's thread, until most of them are gone.
+/// With this many clients, the driver delegates disk writes to the log thread. It takes them back
+/// when most clients have left, so the test covers both modes.
 #[test]
 fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
     let mut cluster = Cluster::start();
-    let crowd = Load::start_many(&cluster, 300);
+    let many = Load::start_many(&cluster, 300);
     let few = Load::start(&cluster);
     let kill = |cluster: &mut Cluster, load: &Load, writes: u64| {
         load.wait_for(writes);
@@ -46,72 +47,72 @@ fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
         cluster.wait_until_healthy();
     };
     for _ in 0..env_number("ARAKOON_KILLS", 2) {
-        kill(&mut cluster, &crowd, 20_000);
+        kill(&mut cluster, &many, 20_000);
     }
-    let of_crowd = crowd.stop();
+    let written_by_many = many.stop();
     kill(&mut cluster, &few, 1_000);
-    of_crowd.check(&cluster);
+    written_by_many.check(&cluster);
     few.stop().check(&cluster);
 }
 
 #[test]
-fn a_planned_stop_of_the_master_costs_clients_little() {
+fn a_graceful_stop_of_the_master_pauses_writes_only_briefly() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(200);
     let master = cluster.master();
     let stopped_at = Instant::now();
     let exit = cluster.stop(master);
-    assert!(exit.success(), "a stop in order is a success, not {exit}");
+    assert!(exit.success(), "the graceful stop failed with {exit}");
     load.wait_for(200);
     let written = load.stop();
     let gap = written.longest_gap(stopped_at, Instant::now());
     eprintln!("planned stop: longest gap {gap:?}");
-    // 200 ms are promised; the rest is for a busy machine that builds and tests at once. It stays
-    // below the lease, so it still shows that the lease was handed back.
+    // The documented gap is 200 ms, and the rest is a margin for a busy machine. The bound is still
+    // below the lease, so it shows that the lease was released.
     assert!(gap < Duration::from_millis(400), "a planned stop cost {gap:?}");
     written.check(&cluster);
 }
 
 #[test]
-fn a_master_that_stalled_answers_nothing_old() {
+fn a_stalled_master_serves_no_stale_read() {
     let cluster = Cluster::start();
-    let load = Load::start_patient(&cluster, Duration::from_millis(300));
+    let load = Load::start_with_timeout(&cluster, Duration::from_millis(300));
     load.wait_for(200);
     let stalled = cluster.master();
     let mut reader =
-        Client::connect(cluster.address(stalled), REPLY_TIMEOUT).expect("it takes connections");
-    assert_eq!(reader.call(&["SET", "x", "old"]).expect("it answers"), Reply::OK);
-    assert_eq!(reader.call(&["GET", "x"]).expect("it answers"), Reply::bulk("old"));
+        Client::connect(cluster.address(stalled), REPLY_TIMEOUT).expect("connect to the node");
+    assert_eq!(reader.call(&["SET", "x", "old"]).expect("a reply"), Reply::OK);
+    assert_eq!(reader.call(&["GET", "x"]).expect("a reply"), Reply::bulk("old"));
 
     let stalled_at = Instant::now();
     cluster.stall(stalled);
     let others: Vec<usize> = (0..3).filter(|seat| *seat != stalled).collect();
-    eventually("the others take a write", || {
+    eventually("the other nodes acknowledge a write", || {
         let write = |seat: &usize| cluster.call(*seat, &["SET", "x", "new"]).ok();
         others.iter().filter_map(write).find(|answer| *answer == Reply::OK)
     });
     let took = stalled_at.elapsed();
-    // Asked after the new value was acknowledged: the old one would be stale.
+    // The read is sent after the new value was acknowledged, so the old value would be stale.
     reader.set_timeout(REPLY_TIMEOUT);
     let asked = std::thread::spawn(move || reader.call(&["GET", "x"]));
     load.wait_for(200);
     std::thread::sleep(Duration::from_secs(2).saturating_sub(stalled_at.elapsed()));
     cluster.resume(stalled);
 
-    // It reads the question now, with a lease that is long over.
+    // The node sees the read now, long after its lease has expired.
     match asked.join().expect("the reader does not panic") {
         Ok(Reply::Error(text)) => {
             let word = text.split(' ').next().unwrap_or_default();
             assert!(matches!(word, "MOVED" | "CLUSTERDOWN" | "TRYAGAIN"), "{text}");
         }
-        // Closed, since it is the master no more.
+        // The node closed the connection when it lost leadership.
         Err(_) => {}
-        Ok(answer) => panic!("a stalled master answered {answer:?}"),
+        Ok(answer) => panic!("a stalled master replied {answer:?}"),
     }
     cluster.wait_until_caught_up(stalled);
     let answer = cluster.redis_cli(stalled, &["-c", "get", "x"]);
-    assert_eq!(answer, "new", "whoever is the master now");
+    assert_eq!(answer, "new", "the current master has the new value");
     load.wait_for(100);
     load.stop().check(&cluster);
     eprintln!("the others took writes {took:?} after the master stalled");

@@ -1,4 +1,5 @@
-//! Planned handovers under load, and what clients of every kind are told of them.
+//! Planned handovers under load, and how Cluster, Sentinel and plain clients learn of the new
+//! master.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -9,12 +10,12 @@ use test_support::{Client, Cluster, env_number, eventually};
 
 use crate::load::Load;
 
-/// Clients are promised 50 ms; the rest is for a machine that builds and tests at once. It stays
-/// far below the lease, so it shows that the lease was handed back.
+/// The documented gap is 50 ms, and the rest is a margin for a busy machine. The bound is far below
+/// the lease, so it shows that the lease was released.
 const GAP_MAX: Duration = Duration::from_millis(250);
 
 #[test]
-fn the_master_hands_over_to_whom_it_is_told() {
+fn the_master_hands_over_to_the_requested_replica() {
     let cluster = Cluster::start();
     let load = Load::start(&cluster);
     let mut asked = Vec::new();
@@ -24,7 +25,7 @@ fn the_master_hands_over_to_whom_it_is_told() {
         let target = (master + 1 + turn % 2) % 3;
         cluster.wait_until_caught_up(target);
         asked.push(Instant::now());
-        // By turns the master is told, and the replica asked.
+        // Rotate through the three commands that start a handover.
         let answer = match turn % 3 {
             0 => {
                 let port = cluster.port(target).to_owned();
@@ -52,13 +53,13 @@ fn the_master_hands_over_to_whom_it_is_told() {
 }
 
 #[test]
-fn a_handover_to_a_stalled_replica_is_given_up() {
+fn a_handover_to_a_stalled_replica_is_aborted() {
     let cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(100);
     let (master, target) = (cluster.master(), cluster.replica());
     let port = cluster.port(target).to_owned();
-    // By force it may lack something, but it has to answer.
+    // With FORCE the target may lag behind, but it must still respond.
     for force in [&[][..], &["force"]] {
         cluster.wait_until_caught_up(target);
         cluster.stall(target);
@@ -71,12 +72,12 @@ fn a_handover_to_a_stalled_replica_is_given_up() {
                 let info = cluster.redis_cli(master, &["info", "replication"]);
                 info.contains(&format!("master_failover_state:{word}")).then_some(())
             };
-            eventually("it gives up", || state("no-failover"));
+            eventually("the handover is aborted", || state("no-failover"));
         } else {
             assert_eq!(answer, "ERR FAILOVER target HOST and PORT is not a replica.");
         }
         load.wait_for(100);
-        assert_eq!(cluster.master(), master, "it went on");
+        assert_eq!(cluster.master(), master, "the master is unchanged");
         cluster.resume(target);
         cluster.wait_until_healthy();
     }
@@ -90,7 +91,7 @@ fn a_replica_without_a_majority_does_not_become_master_by_force() {
     for seat in (0..3).filter(|seat| *seat != last) {
         cluster.kill(seat);
     }
-    eventually("it knows no master", || {
+    eventually("the node reports no master", || {
         cluster.redis_cli(last, &["ak.master"]).is_empty().then_some(())
     });
     let plain = cluster.redis_cli(last, &["cluster", "failover"]);
@@ -100,22 +101,22 @@ fn a_replica_without_a_majority_does_not_become_master_by_force() {
     assert!(answer.starts_with("CLUSTERDOWN"), "{answer}");
 }
 
-/// Reads until the text has come.
-fn hear(stream: &mut TcpStream, wanted: &str) -> String {
-    stream.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout");
-    let (mut heard, mut buffer) = (String::new(), [0; 1024]);
-    while !heard.contains(wanted) {
+/// Reads until `wanted` has arrived, and returns everything that was read.
+fn read_until(stream: &mut TcpStream, wanted: &str) -> String {
+    stream.set_read_timeout(Some(Duration::from_secs(10))).expect("set the timeout");
+    let (mut received, mut buffer) = (String::new(), [0; 1024]);
+    while !received.contains(wanted) {
         match stream.read(&mut buffer) {
-            Ok(0) => panic!("closed after {heard:?}, waiting for {wanted:?}"),
-            Ok(count) => heard += &String::from_utf8_lossy(&buffer[..count]),
-            Err(error) => panic!("{error} after {heard:?}, waiting for {wanted:?}"),
+            Ok(0) => panic!("closed after {received:?}, waiting for {wanted:?}"),
+            Ok(count) => received += &String::from_utf8_lossy(&buffer[..count]),
+            Err(error) => panic!("{error} after {received:?}, waiting for {wanted:?}"),
         }
     }
-    heard
+    received
 }
 
 #[test]
-fn listeners_hear_of_a_new_master_and_stay_connected() {
+fn subscribers_are_notified_of_a_new_master_and_stay_connected() {
     let cluster = Cluster::start();
     let master = cluster.master();
     let target = cluster.replica();
@@ -123,9 +124,9 @@ fn listeners_hear_of_a_new_master_and_stay_connected() {
         .addresses()
         .iter()
         .map(|address| {
-            let mut stream = TcpStream::connect(address).expect("it accepts");
-            stream.write_all(b"SUBSCRIBE +switch-master\r\n").expect("it takes requests");
-            hear(&mut stream, ":1\r\n");
+            let mut stream = TcpStream::connect(address).expect("connect to the node");
+            stream.write_all(b"SUBSCRIBE +switch-master\r\n").expect("send the request");
+            read_until(&mut stream, ":1\r\n");
             stream
         })
         .collect();
@@ -133,13 +134,16 @@ fn listeners_hear_of_a_new_master_and_stay_connected() {
     let (old, new) = (cluster.port(master), cluster.port(target));
     let event = |name: &str| format!("{name} 127.0.0.1 {old} 127.0.0.1 {new}");
     for listener in &mut listeners {
-        let heard = hear(listener, &event("mymaster"));
-        assert!(heard.contains(&event("test")), "under its own name first: {heard:?}");
+        let received = read_until(listener, &event("mymaster"));
+        assert!(
+            received.contains(&event("test")),
+            "the event for the cluster id comes first: {received:?}"
+        );
     }
-    // The old master closed its other clients, not these.
+    // The old master closed its other client connections, but not those of subscribers.
     for listener in &mut listeners {
-        listener.write_all(b"PING\r\n").expect("it takes requests");
-        hear(listener, "pong");
+        listener.write_all(b"PING\r\n").expect("send the request");
+        read_until(listener, "pong");
     }
     for seat in 0..3 {
         let answer = cluster.redis_cli(seat, &["sentinel", "get-master-addr-by-name", "test"]);
@@ -148,16 +152,16 @@ fn listeners_hear_of_a_new_master_and_stay_connected() {
 }
 
 #[test]
-fn every_node_names_the_master_in_every_way() {
+fn every_discovery_command_on_every_node_names_the_master() {
     let cluster = Cluster::start();
     let master = cluster.master();
     let port = cluster.port(master).to_owned();
     eventually("all nodes know each other", || {
-        let whole = |seat: usize| {
+        let knows_all = |seat: usize| {
             let nodes = cluster.redis_cli(seat, &["cluster", "nodes"]);
             nodes.lines().count() == 3 && !nodes.contains("fail")
         };
-        (0..3).all(whole).then_some(())
+        (0..3).all(knows_all).then_some(())
     });
     let ids: Vec<String> =
         (0..3).map(|seat| cluster.redis_cli(seat, &["cluster", "myid"])).collect();
@@ -166,7 +170,10 @@ fn every_node_names_the_master_in_every_way() {
         assert!(ask(&["cluster", "info"]).starts_with("cluster_state:ok"));
         assert_eq!(ask(&["sentinel", "ckquorum", "mymaster"]).split(' ').next(), Some("OK"));
         let nodes = ask(&["cluster", "nodes"]);
-        let line = nodes.lines().find(|line| line.starts_with(&ids[master])).expect("its line");
+        let line = nodes
+            .lines()
+            .find(|line| line.starts_with(&ids[master]))
+            .expect("the master is listed");
         assert!(line.contains("master") && line.ends_with("connected 0-16383"), "{line}");
         let role = ask(&["role"]);
         match seat == master {
@@ -188,11 +195,11 @@ fn a_replica_reads_its_own_state_only_in_readonly_mode() {
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
     let index = cluster.redis_cli(master, &["ak.txid"]);
     let mut client = Client::connect(cluster.address(replica), Duration::from_secs(10))
-        .expect("it takes connections");
-    let mut ask = |words: &[&str]| client.call(words).expect("it answers");
+        .expect("connect to the node");
+    let mut ask = |words: &[&str]| client.call(words).expect("a reply");
     assert!(matches!(ask(&["GET", "a"]), Reply::Error(text) if text.starts_with("MOVED ")));
     assert_eq!(ask(&["READONLY"]), Reply::OK);
-    // TRYAGAIN until its state is as new as asked for.
+    // The replica replies TRYAGAIN until it has applied this index.
     eventually("the replica has what the master acknowledged", || {
         (ask(&["AK.ATLEAST", &index]) == Reply::OK).then_some(())
     });

@@ -1,4 +1,4 @@
-//! Without a quorum nothing is answered but errors, fast; with it again, service resumes.
+//! Without a quorum, commands fail quickly. Service resumes when the quorum returns.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 use resp::Reply;
 use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, program, run};
 
-/// Two leases, but at least 1 s, and some for a busy machine.
+/// The time within which an error must arrive: two leases but at least 1 s, plus a margin for a
+/// busy machine.
 const BOUND: Duration = Duration::from_millis(1500);
 
 #[test]
-fn one_node_alone_refuses_and_resumes_with_a_second_one() {
+fn a_node_without_a_quorum_refuses_commands_until_a_second_node_returns() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "before", "1"]), "OK");
@@ -19,20 +20,22 @@ fn one_node_alone_refuses_and_resumes_with_a_second_one() {
         cluster.kill(*seat);
     }
 
-    // Still within the lease: this one is proposed, and can never be chosen.
+    // The lease is still valid, so this write is proposed, but it cannot be chosen.
     let started = Instant::now();
-    let answer = cluster.call(master, &["SET", "during", "1"]).expect("an answer");
+    let answer = cluster.call(master, &["SET", "during", "1"]).expect("a reply");
     let elapsed = started.elapsed();
-    let Reply::Error(text) = &answer else { panic!("one of three acknowledged: {answer:?}") };
+    let Reply::Error(text) = &answer else {
+        panic!("a write was acknowledged without a quorum: {answer:?}")
+    };
     assert!(
         text.starts_with("UNCERTAIN ") || text.starts_with("CLUSTERDOWN "),
-        "a write without a quorum is answered {text:?}"
+        "a write without a quorum is returned {text:?}"
     );
-    assert!(elapsed < BOUND, "answered after {elapsed:?}");
+    assert!(elapsed < BOUND, "the reply took {elapsed:?}");
 
     eventually("the lease ends", || {
         let answer = cluster.redis_cli(master, &["get", "before"]);
-        // Nothing: the node closed this connection too when it lost its mastership.
+        // An empty output means that the node closed the connection when it lost leadership.
         if answer == "1" || answer.is_empty() {
             return None;
         }
@@ -42,7 +45,7 @@ fn one_node_alone_refuses_and_resumes_with_a_second_one() {
     for command in [&["set", "after", "1"][..], &["get", "before"], &["incr", "count"]] {
         let started = Instant::now();
         let answer = cluster.redis_cli(master, command);
-        assert!(answer.starts_with("CLUSTERDOWN "), "{command:?} answered {answer:?}");
+        assert!(answer.starts_with("CLUSTERDOWN "), "{command:?} returned {answer:?}");
         assert!(started.elapsed() < BOUND, "{command:?} took {:?}", started.elapsed());
     }
     assert!(!status(&cluster, &[]).0, "status must not be a success without a quorum");
@@ -50,17 +53,19 @@ fn one_node_alone_refuses_and_resumes_with_a_second_one() {
     cluster.start_node(others[0]);
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["get", "before"]), "1");
-    assert_eq!(cluster.redis_cli(master, &["get", "after"]), "", "a refused write is not there");
+    assert_eq!(cluster.redis_cli(master, &["get", "after"]), "", "a refused write was applied");
     assert_eq!(cluster.redis_cli(master, &["set", "after", "2"]), "OK");
 }
 
-/// What a master answers to three updates at once when it has just lost its quorum.
+/// Stalls both replicas, and returns the master's replies to three concurrent writes.
 fn answers_without_quorum(cluster: &Cluster, master: usize) -> Vec<String> {
     let mut clients: Vec<Client> = (0..3)
-        .map(|_| Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("it is there"))
+        .map(|_| {
+            Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node")
+        })
         .collect();
     for client in &mut clients {
-        assert_eq!(client.call(&["SET", "before", "1"]).expect("an answer"), Reply::OK);
+        assert_eq!(client.call(&["SET", "before", "1"]).expect("a reply"), Reply::OK);
     }
     (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.stall(seat));
     let asked = clients.into_iter().map(|mut client| {
@@ -70,25 +75,25 @@ fn answers_without_quorum(cluster: &Cluster, master: usize) -> Vec<String> {
         })
     });
     let answers = asked.collect::<Vec<_>>().into_iter().map(|asked| {
-        let (answer, elapsed) = asked.join().expect("it does not panic");
-        assert!(elapsed < BOUND, "answered after {elapsed:?}");
-        match answer.expect("an answer, not a closed connection") {
+        let (answer, elapsed) = asked.join().expect("the thread does not panic");
+        assert!(elapsed < BOUND, "the reply took {elapsed:?}");
+        match answer.expect("a reply, not a closed connection") {
             Reply::Error(text) => text.into_owned(),
-            answer => panic!("acknowledged by one: {answer:?}"),
+            answer => panic!("a write was acknowledged without a quorum: {answer:?}"),
         }
     });
     answers.collect()
 }
 
 #[test]
-fn updates_already_proposed_are_uncertain_within_the_bound() {
+fn proposed_writes_fail_with_uncertain_within_the_bound() {
     let cluster = Cluster::start();
     let mut attempts = 0;
     let master = loop {
         let master = cluster.master();
         let answers = answers_without_quorum(&cluster, master);
-        // While the lease holds two entries are proposed at most. What still waits when it ends, or
-        // comes later, was not, and is told so.
+        // At most two entries are proposed while the lease is valid. Writes that are still queued
+        // when it expires, or that arrive later, get CLUSTERDOWN.
         for text in &answers {
             let expected = text.starts_with("UNCERTAIN ") || text.starts_with("CLUSTERDOWN ");
             assert!(expected, "{text}");
@@ -97,25 +102,27 @@ fn updates_already_proposed_are_uncertain_within_the_bound() {
             break master;
         }
         attempts += 1;
-        assert!(attempts < 5, "no update came before the lease ended: {answers:?}");
+        assert!(attempts < 5, "no write arrived before the lease expired: {answers:?}");
         (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.resume(seat));
     };
     for command in [&["SET", "after", "1"][..], &["GET", "before"]] {
         let started = Instant::now();
-        let answer = cluster.call(master, command).expect("an answer");
-        let Reply::Error(text) = &answer else { panic!("answered by one: {answer:?}") };
+        let answer = cluster.call(master, command).expect("a reply");
+        let Reply::Error(text) = &answer else {
+            panic!("a command was served without a quorum: {answer:?}")
+        };
         assert!(text.starts_with("CLUSTERDOWN "), "{text}");
-        assert!(started.elapsed() < BOUND, "answered after {:?}", started.elapsed());
+        assert!(started.elapsed() < BOUND, "the reply took {:?}", started.elapsed());
     }
 
     (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.resume(seat));
     let master = cluster.master();
-    assert_eq!(cluster.redis_cli(master, &["get", "after"]), "", "a refused write is not there");
+    assert_eq!(cluster.redis_cli(master, &["get", "after"]), "", "a refused write was applied");
     assert_eq!(cluster.redis_cli(master, &["set", "after", "2"]), "OK");
 }
 
 #[test]
-fn status_tells_roles_and_progress() {
+fn status_reports_roles_and_progress() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
@@ -128,7 +135,7 @@ fn status_tells_roles_and_progress() {
     eventually("a master without the dead node", || cluster.master_now());
     let (success, text) = status(&cluster, &["--json"]);
     assert!(success, "two of three are a quorum: {text}");
-    let json: serde_json::Value = serde_json::from_str(&text).expect("it is JSON");
+    let json: serde_json::Value = serde_json::from_str(&text).expect("valid JSON");
     assert_eq!(json["quorum"], true);
     assert_eq!(json["nodes"][replica]["reachable"], false);
     assert_eq!(json["nodes"][master]["info"]["part"], "master");
@@ -136,7 +143,7 @@ fn status_tells_roles_and_progress() {
 
     let connect = ["status", "--connect", cluster.address(master), "--json"];
     let output = run(Command::new(program()).args(connect));
-    let json: serde_json::Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
+    let json: serde_json::Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
     assert_eq!(json["nodes"].as_array().map(Vec::len), Some(3), "one node names the others");
 }
 

@@ -1,5 +1,5 @@
-//! What redis-cli is told by the last of three nodes, and how soon, when the others were killed or
-//! stand still. `--nocapture` shows every answer with its time.
+//! The replies that redis-cli gets from the last of three nodes, and their latency, when the other
+//! two are killed or stalled. `--nocapture` prints every reply with its latency.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -7,32 +7,33 @@ use std::time::{Duration, Instant};
 
 use test_support::{Cluster, eventually};
 
-/// Two leases, but at least 1 s, and some for a busy machine.
+/// The time within which an error must arrive: two leases but at least 1 s, plus a margin for a
+/// busy machine.
 const BOUND: Duration = Duration::from_millis(1500);
-/// Links that are silent for 5 s are given up.
+/// A node closes a peer connection after 5 s of silence.
 const NO_QUORUM_WITHIN: Duration = Duration::from_secs(8);
-/// By then every lease that was granted before the others were taken away is over.
+/// After this time, every lease that was granted before the fault has expired.
 const LEASES_END: Duration = Duration::from_secs(1);
-/// For what is answered without waiting for anybody; it includes the start of redis-cli.
+/// The bound for replies that need no other node. It includes the startup of redis-cli.
 const AT_ONCE: Duration = Duration::from_millis(500);
 
 const TRANSACTION: &str = "MULTI\nSET a 3\nGET a\nEXEC\n";
 
 #[test]
-fn redis_cli_is_told_when_the_others_were_killed() {
+fn errors_are_fast_when_the_other_nodes_are_killed() {
     for master_is_left in [true, false] {
-        ask_the_last_one(master_is_left, |cluster, seat| cluster.kill(seat));
+        query_last_node(master_is_left, |cluster, seat| cluster.kill(seat));
     }
 }
 
 #[test]
-fn redis_cli_is_told_when_the_others_stand_still() {
+fn errors_are_fast_when_the_other_nodes_are_stalled() {
     for master_is_left in [true, false] {
-        ask_the_last_one(master_is_left, |cluster, seat| cluster.stall(seat));
+        query_last_node(master_is_left, |cluster, seat| cluster.stall(seat));
     }
 }
 
-fn ask_the_last_one(master_is_left: bool, take_away: fn(&mut Cluster, usize)) {
+fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
@@ -40,46 +41,47 @@ fn ask_the_last_one(master_is_left: bool, take_away: fn(&mut Cluster, usize)) {
     cluster.wait_until_caught_up(last);
     let (port, master_port) = (cluster.port(last).to_owned(), cluster.port(master).to_owned());
     for seat in (0..3).filter(|seat| *seat != last) {
-        take_away(&mut cluster, seat);
+        fault(&mut cluster, seat);
     }
 
     let left_at = Instant::now();
-    // At once: the lease may hold, and the master may seem to be there.
-    let questions = ["GET a\n", "SET a 2\n", "INCR n\n", TRANSACTION];
-    let asked = questions.map(|question| {
+    // Right after the fault, the lease may still be valid and the master may still seem to be up.
+    let commands = ["GET a\n", "SET a 2\n", "INCR n\n", TRANSACTION];
+    let asked = commands.map(|command| {
         let port = port.clone();
-        std::thread::spawn(move || (question, ask(&port, question)))
+        std::thread::spawn(move || (command, ask(&port, command)))
     });
     for asked in asked {
-        let (question, (answer, took)) = asked.join().expect("it does not panic");
-        show("at once", master_is_left, question, &answer, took);
+        let (command, (answer, took)) = asked.join().expect("the thread does not panic");
+        show("at once", master_is_left, command, &answer, took);
         let word = answer.lines().last().unwrap_or_default().split(' ').next().unwrap_or_default();
-        let told = ["UNCERTAIN", "CLUSTERDOWN", "EXECABORT"].contains(&word)
+        let is_allowed = ["UNCERTAIN", "CLUSTERDOWN", "EXECABORT"].contains(&word)
             || answer.contains("Server closed the connection")
-            || (question == "GET a\n" && answer == "1")
+            || (command == "GET a\n" && answer == "1")
             || (!master_is_left && (word == "MOVED" || word == "EXECABORT"));
-        assert!(told, "{question:?} was answered {answer:?}");
-        assert!(took < BOUND, "{question:?} took {took:?}");
+        assert!(is_allowed, "{command:?} was returned {answer:?}");
+        assert!(took < BOUND, "{command:?} took {took:?}");
     }
 
-    // A master that asks for its lease anew knows none for a moment, too.
-    eventually("it knows no master", || {
+    // A master that is renewing its lease also briefly reports no master, so wait for the leases to
+    // expire first.
+    eventually("the node reports no master", || {
         let is_over = left_at.elapsed() > LEASES_END;
         (is_over && ask(&port, "AK.MASTER\n").0.is_empty()).then_some(())
     });
-    let expect = |question: &str, within: Duration, check: &dyn Fn(&str) -> bool| {
-        let (mut answer, mut took) = ask(&port, question);
+    let expect = |command: &str, within: Duration, check: &dyn Fn(&str) -> bool| {
+        let (mut answer, mut took) = ask(&port, command);
         if answer.contains("Server closed the connection") {
-            // A master that gives up parts from its clients, once.
-            (answer, took) = ask(&port, question);
+            // A master that steps down closes its client connections, once.
+            (answer, took) = ask(&port, command);
         }
-        show("later", master_is_left, question, &answer, took);
-        assert!(check(&answer), "{question:?} was answered {answer:?}");
-        assert!(took < within, "{question:?} took {took:?}");
+        show("later", master_is_left, command, &answer, took);
+        assert!(check(&answer), "{command:?} was returned {answer:?}");
+        assert!(took < within, "{command:?} took {took:?}");
     };
     let down = |answer: &str| answer.starts_with("CLUSTERDOWN ");
-    for question in ["GET a\n", "SET a 2\n", "INCR n\n", "MGET a b\n", "DBSIZE\n", "SCAN 0\n"] {
-        expect(question, AT_ONCE, &down);
+    for command in ["GET a\n", "SET a 2\n", "INCR n\n", "MGET a b\n", "DBSIZE\n", "SCAN 0\n"] {
+        expect(command, AT_ONCE, &down);
     }
     expect(TRANSACTION, AT_ONCE, &|answer| {
         let answer = answer.lines().last().unwrap_or_default();
@@ -94,12 +96,11 @@ fn ask_the_last_one(master_is_left: bool, take_away: fn(&mut Cluster, usize)) {
     expect("ROLE\n", AT_ONCE, &|answer| answer.starts_with(&role));
     expect("INFO replication\n", AT_ONCE, &|answer| answer.contains("master_link_status:down"));
     expect("PING\n", AT_ONCE, &|answer| answer == "PONG");
-    // After a while it does not answer what may be very old.
+    // After a while the node refuses READONLY reads, because its data may be very stale.
     let old = |answer: &str| answer == "OK\n1" || answer.starts_with("OK\nLOADING ");
     expect("READONLY\nGET a\n", AT_ONCE, &old);
-    // A replica takes a node that stands still for one that can be reached until its link is silent
-    // for too long.
-    eventually("it counts itself alone", || {
+    // A replica counts a stalled node as reachable until the peer connection times out.
+    eventually("the node reports that it has no quorum", || {
         let answer = ask(&port, "SENTINEL CKQUORUM mymaster\n").0;
         answer.starts_with("NOQUORUM 1 ").then_some(())
     });
@@ -108,7 +109,7 @@ fn ask_the_last_one(master_is_left: bool, take_away: fn(&mut Cluster, usize)) {
     assert!(took < NO_QUORUM_WITHIN, "NOQUORUM after {took:?}");
 }
 
-/// What redis-cli prints, errors of its own included, and how long it ran.
+/// Returns the stdout and stderr of redis-cli, and how long it ran.
 fn ask(port: &str, lines: &str) -> (String, Duration) {
     let started = Instant::now();
     let mut process = Command::new("redis-cli")
@@ -118,18 +119,18 @@ fn ask(port: &str, lines: &str) -> (String, Duration) {
         .stderr(Stdio::piped())
         .spawn()
         .expect("redis-cli starts");
-    let mut stdin = process.stdin.take().expect("it is piped");
-    stdin.write_all(lines.as_bytes()).expect("it reads");
+    let mut stdin = process.stdin.take().expect("the stream is piped");
+    stdin.write_all(lines.as_bytes()).expect("send the request");
     drop(stdin);
-    let output = process.wait_with_output().expect("its output can be read");
+    let output = process.wait_with_output().expect("read the output");
     let took = started.elapsed();
     let text = [output.stdout, output.stderr].concat();
     (String::from_utf8_lossy(&text).trim().to_owned(), took)
 }
 
-fn show(when: &str, master_is_left: bool, question: &str, answer: &str, took: Duration) {
+fn show(when: &str, master_is_left: bool, command: &str, answer: &str, took: Duration) {
     let left = if master_is_left { "master" } else { "replica" };
-    let question = question.trim().replace('\n', ", ");
+    let command = command.trim().replace('\n', ", ");
     let answer = answer.replace('\n', " | ");
-    eprintln!("{left} left, {when}: {question}: {} ms: {answer:.100}", took.as_millis());
+    eprintln!("{left} left, {when}: {command}: {} ms: {answer:.100}", took.as_millis());
 }

@@ -1,4 +1,4 @@
-//! All nodes at once.
+//! Restarting all nodes at once, and stopping a node while it starts.
 
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use test_support::{Cluster, eventually};
 use crate::load::Load;
 
 #[test]
-fn all_killed_at_once_lose_nothing_acknowledged() {
+fn killing_all_nodes_loses_no_acknowledged_write() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(1000);
@@ -21,14 +21,14 @@ fn all_killed_at_once_lose_nothing_acknowledged() {
 }
 
 #[test]
-fn all_killed_at_once_lose_nothing_when_every_engine_is_deleted() {
+fn killing_all_nodes_and_deleting_their_stores_loses_no_write() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(1000);
     cluster.kill_all();
     let written = load.stop();
     for seat in 0..3 {
-        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("it is there");
+        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("the path exists");
     }
     cluster.start_all();
     cluster.wait_until_healthy();
@@ -36,7 +36,7 @@ fn all_killed_at_once_lose_nothing_when_every_engine_is_deleted() {
 }
 
 #[test]
-fn what_a_kill_leaves_of_the_store_does_no_harm() {
+fn partial_store_files_left_by_a_kill_are_harmless() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(1000);
@@ -44,10 +44,10 @@ fn what_a_kill_leaves_of_the_store_does_no_harm() {
     let written = load.stop();
     for seat in 0..3 {
         let dir = cluster.dir(seat);
-        // Half a drain journal, a file of spilled rows, and half a snapshot of sled's.
-        std::fs::create_dir_all(dir.join("spill")).expect("it can be made");
+        // Leave a partial flush journal, a spill file and a partial sled snapshot.
+        std::fs::create_dir_all(dir.join("spill")).expect("create the path");
         for file in ["store.journal", "spill/0", "store/snap.0000000000000000.generating"] {
-            std::fs::write(dir.join(file), b"ARKDRAIN\x01 left behind").expect("it is written");
+            std::fs::write(dir.join(file), b"ARKDRAIN\x01 left behind").expect("write the file");
         }
     }
     cluster.start_all();
@@ -56,12 +56,12 @@ fn what_a_kill_leaves_of_the_store_does_no_harm() {
 }
 
 #[test]
-fn all_stopped_in_order_lose_nothing_and_are_back_at_once() {
+fn a_graceful_stop_of_all_nodes_loses_nothing_and_restarts_quickly() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(1000);
     for exit in cluster.stop_all() {
-        assert!(exit.success(), "a stop in order is a success, not {exit}");
+        assert!(exit.success(), "the graceful stop failed with {exit}");
     }
     let written = load.stop();
     let started_at = Instant::now();
@@ -75,34 +75,34 @@ fn all_stopped_in_order_lose_nothing_and_are_back_at_once() {
 }
 
 #[test]
-fn a_node_that_is_not_open_yet_stops_at_once() {
+fn a_node_that_is_still_loading_stops_gracefully() {
     let mut cluster = Cluster::start();
     cluster.stop_all();
     for _ in 0..5 {
         cluster.start_node(0);
-        // From then on it answers LOADING, and opens its data.
-        eventually("it listens", || TcpStream::connect(cluster.address(0)).ok());
+        // Once it listens, the node replies LOADING while it opens its data.
+        eventually("the node accepts connections", || TcpStream::connect(cluster.address(0)).ok());
         assert!(cluster.stop(0).success(), "{}", cluster.log(0));
     }
 }
 
-/// A service manager may give a node less time than its store takes to be rebuilt.
+/// A service manager may stop a node before its store is rebuilt.
 #[test]
-fn a_store_that_is_rebuilt_goes_on_after_a_stop() {
+fn a_store_rebuild_resumes_after_a_stop() {
     let mut cluster = Cluster::single_node();
     let value = "x".repeat(100);
     for thousand in 0..100 {
         let keys: Vec<String> = (0..1000).map(|key| format!("{thousand}:{key}")).collect();
         let pairs = keys.iter().flat_map(|key| [key.as_str(), &value]);
         let command: Vec<&str> = ["MSET"].into_iter().chain(pairs).collect();
-        assert_eq!(cluster.call(0, &command).expect("it answers"), Reply::OK);
+        assert_eq!(cluster.call(0, &command).expect("a reply"), Reply::OK);
     }
-    cluster.call(0, &["SAVE"]).expect("a head is written");
+    cluster.call(0, &["SAVE"]).expect("reply to SAVE");
     cluster.stop(0);
     let stopped = "shutting down after saving the progress";
-    // A quick machine may be done before the signal comes.
+    // On a fast machine the rebuild may finish before the signal arrives, so retry.
     eventually("a stop while the store is rebuilt", || {
-        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it is there");
+        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("the path exists");
         let before = cluster.log(0).matches("rebuilds the store").count();
         cluster.start_node(0);
         eventually("the store is rebuilt", || {
@@ -114,8 +114,8 @@ fn a_store_that_is_rebuilt_goes_on_after_a_stop() {
     cluster.start_node(0);
     cluster.wait_until_healthy();
     assert!(cluster.log(0).contains("goes on where the last start was stopped"));
-    assert_eq!(cluster.call(0, &["DBSIZE"]).expect("it answers"), Reply::Integer(100_000));
+    assert_eq!(cluster.call(0, &["DBSIZE"]).expect("a reply"), Reply::Integer(100_000));
     for key in ["0:0", "50:500", "99:999"] {
-        assert_eq!(cluster.call(0, &["GET", key]).expect("it answers"), Reply::bulk(value.clone()));
+        assert_eq!(cluster.call(0, &["GET", key]).expect("a reply"), Reply::bulk(value.clone()));
     }
 }

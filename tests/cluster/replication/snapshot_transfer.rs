@@ -9,13 +9,16 @@ const SHORT_LOG: &str = "head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_
 
 /// Flips a bit in the first block of a node's newest snapshot.
 pub fn damage_newest_snapshot(cluster: &Cluster, seat: usize) {
-    let files = std::fs::read_dir(cluster.dir(seat).join("heads")).expect("it is there");
+    let files = std::fs::read_dir(cluster.dir(seat).join("heads")).expect("the path exists");
     let paths = files.flatten().map(|file| file.path());
     let newest = paths.filter(|path| path.extension().is_some_and(|it| it == "head")).max();
-    let file = std::fs::File::options().read(true).write(true).open(newest.expect("there is one"));
-    let (file, mut byte) = (file.expect("it opens"), [0]);
-    file.read_exact_at(&mut byte, 30).expect("it can be read");
-    file.write_all_at(&[byte[0] ^ 1], 30).expect("it can be written");
+    let file = std::fs::File::options()
+        .read(true)
+        .write(true)
+        .open(newest.expect("the node has a snapshot"));
+    let (file, mut byte) = (file.expect("open the file"), [0]);
+    file.read_exact_at(&mut byte, 30).expect("read the file");
+    file.write_all_at(&[byte[0] ^ 1], 30).expect("write the file");
 }
 
 /// Sets `keys` keys to 64 KiB that do not compress.
@@ -29,12 +32,12 @@ fn write(cluster: &Cluster, keys: usize) {
     }
 }
 
-/// A cluster with a stopped, wiped replica that needs a snapshot of `keys` keys. Returns that replica too.
+/// Returns a cluster and its stopped, wiped replica, which needs a snapshot of `keys` keys.
 fn with_wiped_replica(keys: usize) -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(&format!("{SHORT_LOG}\nlease = \"2s\""));
     let replica = cluster.replica();
     cluster.kill(replica);
-    std::fs::remove_dir_all(cluster.dir(replica)).expect("it can be removed");
+    std::fs::remove_dir_all(cluster.dir(replica)).expect("remove the path");
     write(&cluster, keys);
     eventually("the master has dropped the start of its log", || {
         write(&cluster, 4);

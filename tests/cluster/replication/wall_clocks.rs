@@ -1,4 +1,4 @@
-//! Wall clocks that are wrong when all nodes boot, and are put right soon after.
+//! All nodes boot with a wrong wall clock, which is corrected soon afterwards.
 
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,7 +15,7 @@ fn libfaketime() -> Option<PathBuf> {
 }
 
 fn now_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later").as_secs()
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970").as_secs()
 }
 
 #[test]
@@ -31,10 +31,10 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     });
     cluster.kill_all();
     let offset = cluster.file().with_file_name("offset");
-    std::fs::write(&offset, format!("+{AHEAD_SECONDS}\n")).expect("it can be written");
+    std::fs::write(&offset, format!("+{AHEAD_SECONDS}\n")).expect("write the file");
     cluster.set_environment(&[
-        ("LD_PRELOAD", library.to_str().expect("it is text")),
-        ("FAKETIME_TIMESTAMP_FILE", offset.to_str().expect("it is text")),
+        ("LD_PRELOAD", library.to_str().expect("valid UTF-8")),
+        ("FAKETIME_TIMESTAMP_FILE", offset.to_str().expect("valid UTF-8")),
         ("FAKETIME_CACHE_DURATION", "1"),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
         ("NO_FAKE_STAT", "1"),
@@ -47,16 +47,16 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
         let Some(Reply::Bulk(seconds)) = parts.first() else { return None };
         std::str::from_utf8(seconds).ok()?.parse::<u64>().ok()
     };
-    eventually("the log has taken over the wrong clock", || {
+    eventually("the log clock follows the wrong wall clock", || {
         (time(&cluster)? > now_s() + AHEAD_SECONDS / 2).then_some(())
     });
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "session", "x", "ex", "3600"]), "OK");
 
-    // Replaced as a whole: libfaketime ends a process that reads half a line.
+    // Replace the file atomically: libfaketime terminates a process that reads a partial line.
     let right = offset.with_extension("new");
-    std::fs::write(&right, "+0\n").expect("it can be written");
-    std::fs::rename(&right, &offset).expect("it can be renamed");
+    std::fs::write(&right, "+0\n").expect("write the file");
+    std::fs::rename(&right, &offset).expect("rename the path");
     eventually("the time is right again", || {
         (time(&cluster)?.abs_diff(now_s()) <= 2).then_some(())
     });
@@ -64,8 +64,8 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     let deadline = (now_s() + 3600).to_string();
     assert_eq!(cluster.redis_cli(master, &["set", "token", "x", "exat", &deadline]), "OK");
     let left = |key: &str| cluster.redis_cli(master, &["ttl", key]).parse::<u64>().unwrap_or(0);
-    assert!((3590..=3600).contains(&left("token")), "a time of day means what it says");
-    assert!((3500..=3600).contains(&left("session")), "a lifetime is no shorter for it");
-    let told = (0..3).any(|seat| cluster.log(seat).contains("off real time"));
-    assert!(told, "the log says so");
+    assert!((3590..=3600).contains(&left("token")), "an absolute expiry time is not shifted");
+    assert!((3500..=3600).contains(&left("session")), "the correction does not shorten a TTL");
+    let is_logged = (0..3).any(|seat| cluster.log(seat).contains("off real time"));
+    assert!(is_logged, "a node logs the clock error");
 }

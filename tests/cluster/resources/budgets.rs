@@ -9,11 +9,11 @@ use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 use crate::storage::released_formats::open;
 
 fn connect(cluster: &Cluster) -> Client {
-    Client::connect(cluster.address(cluster.master()), WAIT_TIMEOUT).expect("it listens")
+    Client::connect(cluster.address(cluster.master()), WAIT_TIMEOUT).expect("connect to the node")
 }
 
 fn call(client: &mut Client, line: &str) -> Reply {
-    client.call(&line.split(' ').collect::<Vec<_>>()).expect("an answer")
+    client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply")
 }
 
 /// Together the transactions need many times the budget of one entry, so most are deferred at least once.
@@ -29,8 +29,8 @@ fn concurrent_transactions_get_the_results_that_each_gets_alone() {
             call(client, line);
         }
     }
-    clients.iter_mut().for_each(|client| client.send(&["EXEC"]).expect("it is sent"));
-    let view_number = |client: &mut Client| match client.receive().expect("an answer") {
+    clients.iter_mut().for_each(|client| client.send(&["EXEC"]).expect("send the request"));
+    let view_number = |client: &mut Client| match client.receive().expect("a reply") {
         Reply::Array(both) => match both[..] {
             [Reply::Integer(2000), Reply::Integer(views)] => views,
             _ => panic!("{both:?}"),
@@ -46,13 +46,13 @@ fn concurrent_transactions_get_the_results_that_each_gets_alone() {
 fn a_pipeline_of_writes_with_large_replies_holds_bounded_memory() {
     let cluster = Cluster::single_node();
     let mut client = connect(&cluster);
-    client.call(&[&b"RPUSH"[..], b"ring", &vec![b'x'; 8 << 20]]).expect("an answer");
-    let mut socket = TcpStream::connect(cluster.address(0)).expect("it listens");
-    socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("a time above 0");
-    socket.write_all(&b"RPOPLPUSH ring ring\r\n".repeat(500)).expect("it is sent");
+    client.call(&[&b"RPUSH"[..], b"ring", &vec![b'x'; 8 << 20]]).expect("a reply");
+    let mut socket = TcpStream::connect(cluster.address(0)).expect("connect to the node");
+    socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
+    socket.write_all(&b"RPOPLPUSH ring ring\r\n".repeat(500)).expect("send the request");
     let mut lines = BufReader::new(socket).lines().map(|line| line.expect("a reply"));
     let refusal = lines.by_ref().take(2 * 100).find(|line| line.starts_with('-'));
-    assert!(refusal.expect("the limit is met").contains("pipelined writes may hold 512 MiB"));
+    assert!(refusal.expect("a write hits the limit").contains("pipelined writes may hold 512 MiB"));
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
             let (mut client, value) = (connect(&cluster), &value[..]);
             scope.spawn(move || {
                 let reply = client.call(&[b"SET", format!("k{number}").as_bytes(), value]);
-                assert_eq!(reply.expect("an answer"), Reply::OK);
+                assert_eq!(reply.expect("a reply"), Reply::OK);
             });
         }
     });
@@ -89,7 +89,7 @@ fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
             (call(&mut client, "SAVE") == Reply::OK).then_some(())
         });
         cluster.kill(0);
-        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("it has a store");
+        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the store");
         cluster.start_node(0);
     }
     assert_eq!(call(&mut connect(&cluster), "DEL uploads"), Reply::Integer(1));

@@ -1,13 +1,14 @@
-//! What a cluster costs that nobody uses.
+//! The processor time that an idle cluster uses.
 
 use std::time::{Duration, Instant};
 
 use rustix::param::clock_ticks_per_second;
 use test_support::Cluster;
 
-/// The time that a process has used the processor.
+/// Returns the processor time that a process has used.
 fn processor_time(pid: u32) -> Duration {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
+    let stat =
+        std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process is running");
     let (_, rest) = stat.rsplit_once(") ").expect("the name is in parentheses");
     let field = |number: usize| -> u64 {
         let text = rest.split_whitespace().nth(number - 3).expect("a process has these fields");
@@ -20,7 +21,7 @@ fn processor_time(pid: u32) -> Duration {
 #[test]
 fn an_idle_node_hardly_uses_the_processor() {
     let cluster = Cluster::start();
-    // Until the first head, layer and segment are through.
+    // Wait until the first snapshot, flush and log segment are done.
     std::thread::sleep(Duration::from_secs(1));
     let used =
         || -> Vec<Duration> { (0..3).map(|seat| processor_time(cluster.pid(seat))).collect() };
@@ -30,7 +31,7 @@ fn an_idle_node_hardly_uses_the_processor() {
     for (before, after) in before.into_iter().zip(after) {
         let share = (after - before).as_secs_f64() / elapsed.as_secs_f64();
         eprintln!("idle: {:.1} % of a processor", share * 100.0);
-        // Two are wanted, of a release on a machine that does nothing else.
+        // The goal is 2 % for a release build on an idle machine.
         assert!(share < 0.06, "an idle node uses {:.1} % of a processor", share * 100.0);
     }
 }

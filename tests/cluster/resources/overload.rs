@@ -1,4 +1,4 @@
-//! Heavy clients wait for their turn. They get no errors, and they do not cost the master its lease.
+//! Heavy commands are queued. They get no errors, and they do not cost the master its lease.
 
 use std::time::Instant;
 
@@ -13,23 +13,23 @@ fn on_one_processor() -> Cluster {
     let all = sched_getaffinity(None).expect("the processors are known");
     let mut one = CpuSet::new();
     one.set((0..CpuSet::MAX_CPU).find(|cpu| all.is_set(*cpu)).expect("there is a processor"));
-    // Child processes inherit it from this thread.
+    // Child processes inherit the affinity of this thread.
     sched_setaffinity(None, &one).expect("the thread is pinned");
     let cluster = Cluster::start();
     sched_setaffinity(None, &all).expect("the thread is released");
     cluster
 }
 
-fn numbered(head: &[&str], numbers: std::ops::Range<usize>) -> Vec<String> {
-    head.iter().map(|word| word.to_string()).chain(numbers.map(|it| it.to_string())).collect()
+fn numbered(command: &[&str], numbers: std::ops::Range<usize>) -> Vec<String> {
+    command.iter().map(|word| word.to_string()).chain(numbers.map(|it| it.to_string())).collect()
 }
 
 #[test]
-fn heavy_reads_on_one_processor_leave_the_master_and_other_clients_alone() {
+fn heavy_reads_on_one_processor_starve_neither_the_lease_nor_other_clients() {
     let cluster = on_one_processor();
     let mut wire = Wire::to_master(&cluster);
-    for head in [&["RPUSH", "list"][..], &["MSET"]] {
-        wire.send_words(&numbered(head, 0..15_000));
+    for command in [&["RPUSH", "list"][..], &["MSET"]] {
+        wire.send_words(&numbered(command, 0..15_000));
         assert!(!matches!(wire.reply(), Reply::Error(_)));
     }
     let (ballot, mut heavy) = (wire.info("ballot"), wire.another(&cluster));
@@ -44,21 +44,21 @@ fn heavy_reads_on_one_processor_leave_the_master_and_other_clients_alone() {
     assert!(until_pong < began.elapsed() / 2, "PING waited {until_pong:?} for the pipeline");
 
     // Tracking clients, which read 900,000 different keys. Most reads miss every cache.
-    let mut crowd: Vec<Wire> = (0..50).map(|_| wire.another(&cluster)).collect();
-    for client in &mut crowd {
+    let mut clients: Vec<Wire> = (0..50).map(|_| wire.another(&cluster)).collect();
+    for client in &mut clients {
         assert_eq!(client.ask("CLIENT TRACKING ON"), Reply::OK);
     }
     for round in 0..3 {
-        for (number, client) in (round * 50..).zip(&mut crowd) {
+        for (number, client) in (round * 50..).zip(&mut clients) {
             client.send_words(&numbered(&["MGET"], number * 6000..(number + 1) * 6000));
         }
         assert_eq!(wire.ask("SET key value"), Reply::OK);
-        crowd.iter_mut().for_each(|client| assert!(matches!(client.reply(), Reply::Array(_))));
+        clients.iter_mut().for_each(|client| assert!(matches!(client.reply(), Reply::Array(_))));
     }
     assert_eq!(wire.info("tracking_total_keys"), "900000");
 
-    // The client that stays keeps its keys, and those of the others are forgotten.
-    crowd.truncate(1);
+    // The remaining client's keys stay tracked, and those of the others are dropped.
+    clients.truncate(1);
     wire.await_info("tracking_total_items", 18_000);
     assert_eq!(wire.info("tracking_total_keys"), "18000");
     assert_eq!(wire.info("ballot"), ballot);
@@ -70,11 +70,11 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
     let mut cluster = Cluster::start();
     assert_eq!(Wire::to_master(&cluster).ask("SET cold-key value"), Reply::OK);
     // After a graceful restart the key is on disk only.
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     cluster.stop_all();
     cluster.set_environment(&[("ARAKOON_PLANTED_SLOW_READ", "cold-key")]);
     (0..3).for_each(|node| cluster.start_node(node));
-    cluster.wait_until_whole();
+    cluster.wait_until_healthy();
     let mut wire = Wire::to_master(&cluster);
     let (ballot, began) = (wire.info("ballot"), Instant::now());
     assert_eq!(wire.ask("GET cold-key"), Reply::bulk("value"));
@@ -83,7 +83,7 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
 }
 
 #[test]
-fn any_number_of_long_reads_waits_for_its_turn() {
+fn many_long_reads_are_queued_instead_of_refused() {
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     for (key, first) in [("a", 0), ("b", 9_999)] {
@@ -98,7 +98,7 @@ fn any_number_of_long_reads_waits_for_its_turn() {
 }
 
 #[test]
-fn large_messages_and_writes_of_many_clients_wait_for_their_turn() {
+fn large_messages_and_writes_of_many_clients_are_queued() {
     let cluster = Cluster::start_with("lease = \"2s\"");
     let mut wire = Wire::to_master(&cluster);
     let value = vec![b'v'; 8_000_000];
@@ -113,7 +113,8 @@ fn large_messages_and_writes_of_many_clients_wait_for_their_turn() {
             }
         });
     }
-    // It is longer than a frame between nodes. Whether it is refused or not, the master lives.
+    // This message is larger than a peer frame. The master must survive, whether it refuses the
+    // message or not.
     let script = "return redis.call('publish', 'news', string.rep(string.rep('x', 1048576), 81))";
     wire.send_words(&["EVAL", script, "0"]);
     wire.reply();
@@ -122,7 +123,7 @@ fn large_messages_and_writes_of_many_clients_wait_for_their_turn() {
 
 #[test]
 fn output_limits_come_from_the_file_and_from_config_set() {
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = tempfile::tempdir().expect("create a directory");
     let cluster =
         Cluster::start_in(directory, 1, "client_output_buffer_limit = \"pubsub 1mb 0 0\"");
     let mut wire = Wire::to_master(&cluster);
@@ -136,7 +137,7 @@ fn output_limits_come_from_the_file_and_from_config_set() {
         wire.send_words(&["PUBLISH", "news", &value]);
         wire.reply() == Reply::Integer(0)
     });
-    assert!(dropped.is_some(), "25 MB wait for a subscriber");
+    assert!(dropped.is_some(), "25 MB are buffered for one subscriber");
 
     wire.send_words(&["SET", "key", &value]);
     assert_eq!(wire.reply(), Reply::OK);
@@ -149,7 +150,9 @@ fn output_limits_come_from_the_file_and_from_config_set() {
         if is_closed {
             wire.await_info("connected_clients", 1);
         } else {
-            eventually("all is run", || (wire.ask("GET done") != Reply::Null).then_some(()));
+            eventually("the whole pipeline has run", || {
+                (wire.ask("GET done") != Reply::Null).then_some(())
+            });
         }
         let replies = std::iter::from_fn(|| slow.try_reply()).take(401).count();
         assert_eq!(replies < 401, is_closed, "{limit}: {replies} replies");

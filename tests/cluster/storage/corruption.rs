@@ -1,4 +1,5 @@
-//! What a node refuses to start with, and whether what it says then helps; and damage that it mends itself.
+//! A node refuses to start on a corrupt log and gives advice that works. It repairs a corrupt store
+//! by itself.
 
 use std::path::{Path, PathBuf};
 
@@ -8,22 +9,22 @@ use test_support::{Cluster, eventually};
 
 use crate::load::Load;
 
-/// The newest segment of a node's log, and how many bytes of it are written.
+/// Returns the newest segment of a node's log, and the number of bytes written to it.
 fn newest_segment(dir: &Path) -> (PathBuf, u64) {
-    let entries = std::fs::read_dir(dir.join("log")).expect("the log is there");
+    let entries = std::fs::read_dir(dir.join("log")).expect("list the log directory");
     let mut segments: Vec<PathBuf> = entries
-        .map(|entry| entry.expect("its entries can be listed").path())
+        .map(|entry| entry.expect("read a directory entry").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "log"))
         .collect();
     segments.sort();
     let newest = segments.pop().expect("a log has a segment");
-    let bytes = std::fs::read(&newest).expect("it can be read");
-    let written = bytes.iter().rposition(|byte| *byte != 0).expect("it is not empty") as u64;
+    let bytes = std::fs::read(&newest).expect("read the file");
+    let written = bytes.iter().rposition(|byte| *byte != 0).expect("the data is not empty") as u64;
     (newest, written)
 }
 
-/// The node does not start, says so in one line that names the file, and comes back once what the
-/// line advises is done.
+/// Damages a replica's log. Checks that the node refuses to start with one line that names the
+/// file, and that it recovers when the advice in that line is followed.
 fn refuses_and_recovers(damage: impl Fn(&Path, u64)) {
     let mut cluster = Cluster::start_with("log_segment = \"1MiB\"");
     let load = Load::start(&cluster);
@@ -34,9 +35,9 @@ fn refuses_and_recovers(damage: impl Fn(&Path, u64)) {
     damage(&segment, written);
 
     let (exit, output) = cluster.refuses_to_start(replica);
-    assert!(!exit.success(), "it started");
+    assert!(!exit.success(), "the node started");
     let reason: Vec<&str> = output.lines().filter(|line| line.contains("arakoon: ")).collect();
-    let [reason] = reason[..] else { panic!("not one line but:\n{output}") };
+    let [reason] = reason[..] else { panic!("expected one error line:\n{output}") };
     eprintln!("{reason}");
     let file = segment.to_string_lossy();
     assert!(reason.contains(&format!("the transaction log is damaged: {file} at byte ")));
@@ -44,7 +45,7 @@ fn refuses_and_recovers(damage: impl Fn(&Path, u64)) {
     assert!(reason.contains(&format!("move the directory {} away", log.display())), "{reason}");
     assert!(!output.contains("panicked"), "{output}");
 
-    std::fs::rename(&log, log.with_extension("damaged")).expect("it can be moved");
+    std::fs::rename(&log, log.with_extension("damaged")).expect("rename the path");
     cluster.start_node(replica);
     cluster.wait_until_caught_up(replica);
     load.wait_for(100);
@@ -52,24 +53,24 @@ fn refuses_and_recovers(damage: impl Fn(&Path, u64)) {
 }
 
 #[test]
-fn a_flipped_bit_in_the_log_stops_the_start() {
+fn a_flipped_bit_in_the_log_prevents_startup() {
     refuses_and_recovers(|segment, written| {
-        let mut bytes = std::fs::read(segment).expect("it can be read");
+        let mut bytes = std::fs::read(segment).expect("read the file");
         bytes[written as usize / 2] ^= 1;
-        std::fs::write(segment, bytes).expect("it can be written");
+        std::fs::write(segment, bytes).expect("write the file");
     });
 }
 
 #[test]
-fn a_truncated_log_file_stops_the_start() {
+fn a_truncated_log_file_prevents_startup() {
     refuses_and_recovers(|segment, written| {
-        let file = std::fs::File::options().write(true).open(segment).expect("it opens");
-        file.set_len(written / 2).expect("it can be cut");
+        let file = std::fs::File::options().write(true).open(segment).expect("open the file");
+        file.set_len(written / 2).expect("truncate the file");
     });
 }
 
 #[test]
-fn a_directory_belongs_to_one_process() {
+fn a_second_process_cannot_use_the_same_directory() {
     let cluster = Cluster::start();
     let replica = cluster.replica();
     let (exit, output) = cluster.refuses_to_start(replica);
@@ -83,58 +84,60 @@ fn a_directory_belongs_to_one_process() {
 }
 
 #[test]
-fn what_cannot_be_opened_is_named_once_with_its_cause() {
+fn a_path_that_cannot_be_opened_is_reported_once_with_its_cause() {
     let mut cluster = Cluster::single_node();
     cluster.stop(0);
     for name in ["lock", "log", "heads", "store", "store.journal", "log/store.trust"] {
         let path = cluster.dir(0).join(name);
         let aside = path.with_extension("aside");
-        // Another kind of file there stops root as well.
-        let was_there = path.exists();
-        if was_there {
-            std::fs::rename(&path, &aside).expect("it can be moved");
+        // Replace the path by the wrong file type. Unlike a permission error, that also stops root.
+        let existed = path.exists();
+        if existed {
+            std::fs::rename(&path, &aside).expect("rename the path");
         }
         match aside.is_dir() {
-            true => std::fs::write(&path, "").expect("it can be made"),
-            false => std::fs::create_dir(&path).expect("it can be made"),
+            true => std::fs::write(&path, "").expect("create the path"),
+            false => std::fs::create_dir(&path).expect("create the path"),
         }
         let (exit, output) = cluster.refuses_to_start(0);
         assert_eq!(exit.code(), Some(1), "{output}");
         let reason = output.lines().last().unwrap_or_default();
         assert!(reason.starts_with("arakoon: "), "{output}");
-        assert_eq!(reason.matches(path.to_str().expect("it is text")).count(), 1, "{reason}");
+        assert_eq!(reason.matches(path.to_str().expect("valid UTF-8")).count(), 1, "{reason}");
         assert_eq!(reason.matches("(os error ").count(), 1, "{reason}");
         match aside.is_dir() {
-            true => std::fs::remove_file(&path).expect("it can be removed"),
-            false => std::fs::remove_dir(&path).expect("it can be removed"),
+            true => std::fs::remove_file(&path).expect("remove the path"),
+            false => std::fs::remove_dir(&path).expect("remove the path"),
         }
-        if was_there {
-            std::fs::rename(&aside, &path).expect("it can be moved back");
+        if existed {
+            std::fs::rename(&aside, &path).expect("restore the path");
         }
     }
     cluster.start_node(0);
     cluster.wait_until_healthy();
 }
 
-/// Only fjall's own threads meet it, and they would again after each start.
+/// Only fjall's background compaction reads the damaged tables, and it would fail again after every
+/// restart.
 #[test]
-fn damage_that_only_a_compaction_reads_leads_to_another_store() {
+fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(500);
     let fjall = 1;
     cluster.stop(fjall);
     let store = cluster.dir(fjall).join("store");
-    let engine = FjallEngine::open(store.clone(), 1 << 20).expect("opens");
-    // Rows that no client asks for, in tables of their own, until there are enough to merge.
+    let engine = FjallEngine::open(store.clone(), 1 << 20).expect("open the engine");
+    // Ingest rows that no client reads, into separate tables, until there are enough tables to
+    // compact.
     let row = |row: u32| {
         let row = [&[0, 0xff, 0xff, 0xff], &row.to_be_bytes()[..]].concat();
         (Bytes::from(row), Some(Bytes::from(vec![7; 100])))
     };
-    let ingest = || Ingest::ingest(&engine, &mut (0..10_000).map(row)).expect("ingests");
+    let ingest = || Ingest::ingest(&engine, &mut (0..10_000).map(row)).expect("ingest the rows");
     let list = |path: PathBuf| {
-        let entries = std::fs::read_dir(path).expect("it is there");
-        entries.map(|entry| entry.expect("is listed").path()).collect::<Vec<PathBuf>>()
+        let entries = std::fs::read_dir(path).expect("the path exists");
+        entries.map(|entry| entry.expect("read a directory entry").path()).collect::<Vec<PathBuf>>()
     };
     let tables = || {
         let keyspaces = list(store.join("keyspaces"));
@@ -143,10 +146,10 @@ fn damage_that_only_a_compaction_reads_leads_to_another_store() {
     let before = tables();
     (0..5).for_each(|_| ingest());
     for table in tables().into_iter().filter(|table| !before.contains(table)) {
-        let mut bytes = std::fs::read(&table).expect("is read");
+        let mut bytes = std::fs::read(&table).expect("read the file");
         let length = bytes.len();
         bytes[length / 4..length / 2].fill(0xa5);
-        std::fs::write(&table, bytes).expect("is written");
+        std::fs::write(&table, bytes).expect("write the file");
     }
     (0..5).for_each(|_| ingest());
     eventually("a compaction fails", || engine.check().err());

@@ -1,4 +1,4 @@
-//! A disk that fills up. The disk is a small one of the test's own, which only root can make.
+//! Nodes on a disk that fills up. The disk is a small tmpfs, which only root can mount.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,22 +10,22 @@ use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_skipped, r
 
 use crate::load::Load;
 
-/// What the nodes may use of it at first.
-const ROOM_MIB: usize = 384;
-/// What fills a disk that nodes share.
+/// The free space at the start of a test.
+const FREE_MIB: usize = 384;
+/// The size of the values that fill the shared disk.
 const VALUE_BYTES: usize = 1000;
 const KEYS_AT_ONCE: usize = 100;
 
-/// A file system in memory; gone with the value.
+/// A tmpfs that is unmounted on drop.
 struct SmallDisk {
     directory: TempDir,
     mib: usize,
 }
 
 impl SmallDisk {
-    /// None, which is said, without the right to mount.
+    /// Returns `None` and reports the test as skipped if mounting is not permitted.
     fn mount(mib: usize) -> Option<SmallDisk> {
-        let directory = TempDir::new().expect("a directory to mount on");
+        let directory = TempDir::new().expect("create the mount point");
         let size = format!("size={mib}m");
         let mounted = run(Command::new("mount")
             .args(["-t", "tmpfs", "-o", &size, "tmpfs"])
@@ -41,29 +41,30 @@ impl SmallDisk {
         None
     }
 
-    /// A file that takes all but [`ROOM_MIB`] of it. Without it there is room again.
+    /// Creates a file that leaves only [`FREE_MIB`] free. Deleting it frees space again.
     fn ballast(&self) -> PathBuf {
         let ballast = self.directory.path().join("ballast");
-        std::fs::write(&ballast, vec![1; (self.mib - ROOM_MIB) << 20]).expect("there is room");
+        std::fs::write(&ballast, vec![1; (self.mib - FREE_MIB) << 20])
+            .expect("write the ballast file");
         ballast
     }
 }
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: the nodes are gone, but the kernel may not have noticed yet.
+        // Unmount lazily: the nodes have exited, but the kernel may still hold their files.
         let unmounted = run(Command::new("umount").arg("--lazy").arg(self.directory.path()));
         assert!(unmounted.status.success() || std::thread::panicking(), "{unmounted:?}");
     }
 }
 
 #[test]
-fn a_full_disk_is_announced_and_reads_go_on() {
+fn a_full_disk_refuses_writes_and_still_serves_reads() {
     let Some(disk) = SmallDisk::mount(512) else {
         return;
     };
     let ballast = disk.ballast();
-    let dir = TempDir::new_in(disk.directory.path()).expect("a directory for the cluster");
+    let dir = TempDir::new_in(disk.directory.path()).expect("create a directory");
     let cluster = Cluster::start_in(
         dir,
         3,
@@ -74,15 +75,15 @@ fn a_full_disk_is_announced_and_reads_go_on() {
     let master = cluster.master();
     load.stop().check(&cluster);
 
-    cluster.call(master, &["RPUSH", "list", "a", "b", "c"]).expect("an answer");
+    cluster.call(master, &["RPUSH", "list", "a", "b", "c"]).expect("a reply");
     let value = "v".repeat(16 << 10);
     let mut number = 0;
-    let refused = eventually("updates are refused", || {
+    let refused = eventually("writes are refused", || {
         number += 1;
         match cluster.call(master, &["SET", &format!("fill:{number}"), &value]) {
             Ok(Reply::Simple(_)) => None,
             Ok(Reply::Error(text)) => Some(text.to_string()),
-            other => panic!("SET answered {other:?}"),
+            other => panic!("SET returned {other:?}"),
         }
     });
     assert!(refused.starts_with("MISCONF "), "{refused}");
@@ -91,18 +92,18 @@ fn a_full_disk_is_announced_and_reads_go_on() {
         assert!(cluster.report(seat).is_some(), "node {seat} is gone:\n{}", cluster.log(seat));
     }
     for read in [1, number / 2, number - 1] {
-        let answer = cluster.call(master, &["GET", &format!("fill:{read}")]).expect("an answer");
+        let answer = cluster.call(master, &["GET", &format!("fill:{read}")]).expect("a reply");
         assert_eq!(answer, Reply::bulk(value.clone()), "fill:{read}");
     }
-    let answer = cluster.call(master, &["EXISTS", &format!("fill:{number}")]).expect("an answer");
-    assert_eq!(answer, Reply::Integer(0), "a refused write is not there");
+    let answer = cluster.call(master, &["EXISTS", &format!("fill:{number}")]).expect("a reply");
+    assert_eq!(answer, Reply::Integer(0), "a refused write was applied");
     for (command, deleted) in [("DEL", 1), ("UNLINK", 2)] {
         let answer = cluster.call(master, &[command, &format!("fill:{deleted}")]);
-        assert_eq!(answer.expect("an answer"), Reply::Integer(1), "{command}");
+        assert_eq!(answer.expect("a reply"), Reply::Integer(1), "{command}");
     }
-    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connects");
-    let mut call =
-        |line: &str| client.call(&line.split(' ').collect::<Vec<_>>()).expect("an answer");
+    let mut client =
+        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
+    let mut call = |line: &str| client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
     assert_eq!([call("MULTI"), call("LTRIM list 1 1")], [Reply::OK, Reply::QUEUED]);
     assert_eq!([call("XTRIM stream MAXLEN 0"), call("LLEN list")], [Reply::QUEUED, Reply::QUEUED]);
     assert_eq!(call("EXEC"), Reply::Array(vec![Reply::OK, Reply::Integer(0), Reply::Integer(1)]));
@@ -110,8 +111,8 @@ fn a_full_disk_is_announced_and_reads_go_on() {
     assert!(matches!(call("RPUSH list d"), Reply::Error(text) if text.starts_with("MISCONF ")));
     assert_eq!([call("FLUSHALL"), call("DBSIZE")], [Reply::OK, Reply::Integer(0)]);
 
-    std::fs::remove_file(&ballast).expect("it can be removed");
-    eventually("updates are taken again", || {
+    std::fs::remove_file(&ballast).expect("remove the path");
+    eventually("writes are accepted again", || {
         let answer = cluster.call(master, &["SET", "again", "1"]).ok()?;
         (answer == Reply::OK).then_some(())
     });
@@ -119,60 +120,65 @@ fn a_full_disk_is_announced_and_reads_go_on() {
     drop(disk);
 }
 
-/// Each node keeps room for what its own layers will take, but they all fill the same disk: what does not
-/// fit stays in memory.
+/// Each node reserves space for flushing its own memtables, but all nodes fill the same disk. Rows
+/// that do not fit stay in memory.
 #[test]
-fn nodes_that_share_a_disk_stay_when_it_is_full() {
+fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
     let Some(disk) = SmallDisk::mount(1024) else { return };
     let ballast = disk.ballast();
-    let dir = TempDir::new_in(disk.directory.path()).expect("a directory for the cluster");
+    let dir = TempDir::new_in(disk.directory.path()).expect("create a directory");
     let cluster = Cluster::start_in(dir, 3, "disk_reserve = \"128MiB\"\nlog_segment = \"4MiB\"");
     let master = cluster.master();
     let value = "v".repeat(VALUE_BYTES);
     let keys = |writer: usize, batch: usize| {
         (0..KEYS_AT_ONCE).map(move |key| format!("fill:{writer}:{batch}:{key}"))
     };
-    // Much faster than it is drained.
+    // Write much faster than the nodes flush.
     let fill = |writer: usize| {
-        let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connects");
+        let mut client =
+            Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
         for batch in 0.. {
             let keys: Vec<String> = keys(writer, batch).collect();
             let pairs = keys.iter().flat_map(|key| [key.as_str(), value.as_str()]);
             let command: Vec<&str> = std::iter::once("MSET").chain(pairs).collect();
-            match client.call(&command).expect("an answer") {
+            match client.call(&command).expect("a reply") {
                 Reply::Simple(_) => {}
                 Reply::Error(text) if text.starts_with("MISCONF ") => return batch,
-                other => panic!("MSET answered {other:?}"),
+                other => panic!("MSET returned {other:?}"),
             }
         }
-        unreachable!("the disk has an end")
+        unreachable!("the disk fills up")
     };
     let written: Vec<usize> = std::thread::scope(|scope| {
         let writers: Vec<_> = (0..3).map(|writer| scope.spawn(move || fill(writer))).collect();
-        writers.into_iter().map(|writer| writer.join().expect("refused in the end")).collect()
+        writers
+            .into_iter()
+            .map(|writer| writer.join().expect("the thread does not panic"))
+            .collect()
     });
     for seat in 0..3 {
-        eventually("rows wait in memory, or all are drained", || {
+        eventually("the flush waits for free space or has finished", || {
             let waits = cluster.log(seat).contains("no room to drain");
             let info = cluster.redis_cli(seat, &["INFO", "memory"]);
             (waits || info.contains("used_memory_dataset:0\r")).then_some(())
         });
     }
     let waited = (0..3).filter(|&seat| cluster.log(seat).contains("no room to drain"));
-    assert!(waited.count() > 0, "there was room for all");
-    std::fs::remove_file(&ballast).expect("it can be removed");
-    eventually("updates are taken again", || {
+    assert!(waited.count() > 0, "no node ran out of space");
+    std::fs::remove_file(&ballast).expect("remove the path");
+    eventually("writes are accepted again", || {
         let answer = cluster.call(master, &["SET", "again", "1"]).ok()?;
         (answer == Reply::OK).then_some(())
     });
-    let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connects");
+    let mut client =
+        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
     for (writer, batches) in written.into_iter().enumerate() {
         for batch in 0..batches {
             let keys: Vec<String> = keys(writer, batch).collect();
             let command: Vec<&str> =
                 std::iter::once("MGET").chain(keys.iter().map(String::as_str)).collect();
             let expected = Reply::Array(vec![Reply::bulk(value.clone()); KEYS_AT_ONCE]);
-            assert!(client.call(&command).expect("an answer") == expected, "{writer} {batch}");
+            assert!(client.call(&command).expect("a reply") == expected, "{writer} {batch}");
         }
     }
     for seat in 0..3 {

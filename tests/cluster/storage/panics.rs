@@ -32,7 +32,7 @@ fn make_master(cluster: &Cluster, seat: usize) {
     });
 }
 
-/// Checks that the other data is there, and that all nodes write a snapshot with the same hash.
+/// Checks that the other keys are intact, and that all nodes write a snapshot with the same hash.
 fn assert_recovered(cluster: &Cluster, is_applied: bool) {
     write(cluster, "after");
     let master = cluster.master();
@@ -75,7 +75,7 @@ fn a_replica_that_panics_alone_replaces_its_state() {
 }
 
 #[test]
-fn a_master_that_panics_alone_gives_way() {
+fn a_master_that_panics_alone_steps_down() {
     let cluster = cluster_that_panics_on(&[2]);
     make_master(&cluster, 2);
     let reply = send_poison(&cluster, 2);
@@ -90,7 +90,7 @@ fn an_acknowledged_command_is_skipped_only_at_the_operators_request() {
     assert_eq!(send_poison(&cluster, cluster.master()), "OK");
     cluster.kill_all();
     for seat in 0..3 {
-        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("it has a store");
+        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("remove the store");
     }
     cluster.start_all();
     eventually("a node asks for the flag", || {

@@ -1,8 +1,10 @@
-//! Data written by earlier releases opens, whole. `tests/fixtures/` has the node directories:
+//! Data written by earlier releases opens without loss. `tests/fixtures/` has the node directories:
 //!
-//! - `version-0.1.0-*`, cluster version 0: 1,000 keys and a snapshot, then changes, deletions, a restart and more.
+//! - `version-0.1.0-*`, cluster version 0: 1,000 keys and a snapshot, then changes, deletions, a
+//!   restart and more.
 //! - `collections-1-sled`, cluster version 1: every type as a small and as a large collection.
-//! - `cluster-version-1-fjall`: what the release 1847d37 wrote for the commands in `cluster-version-1.txt`.
+//! - `cluster-version-1-fjall`: what the release 1847d37 wrote for the commands in
+//!   `cluster-version-1.txt`.
 
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +18,7 @@ const VERSION_1: &str = "cluster-version-1-fjall";
 /// The index and the hash of the last snapshot in that fixture, as the old release reported them.
 const VERSION_1_STATE: (u64, &str) = (58, "cfd7fe57dea35cb0");
 
-/// A running cluster of one node with this data.
+/// Starts a single-node cluster on this fixture.
 pub fn open(fixture: &str, engine: &'static str) -> Cluster {
     start(unpack(fixture), engine, "")
 }
@@ -27,9 +29,9 @@ fn start(dir: TempDir, engine: &'static str, settings: &str) -> Cluster {
 
 /// Returns a directory that has the fixture as the data of `n1`.
 fn unpack(fixture: &str) -> TempDir {
-    let dir = TempDir::new().expect("a directory");
+    let dir = TempDir::new().expect("create a directory");
     let node = dir.path().join("n1");
-    std::fs::create_dir(&node).expect("a new directory");
+    std::fs::create_dir(&node).expect("create a directory");
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
     let archive = fixtures.join(format!("{fixture}.tar.gz"));
     let unpacked = run(Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(&node));
@@ -38,10 +40,10 @@ fn unpack(fixture: &str) -> TempDir {
 }
 
 #[test]
-fn data_of_every_earlier_format_opens_whole() {
+fn data_of_every_earlier_format_opens_without_loss() {
     for (fixture, engine) in [("version-0.1.0-sled", "sled"), ("version-0.1.0-fjall", "fjall")] {
         let mut cluster = open(fixture, engine);
-        // What the newer version has written, it reads as well.
+        // The second pass checks that the new version also reads what it wrote itself.
         for _ in 0..2 {
             let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
             wait_for_version(&cluster, 0, 1);
@@ -58,9 +60,9 @@ fn data_of_every_earlier_format_opens_whole() {
     }
 }
 
-/// Each type as a small and as a large collection; a head, and changes behind it.
+/// The fixture has each type as a small and as a large collection, a snapshot, and later changes.
 #[test]
-fn collections_of_their_first_format_open_whole() {
+fn collections_in_their_first_format_open_without_loss() {
     let mut cluster = open("collections-1-sled", "sled");
     for pushed in 1.. {
         let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
@@ -89,14 +91,14 @@ fn collections_of_their_first_format_open_whole() {
 /// writes one at the same index as the old release did.
 #[test]
 fn a_log_of_cluster_version_1_replays_to_the_same_state() {
-    // From the first snapshot on, and from the beginning of the log.
+    // Replay once from the first snapshot, and once from the start of the log.
     for (removed, engine) in [(&["3a"][..], "sled"), (&["3a", "15"], "fjall")] {
         let dir = unpack(VERSION_1);
         let node = dir.path().join("n1");
-        std::fs::remove_dir_all(node.join("store")).expect("it has a store");
+        std::fs::remove_dir_all(node.join("store")).expect("remove the store");
         for index in removed {
             let snapshot = node.join(format!("heads/{index:0>16}.head"));
-            std::fs::remove_file(snapshot).expect("it has the snapshot");
+            std::fs::remove_file(snapshot).expect("remove the snapshot");
         }
         let cluster = start(dir, engine, "");
         let (index, hash) = VERSION_1_STATE;

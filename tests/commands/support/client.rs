@@ -1,4 +1,4 @@
-//! A session that is talked to, and its node.
+//! A test client that drives a session directly, without a socket.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -9,22 +9,22 @@ use resp::{Reply, ReplyDecoder, Request};
 
 use super::node::OneNode;
 
-/// A client of its own node.
+/// A session with its own node.
 pub struct Client {
-    /// The node.
+    /// The node that the session uses.
     pub node: Arc<OneNode>,
     session: Session,
 }
 
 impl Client {
-    /// One that has just connected.
+    /// Returns a new session on an empty node.
     pub fn new() -> Client {
         let shared = Arc::new(Shared::new(0));
         let session = Session::new(shared, 1, String::new(), String::new());
         Client { node: Arc::new(OneNode::new(1_000_000)), session }
     }
 
-    /// One request, and its reply.
+    /// Sends one request, and returns its reply.
     pub fn ask(&mut self, words: &[&[u8]]) -> Reply {
         let arguments = words.iter().map(|word| Bytes::copy_from_slice(word)).collect();
         let mut replies = self.send(vec![Request { arguments }]).1;
@@ -47,7 +47,7 @@ impl Client {
         arakoon::keyspace::verify(&self.node.0.lock().rows).expect("the rows are consistent");
     }
 
-    /// The submissions that the requests became, and their replies.
+    /// Sends a pipeline. Returns the submissions that it produced, and the replies.
     pub fn send(&mut self, requests: Vec<Request>) -> (Vec<Submission>, Vec<Reply>) {
         let (mut requests, mut out) = (VecDeque::from(requests), BytesMut::new());
         let mut submissions = Vec::new();
@@ -58,7 +58,7 @@ impl Client {
                     self.session.complete(self.node.propose(submission), &mut out);
                 }
                 Step::Idle if !requests.is_empty() => (),
-                Step::Park(_) | Step::Long => panic!("nothing here waits"),
+                Step::Park(_) | Step::Long => panic!("this test does not expect a blocked command"),
                 Step::Idle | Step::Close => break,
             }
         }
@@ -71,7 +71,7 @@ impl Client {
     }
 }
 
-/// Lets a session go on; what takes long may do so.
+/// Runs one step of a session. A long read runs immediately on this thread.
 pub fn turn(
     session: &mut Session,
     requests: &mut VecDeque<Request>,
@@ -84,13 +84,13 @@ pub fn turn(
     }
 }
 
-/// A request of words without spaces.
+/// Builds a request from words that are separated by spaces.
 pub fn request(line: &str) -> Request {
     let arguments = line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes()));
     Request { arguments: arguments.collect() }
 }
 
-/// Whether it is an error that says so.
+/// Returns whether the reply is an error that contains `part`.
 pub fn is_error(reply: &Reply, part: &str) -> bool {
     matches!(reply, Reply::Error(text) if text.contains(part))
 }

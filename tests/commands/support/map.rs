@@ -1,19 +1,19 @@
-//! Rows in a map.
+//! An implementation of the store's row traits on a `BTreeMap`.
 
 use std::collections::BTreeMap;
 
 use arakoon::store::{Rows, RowsMut, StoreError};
 use bytes::Bytes;
 
-/// A store that forgets everything at the end of the test.
+/// An in-memory store for tests.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MapRows {
     rows: BTreeMap<Bytes, Bytes>,
-    /// The entry they were left by.
+    /// The index of the last applied entry.
     pub index: Option<u64>,
-    /// What the running parts have replaced, in order.
+    /// The undo log of the open parts: each changed row with its old value, in order.
     replaced: Vec<(Bytes, Option<Bytes>)>,
-    /// Where each running part begins in `replaced`.
+    /// The offset in `replaced` at which each open part begins.
     parts: Vec<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! What several tests use.
+//! An in-memory node and a client for the command tests.
 
 pub mod client;
 pub mod map;

@@ -1,4 +1,4 @@
-//! A node of one, without a log: a submission is applied at once.
+//! A fake single-node backend without a log. It applies each submission immediately.
 
 use arakoon::command::apply::{Mode, apply_batch_as};
 use arakoon::command::{Replies, batch};
@@ -17,51 +17,51 @@ use bytes::BytesMut;
 
 use super::map::MapRows;
 
-/// What the node has and what it shall refuse.
+/// The node's state, the failures that a test injects, and counters that a test inspects.
 #[derive(Default)]
 pub struct Node {
     /// The applied state.
     pub rows: MapRows,
-    /// The last entry.
+    /// The index of the last applied entry.
     pub index: u64,
-    /// The clock.
+    /// The current time.
     pub stamp_ms: u64,
-    /// Asking for the lease is refused so.
+    /// If set, lease checks fail with this error.
     pub lease: Option<Refusal>,
-    /// Writes are refused so, before they are proposed.
+    /// If set, writes fail with this error before they are proposed.
     pub write: Option<Refusal>,
-    /// Submissions end so.
+    /// If set, proposed submissions fail with this error.
     pub outcome: Option<Refusal>,
-    /// A handover that was asked for.
+    /// The handover that a client requested, if any.
     pub hand_over: Option<HandOver>,
-    /// Submissions so far.
+    /// The number of submissions so far.
     pub submissions: usize,
-    /// Views so far.
+    /// The number of views opened so far.
     pub views: usize,
-    /// Reads that took long, so far.
+    /// The number of long reads so far.
     pub long_reads: usize,
-    /// The newest head: its index, and the clock then.
+    /// The index of the newest snapshot.
     pub head_index: u64,
-    /// See `head_index`.
+    /// The time of the newest snapshot.
     pub head_stamp_ms: u64,
-    /// Changes since then.
+    /// The number of changes since that snapshot.
     pub changes: u64,
-    /// A client has told it to stop.
+    /// Whether a client has requested a shutdown.
     pub told_to_stop: bool,
-    /// Who may use DEBUG.
+    /// Which clients may use DEBUG.
     pub debug_command: Allowed,
-    /// Lists and sorted sets that were given elements, until somebody takes them.
+    /// Keys that received elements. The test takes them to wake blocked clients.
     pub filled: Vec<Filled>,
-    /// Databases have changed places, likewise.
+    /// Whether SWAPDB has run since the test last cleared this flag.
     pub swapped: bool,
-    /// What entries have for subscribers, likewise.
+    /// Messages and events for subscribers, until the test takes them.
     pub published: Vec<Published>,
-    /// Which events subscribers are told of.
+    /// The enabled classes of keyspace notifications.
     pub events: EventClasses,
     pub changed: Vec<(Changed, Keepers)>,
 }
 
-/// A cluster of one, as its sessions see it.
+/// The backend that sessions use.
 #[derive(Default)]
 pub struct OneNode(pub parking_lot::Mutex<Node>);
 
@@ -77,7 +77,7 @@ impl Backend for OneNode {
         let mut node = self.0.lock();
         node.long_reads += 1;
         node.views += 1;
-        // It holds nothing up: its reader may look at the clock.
+        // A long read does not hold the lock, because the reader may need it to read the clock.
         let (rows, index) = (node.rows.clone(), node.index);
         drop(node);
         read(&rows);
@@ -142,7 +142,7 @@ impl Backend for OneNode {
             changes_since_head: node.changes,
             debug_command: node.debug_command,
             events: node.events,
-            script_limits: ScriptLimits::read(&node.rows).expect("the store answers"),
+            script_limits: ScriptLimits::read(&node.rows).expect("read the script limits"),
             clients_max: 16_000,
             ..NodeInfo::default()
         }
@@ -191,14 +191,14 @@ impl Backend for OneNode {
 }
 
 impl OneNode {
-    /// An empty node of a new cluster, whose clock shows `stamp_ms`.
+    /// Returns an empty node of a new cluster, with its clock at `stamp_ms`.
     pub fn new(stamp_ms: u64) -> OneNode {
         let node = OneNode(parking_lot::Mutex::new(Node { stamp_ms, ..Node::default() }));
         node.set_version(CLUSTER_VERSION);
         node
     }
 
-    /// All nodes of the cluster know at least this version.
+    /// Sets the cluster version.
     pub fn set_version(&self, version: u16) {
         let (identity, members) = (Identity(0), Vec::new());
         ClusterRecord { version, identity, members }.write(&mut self.0.lock().rows);
@@ -210,11 +210,11 @@ impl OneNode {
         batch::encode_clock(&mut items, batch::EXPIRED_PER_CLOCK_MAX);
         let submission =
             Submission { items: items.freeze(), count: 1, charge: 0, keepers: Keepers::default() };
-        // Refused when the test says so; then no clock advances.
+        // A test may inject a failure, in which case the log clock does not advance.
         let _ = self.propose(submission);
     }
 
-    /// Applies a submission at once, in as many entries as its budget needs.
+    /// Applies a submission immediately, in as many entries as its budget requires.
     pub fn propose(&self, submission: Submission) -> Result<Answers, Refusal> {
         let mut answers = self.apply_entry(submission.clone())?;
         while answers.replies.len() < submission.count as usize {

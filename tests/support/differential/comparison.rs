@@ -1,74 +1,71 @@
-//! What of two replies to the same command must be the same.
+//! Compares our reply with that of Redis, ignoring the parts that may legitimately differ.
 
 use bytes::Bytes;
 use resp::Reply;
 
 use crate::text;
 
-/// Milliseconds between asking one server and the other.
-const APART_MS: u64 = 10_000;
+/// The tolerance for times, because the two servers are queried one after the other.
+const TOLERANCE_MS: u64 = 10_000;
 
 /// How the replies to one command are compared.
 #[derive(Clone, Copy, PartialEq)]
-enum Compared {
+enum Rule {
     Exactly,
-    /// Not the order of an array.
+    /// Ignores the order of elements.
     Unordered,
-    /// Not the order of the second part.
+    /// Ignores the order of elements in the page that follows the cursor.
     Scan,
-    /// A remaining lifetime.
-    Lifetime,
-    /// Not the number of consumers: Redis 7.2 makes one of whoever reads or claims, 7.0 only of
-    /// whoever gets something.
+    /// Compares a remaining TTL within the tolerance.
+    Ttl,
+    /// Ignores the number of consumers. Redis 7.2 creates a consumer on every read or claim, but
+    /// 7.0 only when it delivers an entry.
     Groups,
 }
 
-impl Compared {
-    fn of(args: &[Bytes]) -> Compared {
+impl Rule {
+    fn of(args: &[Bytes]) -> Rule {
         match args[0].to_ascii_lowercase().as_slice() {
             b"keys" | b"hgetall" | b"hkeys" | b"hvals" | b"hrandfield" | b"smembers" | b"spop"
-            | b"srandmember" | b"sinter" | b"sunion" | b"sdiff" | b"zrandmember" => {
-                Compared::Unordered
-            }
-            b"scan" | b"hscan" | b"sscan" | b"zscan" => Compared::Scan,
-            // Without keys, a script's arguments are the command that it relays.
-            b"eval" if args.len() > 3 && args[2] == "0" => Compared::of(&args[3..]),
-            b"ttl" | b"pttl" => Compared::Lifetime,
-            b"xinfo" if args.len() > 2 && args[1].eq_ignore_ascii_case(b"groups") => {
-                Compared::Groups
-            }
-            _ => Compared::Exactly,
+            | b"srandmember" | b"sinter" | b"sunion" | b"sdiff" | b"zrandmember" => Rule::Unordered,
+            b"scan" | b"hscan" | b"sscan" | b"zscan" => Rule::Scan,
+            // A script without keys runs its arguments as a command.
+            b"eval" if args.len() > 3 && args[2] == "0" => Rule::of(&args[3..]),
+            b"ttl" | b"pttl" => Rule::Ttl,
+            b"xinfo" if args.len() > 2 && args[1].eq_ignore_ascii_case(b"groups") => Rule::Groups,
+            _ => Rule::Exactly,
         }
     }
 
     fn same(self, theirs: &Reply, ours: &Reply) -> bool {
         match (self, theirs, ours) {
-            (Compared::Unordered, Reply::Map(theirs), Reply::Map(ours)) => {
+            (Rule::Unordered, Reply::Map(theirs), Reply::Map(ours)) => {
                 let text = |(key, value): &(Reply, Reply)| text::of(key) + &text::of(value);
                 let (mut theirs, mut ours) = (theirs.clone(), ours.clone());
                 theirs.sort_by_key(text);
                 ours.sort_by_key(text);
                 theirs == ours
             }
-            (Compared::Unordered, Reply::Array(theirs), Reply::Array(ours))
-            | (Compared::Unordered, Reply::Set(theirs), Reply::Set(ours)) => {
+            (Rule::Unordered, Reply::Array(theirs), Reply::Array(ours))
+            | (Rule::Unordered, Reply::Set(theirs), Reply::Set(ours)) => {
                 let (mut theirs, mut ours) = (theirs.clone(), ours.clone());
                 theirs.sort_by_key(text::of);
                 ours.sort_by_key(text::of);
                 theirs == ours
             }
-            (Compared::Scan, Reply::Array(theirs), Reply::Array(ours)) => {
+            (Rule::Scan, Reply::Array(theirs), Reply::Array(ours)) => {
                 let ([cursor, page], [our_cursor, our_page]) = (&theirs[..], &ours[..]) else {
                     return false;
                 };
-                // A part of Redis' hash table is in an order that differs with each start.
+                // A partial page cannot be compared, because the order of Redis' hash table differs
+                // with each start.
                 *cursor != Reply::bulk("0")
-                    || cursor == our_cursor && Compared::Unordered.same(page, our_page)
+                    || cursor == our_cursor && Rule::Unordered.same(page, our_page)
             }
-            (Compared::Lifetime, Reply::Integer(theirs), Reply::Integer(ours)) => {
-                theirs == ours || *theirs > 0 && *ours > 0 && theirs.abs_diff(*ours) < APART_MS
+            (Rule::Ttl, Reply::Integer(theirs), Reply::Integer(ours)) => {
+                theirs == ours || *theirs > 0 && *ours > 0 && theirs.abs_diff(*ours) < TOLERANCE_MS
             }
-            (Compared::Groups, theirs, ours) => {
+            (Rule::Groups, theirs, ours) => {
                 without_consumers(theirs.clone()) == without_consumers(ours.clone())
             }
             _ => same(theirs, ours),
@@ -76,8 +73,8 @@ impl Compared {
     }
 }
 
-/// Whether two replies are the same, but for deadlines: those that were given relative to now, as
-/// the two servers were asked one after the other.
+/// Returns whether two replies are equal. Large integers may differ by a few seconds, because they
+/// can be expiry times that each server computed from its own clock.
 pub fn same(theirs: &Reply, ours: &Reply) -> bool {
     match (theirs, ours) {
         (Reply::Array(theirs), Reply::Array(ours)) => {
@@ -85,7 +82,7 @@ pub fn same(theirs: &Reply, ours: &Reply) -> bool {
             theirs.len() == ours.len() && pairs.all(|(theirs, ours)| same(theirs, ours))
         }
         (Reply::Integer(theirs), Reply::Integer(ours)) if *theirs > 1_000_000_000 => {
-            theirs.abs_diff(*ours) < APART_MS
+            theirs.abs_diff(*ours) < TOLERANCE_MS
         }
         _ => theirs == ours,
     }
@@ -107,15 +104,15 @@ fn without_consumers(reply: Reply) -> Reply {
     Reply::Array(groups)
 }
 
-/// Compares what two servers answer one client.
+/// Compares the replies of two servers to one client, and tracks that client's transaction.
 #[derive(Default)]
 pub struct Comparison {
-    /// How the replies of the open transaction are compared.
-    queued: Option<Vec<Compared>>,
+    /// How to compare the reply to each command that is queued in the open transaction.
+    queued: Option<Vec<Rule>>,
 }
 
 impl Comparison {
-    /// Whether both answered the same.
+    /// Returns whether the two replies to this command match.
     pub fn same(&mut self, args: &[Bytes], theirs: &Reply, ours: &Reply) -> bool {
         match (args[0].to_ascii_lowercase().as_slice(), theirs) {
             (b"multi", Reply::Simple(_)) => self.queued = Some(Vec::new()),
@@ -124,16 +121,16 @@ impl Comparison {
                 if let (Reply::Array(theirs), Reply::Array(ours)) = (theirs, ours) {
                     let mut parts = queued.iter().zip(theirs.iter().zip(ours));
                     return theirs.len() == ours.len()
-                        && parts.all(|(compared, (theirs, ours))| compared.same(theirs, ours));
+                        && parts.all(|(rule, (theirs, ours))| rule.same(theirs, ours));
                 }
             }
             (_, Reply::Simple(text)) if text == "QUEUED" => {
                 if let Some(queued) = &mut self.queued {
-                    queued.push(Compared::of(args));
+                    queued.push(Rule::of(args));
                 }
             }
             _ => (),
         }
-        Compared::of(args).same(theirs, ours)
+        Rule::of(args).same(theirs, ours)
     }
 }

@@ -1,4 +1,4 @@
-//! Random commands for the comparison with Redis.
+//! Generates random commands for the comparison with Redis.
 
 use bytes::Bytes;
 
@@ -23,7 +23,7 @@ const VALUES: &[&str] = &[
     "-0",
     "99999999999999999999",
 ];
-/// Far enough apart from now that the moment of asking does not matter.
+/// TTLs and expiry times that are far enough from now for timing not to matter.
 const TIMES: &[&str] = &[
     "100000",
     "200000",
@@ -126,10 +126,10 @@ const NAMES: &[&str] = &[
     "pfmerge",
     "pfdebug",
 ];
-/// Keys of HyperLogLogs, which no other command changes: of damaged ones Redis keeps the part of a
-/// change that it made before it met the damage.
+/// Keys that only HyperLogLog commands change. On a corrupt HyperLogLog, Redis keeps the part of a
+/// change that it made before it found the corruption.
 const SKETCHES: &[&str] = &["h", "i", "{x}h"];
-const PLACES: &[&str] =
+const INDEXES: &[&str] =
     &["0", "1", "-1", "2", "-2", "3", "-3", "5", "100", "-100", "9223372036854775807", "x"];
 const FLOATS: &[&str] = &[
     "1.1",
@@ -155,7 +155,7 @@ const FIELDS: &[&str] =
     &["u1", "u8", "i8", "i16", "u63", "i64", "u64", "i1", "i0", "x", "u5", "i33"];
 const NUMBERS: &[&str] =
     &["0", "1", "-1", "127", "128", "255", "-300", "9223372036854775807", "70000", "x"];
-/// What Redis answered to DUMP: a number and text, and two that are damaged.
+/// Payloads for RESTORE: Redis' dumps of a number and of a string, and two corrupt ones.
 const DUMPS: &[&[u8]] = &[
     b"\x00\xc0\n\x06\x00\xf8r?\xc5\xfb\xfb_(",
     b"\x00\x03bar\x06\x00pS!\xe0\x1b3\xc1\x84",
@@ -163,8 +163,8 @@ const DUMPS: &[&[u8]] = &[
     b"x",
 ];
 
-/// Commands on collections. Words in capitals stand for one of those in [`word`]. Whatever is chosen at random is
-/// asked for as a whole.
+/// Templates of collection commands. [`word`] replaces the words in capitals. Commands that pick
+/// random elements ask for all elements, so that their replies are comparable.
 const COLLECTIONS: &[&str] = &[
     "hset KEY FIELD VALUE",
     "hset KEY FIELD VALUE FIELD VALUE FIELD VALUE",
@@ -313,7 +313,7 @@ const COLLECTIONS: &[&str] = &[
     "del STREAM",
 ];
 
-/// One of those that a word in capitals stands for.
+/// Replaces a placeholder in capitals by a random value. Returns any other word unchanged.
 fn word(random: &mut fastrand::Rng, word: &'static str) -> &'static str {
     let words: &[&str] = match word {
         "KEY" => &["k", "l", "m", "n", "a"],
@@ -321,7 +321,7 @@ fn word(random: &mut fastrand::Rng, word: &'static str) -> &'static str {
         "VALUE" if random.bool() => VALUES,
         "VALUE" => &["f", "g", "2", "x"],
         "FLOAT" => FLOATS,
-        "PLACE" => PLACES,
+        "PLACE" => INDEXES,
         "COUNT" => &["0", "1", "2", "3", "100", "-1", "x"],
         "SIDE" => &["left", "RIGHT", "x"],
         "OPTION" => &["nx", "XX", "gt", "LT", "ch", "x"],
@@ -341,7 +341,7 @@ fn word(random: &mut fastrand::Rng, word: &'static str) -> &'static str {
 fn random_on_collections(random: &mut fastrand::Rng) -> Vec<Bytes> {
     let call = pick(random, COLLECTIONS).split(' ');
     let mut words: Vec<&str> = call.map(|it| word(random, it)).collect();
-    // Without its count, what is chosen at random is not asked for as a whole.
+    // Keep the count of a command that picks random elements, or its reply would not be comparable.
     let pairs = words[0].starts_with("xread") || words[0] == "xclaim";
     if random.u8(..40) == 0 && words.last() != Some(&"1000") && !pairs {
         words.pop();
@@ -349,7 +349,8 @@ fn random_on_collections(random: &mut fastrand::Rng) -> Vec<Bytes> {
     words.into_iter().map(|word| Bytes::from_static(word.as_bytes())).collect()
 }
 
-/// A command that is usually right in form, sometimes with a word too many or too few.
+/// Returns a command that is usually well formed, but sometimes has one argument too many or too
+/// few.
 pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
     if random.u8(..10) == 0 {
         return random_script(random);
@@ -402,7 +403,7 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
         "expire" | "pexpire" => {
             key(random, &mut words);
             words.push(pick(random, TIMES));
-            // Not GT and LT: with equal lifetimes they depend on the moment.
+            // GT and LT are left out, because with equal TTLs their result depends on timing.
             while random.u8(..3) == 0 {
                 words.push(pick(random, &["NX", "xx", "foo"]));
             }
@@ -416,13 +417,13 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
         }
         "getrange" | "substr" => {
             key(random, &mut words);
-            words.extend([pick(random, PLACES), pick(random, PLACES)]);
+            words.extend([pick(random, INDEXES), pick(random, INDEXES)]);
         }
         "setrange" => {
             key(random, &mut words);
-            words.extend([pick(random, PLACES), pick(random, VALUES)]);
+            words.extend([pick(random, INDEXES), pick(random, VALUES)]);
             if let Some(offset) = words.get_mut(2).filter(|offset| offset.len() > 4) {
-                // Between 16 and 512 MiB the limits differ.
+                // Between 16 and 512 MiB, our size limit differs from that of Redis.
                 *offset = "600000000";
             }
         }
@@ -452,7 +453,7 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
                 words.push(pick(random, &["0", "1", "1", "0", "2", "x"]));
             }
             for _ in 0..random.usize(0..4) {
-                words.push(pick(random, PLACES));
+                words.push(pick(random, INDEXES));
             }
             if random.bool() {
                 words.push(pick(random, &["BIT", "byte", "x"]));
@@ -484,7 +485,7 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
                 words.push(pick(random, elements));
             }
         }
-        // Of a single one Redis writes the count into the value.
+        // Always name several keys. With a single key, Redis caches the count in the value.
         "pfcount" => {
             words.extend((0..random.usize(3..5)).map(|_| pick(random, SKETCHES)));
             if random.u8(..8) == 0 {
@@ -541,14 +542,14 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
     words.into_iter().map(|word| Bytes::from_static(word.as_bytes())).collect()
 }
 
-/// Their arguments are a command, and they answer what it does.
+/// Scripts that run their arguments as a command and return its reply.
 const RELAYS: &[&str] = &[
     "return redis.call(unpack(ARGV))",
     "return redis.pcall(unpack(ARGV))",
     "redis.setresp(3) return redis.call(unpack(ARGV))",
 ];
 
-/// Of two keys and a value.
+/// Scripts that take two keys and one value.
 const SCRIPTS: &[&str] = &[
     "redis.call('set', KEYS[1], ARGV[1]) return redis.call('incr', KEYS[2])",
     "redis.call('append', KEYS[1], 'x') return redis.error_reply('NOT ' .. ARGV[1] .. '.')",

@@ -1,0 +1,107 @@
+//! Fault sequences: faults in a fixed order that random choice would almost never produce.
+//! Everything else in such a run stays random, including further faults.
+
+use fastrand::Rng;
+
+use crate::steps::{Act, FaultSequence, When};
+
+/// Five nodes. A candidate has entries that no other node has, and lacks one promise. Another node
+/// is elected under a higher ballot, and its entries reach the last voter only through a snapshot.
+/// That voter may still promise the candidate, while it reports different entries as chosen.
+pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
+    let (mut others, behind) = ([0, 1, 2, 3], 4);
+    rng.shuffle(&mut others);
+    let [candidate, voter, elected, source] = others;
+    vec![
+        (When::After(700), vec![Act::HandOverTo(source)]),
+        (When::Serves(source), vec![Act::Partition(behind, others.to_vec())]),
+        // The other logs are compacted past the end of its log, so it needs a snapshot.
+        (When::After(80), vec![Act::Heads]),
+        (When::After(80), vec![Act::Heads, Act::Reconnect(behind, vec![source])]),
+        // Delay the snapshot until it contains what the last leader chose.
+        (
+            When::WantsHead(behind),
+            vec![Act::HandOverTo(candidate), Act::Partition(behind, vec![source])],
+        ),
+        // From now on, the candidate's proposals reach only its own log.
+        (When::Serves(candidate), vec![Act::Partition(candidate, vec![voter, elected, source])]),
+        // All nodes grant the pre-vote. The candidate's disk delays the Prepare until only one
+        // voter is reachable, which is longer than the pre-vote and the next step take.
+        (
+            When::After(80),
+            vec![
+                Act::Reconnect(candidate, vec![voter, elected, source]),
+                Act::Depose,
+                Act::HoldDisk(candidate, 10),
+                Act::Campaign(candidate),
+            ],
+        ),
+        (
+            When::Promised { node: candidate, to: candidate },
+            vec![Act::Partition(candidate, vec![elected, source])],
+        ),
+        (
+            When::Promised { node: voter, to: candidate },
+            vec![Act::Partition(candidate, vec![voter]), Act::Campaign(elected)],
+        ),
+        (
+            When::Knows { node: source, of: elected },
+            vec![Act::Heads, Act::Reconnect(behind, vec![source])],
+        ),
+        // The candidate is still resending its Prepare.
+        (When::Knows { node: behind, of: elected }, vec![Act::Reconnect(behind, vec![candidate])]),
+    ]
+}
+
+/// Three nodes. One loses its disk just after it granted a lease, and then hears first from the
+/// previous leader. When that leader releases its own lease, the other lease is still valid.
+pub fn wiped_voter_hears_an_old_leader(rng: &mut Rng) -> FaultSequence {
+    let old = rng.usize(..2);
+    let (new, wiped) = (1 - old, 2);
+    vec![
+        (When::After(1_000), vec![Act::HandOverTo(old)]),
+        (When::Serves(old), vec![Act::Partition(old, vec![new, wiped])]),
+        (
+            When::Serves(new),
+            vec![
+                Act::Wipe(wiped),
+                Act::Partition(new, vec![wiped]),
+                Act::Reconnect(old, vec![wiped]),
+            ],
+        ),
+        // An incarnation that finds a ballot on its disk may assume that it granted its lease to
+        // that ballot.
+        (When::Follows { node: wiped, leader: old }, vec![Act::Crash(wiped)]),
+        // Keep heartbeats blocked, because the new leader's heartbeats would ask both nodes for a
+        // lease.
+        (When::After(20), vec![Act::ReconnectExceptHeartbeats(new, vec![old, wiped])]),
+        (When::Votes(wiped), vec![Act::Partition(new, vec![old, wiped]), Act::Crash(old)]),
+    ]
+}
+
+/// Three nodes. While the old leader is unreachable, a voter promises a candidate, and then crashes
+/// before the promise is durable. The old leader reaches the voter again and gets its entries
+/// chosen. The candidate, elected in the meantime, does not know those entries.
+pub fn voter_forgets_its_promise(rng: &mut Rng) -> FaultSequence {
+    let mut nodes = [0, 1, 2];
+    rng.shuffle(&mut nodes);
+    let [old, new, voter] = nodes;
+    vec![
+        (When::After(1_000), vec![Act::HandOverTo(old)]),
+        (When::Serves(old), vec![Act::Partition(old, vec![new, voter])]),
+        // The old leader's lease has expired, and no node has campaigned yet.
+        (When::After(510), vec![Act::HoldDisk(voter, 400), Act::Campaign(new)]),
+        (
+            When::Promised { node: voter, to: new },
+            vec![
+                Act::Crash(voter),
+                Act::Partition(new, vec![voter]),
+                Act::Reconnect(old, vec![voter]),
+            ],
+        ),
+        (
+            When::After(150),
+            vec![Act::Partition(old, vec![voter]), Act::Reconnect(new, vec![voter])],
+        ),
+    ]
+}
