@@ -1,8 +1,8 @@
-//! Guards: what must hold for a transaction to be run, and what makes it so.
+//! Assertions, which guard a transaction, and Arakoon's other commands on single keys.
 //!
-//! In a transaction an assertion that does not hold undoes everything before it, and EXEC answers
-//! its error; so does one that answers any other error. A malformed one is not queued. Alone it is
-//! a read.
+//! In a transaction, an assertion that fails or returns any other error rolls back all earlier
+//! commands, and EXEC returns that error. A malformed assertion is rejected when it is queued.
+//! Outside a transaction, an assertion is an ordinary read.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -18,7 +18,7 @@ use crate::command::string::values::string_of;
 use crate::command::v1_texts;
 use crate::keyspace::{EventClass, KeyRange, Keyspace, Stored, Type, V2, Version, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.assert",
@@ -144,7 +144,7 @@ impl<'a> Expected<'a> {
 const INVALID_VERSION: &str =
     "ERR invalid version: expected <index>-<position>, as returned by AK.VERSION";
 
-/// A version as AK.VERSION answers it.
+/// Parses a version in the format that AK.VERSION returns.
 fn parse_version(text: &[u8]) -> Result<Version, Reply> {
     let invalid = || Reply::error(INVALID_VERSION);
     let text = std::str::from_utf8(text).map_err(|_| invalid())?;
@@ -193,7 +193,7 @@ fn assert_range(view: &View, args: &[Bytes]) -> Outcome {
     let mut expected: Vec<&Bytes> = args[5..].iter().collect();
     expected.sort_unstable();
     expected.dedup();
-    // One outside the range cannot be found in it.
+    // An expected key outside the range can never be found.
     if let Some(outside) = expected.iter().find(|key| !range.contains(key)) {
         return Err(failed(outside));
     }
@@ -202,7 +202,8 @@ fn assert_range(view: &View, args: &[Bytes]) -> Outcome {
     view.scan(&range, false, &mut |key, _, _| {
         match expected.next() {
             Some(next) if next == key => (),
-            // Either the expected key is missing or the found one is too much: the lower of both.
+            // Either the expected key is missing or the found key is unexpected. The lower of the
+            // two is the first mismatch.
             Some(next) => wrong = Some(Bytes::copy_from_slice(key.min(next))),
             None => wrong = Some(Bytes::copy_from_slice(key)),
         }

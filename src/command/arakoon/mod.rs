@@ -1,4 +1,4 @@
-//! What only Arakoon has: ranges of keys in order, and guards of transactions.
+//! Commands that Redis does not have: ordered key ranges and transaction assertions.
 
 pub mod assertions;
 pub mod ranges;

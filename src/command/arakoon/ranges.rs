@@ -1,7 +1,7 @@
-//! Ranges of keys in the order of their bytes.
+//! Commands that list or delete a range of keys in byte order.
 //!
-//! Bounds are written as in ZRANGEBYLEX: `-` and `+` are before and behind all keys, `[a` includes
-//! the key `a`, `(a` does not.
+//! Bounds are written as in ZRANGEBYLEX: `-` is below all keys, `+` is above all keys, `[a`
+//! includes the key `a`, and `(a` excludes it.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -14,7 +14,7 @@ use crate::keyspace::{
     BOUND_BYTES_MAX, KeyRange, Keyspace, REMOVALS_MAX, Removed, Type, View, next_key,
 };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.range",
@@ -82,7 +82,7 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// The range between two bounds.
+/// Parses two bounds into a key range.
 pub(super) fn bounds(first: &[u8], last: &[u8]) -> Result<KeyRange, Reply> {
     let invalid = || Reply::error("ERR min or max not valid string range item");
     let nothing = KeyRange { first: Vec::new(), end: Some(Vec::new()) };
@@ -138,7 +138,7 @@ fn list(view: &View, range: &KeyRange, options: &[Bytes]) -> Outcome {
         if with_values {
             found.push(match header.kind {
                 Type::String => Reply::Bulk(value.clone()),
-                // Other types have commands of their own.
+                // Values of other types must be read with their own commands.
                 _ => Reply::Null,
             });
         }
@@ -156,8 +156,8 @@ fn prefix_of_call(args: &[Bytes]) -> Result<KeyRange, Reply> {
     Ok(KeyRange::of_prefix(&args[1]))
 }
 
-/// Rows that are deleted within the entry that asks for it; more are removed by later ones. All
-/// nodes must have the same number.
+/// A range with at most this many rows is deleted by the entry that holds the command. Later
+/// entries delete a larger one in steps. All nodes must use the same value.
 const AT_ONCE_ROWS_MAX: usize = 1000;
 
 fn delete_range(keyspace: &mut Keyspace, range: KeyRange) -> Outcome {

@@ -4,9 +4,9 @@ use bytes::Bytes;
 
 use crate::keyspace::{Elements, ReadError, Type, V2};
 
-/// The memory for inputs that are loaded into a hash table.
+/// The memory limit, in bytes, for all inputs that are loaded into the hash table.
 const LOADED_BYTES_MAX: u64 = 64 << 20;
-/// The memory of a loaded member, in addition to its bytes.
+/// The estimated overhead of a loaded member, in bytes.
 const MEMBER_BYTES: u64 = 64;
 
 /// The union of several sets or sorted sets, for membership tests.

@@ -1,4 +1,4 @@
-//! What commands on collections have in common.
+//! Helpers shared by the commands on hashes, lists, sets, sorted sets and streams.
 
 pub mod excluded;
 pub mod popping;
@@ -13,7 +13,8 @@ use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE};
 use super::v1_texts;
 use crate::keyspace::{Allowance, Collection, Elements, Keyspace, Type, V2, View};
 
-/// The elements at a key, if there are any; an error for another type.
+/// Opens the collection at a key for reading. Returns `None` if the key does not exist, and
+/// WRONGTYPE if it holds another type.
 pub fn elements<'v, 'a>(
     view: &'v View<'a>,
     key: &[u8],
@@ -26,7 +27,8 @@ pub fn elements<'v, 'a>(
     }
 }
 
-/// The collection at a key, to change it; without elements if there is none. An error for another type.
+/// Opens the collection at a key for writing. A missing key gives an empty collection, and another
+/// type gives WRONGTYPE.
 pub fn collection<'k, 'a>(
     keyspace: &'k mut Keyspace<'a>,
     key: &'k [u8],
@@ -39,7 +41,7 @@ pub fn collection<'k, 'a>(
     Ok(keyspace.collection(key, kind, stored.as_ref())?)
 }
 
-/// Refuses elements that are too long, each alone.
+/// Returns an error if any single element exceeds the size limit.
 pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Result<(), Reply> {
     match elements.into_iter().find(|element| element.len() >= PAIR_BYTES_LIMIT) {
         None => Ok(()),
@@ -50,7 +52,7 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
     }
 }
 
-/// What a write may read, and what it may change or return, in cluster version 1.
+/// How much one write may read, and how much it may change or return, in cluster version 1.
 pub const WRITE_ALLOWANCE: Allowance = Allowance { steps: 500_000, reply_bytes: 64 << 20 };
 
 /// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster version 2 on, only
@@ -60,11 +62,11 @@ pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     if keyspace.is_at_least(V2) { view } else { view.allowing(WRITE_ALLOWANCE) }
 }
 
-/// What an element of a reply takes in addition to its bytes.
+/// The estimated overhead of one element in a reply, in bytes.
 const ELEMENT_BYTES: u64 = 64;
 
-/// Takes what a command from the log does off what it may do. A command that is refused has changed nothing, as long
-/// as it has not finished the collection.
+/// Limits the total size of the elements that one command changes or returns. A command that hits
+/// the limit has changed nothing, provided that it has not called `finish` on its collection.
 pub struct Work(Allowance);
 
 impl Default for Work {
@@ -74,12 +76,12 @@ impl Default for Work {
 }
 
 impl Work {
-    /// Nothing was done yet.
+    /// Returns a limit of which nothing is used yet.
     pub fn new() -> Work {
         Work(WRITE_ALLOWANCE)
     }
 
-    /// An element of so many bytes is changed or answered.
+    /// Counts a changed or returned element of this size, and fails if that exceeds the limit.
     pub fn change(&mut self, bytes: usize) -> Result<(), Reply> {
         let left = self.0.reply_bytes.checked_sub(bytes as u64 + ELEMENT_BYTES);
         self.0.reply_bytes = left.ok_or_else(|| Reply::error(v1_texts::TOO_MUCH_WORK))?;
@@ -105,7 +107,8 @@ impl Popped {
     }
 }
 
-/// Whether there is no key of these: a command that only takes away has nothing to do.
+/// Returns whether none of the keys exists, in which case a command that only removes data has
+/// nothing to do.
 pub fn all_absent<'k>(
     view: &View,
     keys: impl IntoIterator<Item = &'k Bytes>,
@@ -118,7 +121,8 @@ pub fn all_absent<'k>(
     Ok(true)
 }
 
-/// A position among so many, where negative ones count from the end; `None`: there is nothing.
+/// Converts an index, which counts from the end if negative, to a rank among `count` elements.
+/// Returns `None` if it is out of range.
 pub fn rank_of(index: i64, count: u64) -> Option<u64> {
     let rank = match index < 0 {
         true => count.checked_add_signed(index),
@@ -127,8 +131,8 @@ pub fn rank_of(index: i64, count: u64) -> Option<u64> {
     rank.filter(|rank| *rank < count)
 }
 
-/// The first and the last of the elements between two indexes; `None`: there are none. Unlike in strings, a last index
-/// before the first element means nothing.
+/// Converts two indexes to an inclusive range of ranks, or `None` if the range is empty. Unlike
+/// with strings, a last index before the first element gives an empty range.
 pub fn ranks(first: i64, last: i64, count: u64) -> Option<(u64, u64)> {
     let from_start = |index: i64| match index < 0 {
         true => index.saturating_add(count as i64),

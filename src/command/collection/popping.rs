@@ -38,7 +38,7 @@ pub fn nothing_to_pop(
     Ok(Some(Reply::NullArray))
 }
 
-/// Keys behind their number, and what follows them.
+/// Splits `numkeys key ... rest` into the keys and the remaining arguments.
 pub fn counted_keys(args: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Reply> {
     let count = integer(&args[0]).and_then(|count| usize::try_from(count).ok());
     let count = count.filter(|count| *count > 0);
@@ -46,7 +46,7 @@ pub fn counted_keys(args: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Reply> {
     args[1..].split_at_checked(count).ok_or(SYNTAX)
 }
 
-/// COUNT and its value, if they are there.
+/// Parses an optional `COUNT count`. The default is 1.
 pub fn count_option(options: &[Bytes]) -> Result<u64, Reply> {
     match options {
         [] => Ok(1),
@@ -59,7 +59,7 @@ pub fn count_option(options: &[Bytes]) -> Result<u64, Reply> {
     }
 }
 
-/// How long a command waits, in ms; 0: for ever. Fractions of a millisecond count as one.
+/// Parses a timeout in seconds and returns it in milliseconds, rounded up. 0 means no timeout.
 fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
     let seconds = double::parse(argument);
     let seconds =
@@ -73,18 +73,18 @@ fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
     }
 }
 
-/// Refuses what is no timeout.
+/// Returns an error if the argument is not a valid timeout.
 pub fn check_timeout(argument: &Bytes) -> Result<(), Reply> {
     timeout_ms(argument).map(drop)
 }
 
-/// As in `BLPOP key ... timeout`.
+/// Returns what `BLPOP key ... timeout` waits for.
 pub fn keys_and_timeout(args: &[Bytes]) -> Option<Waits<'_>> {
     let (timeout, keys) = args[1..].split_last()?;
     Some(waits(keys, timeout))
 }
 
-/// As in `BLMPOP timeout numkeys key ...`.
+/// Returns what `BLMPOP timeout numkeys key ...` waits for.
 pub fn timeout_and_keys(args: &[Bytes]) -> Option<Waits<'_>> {
     let keys = counted_keys(&args[2..]).map_or(&[][..], |(keys, _)| keys);
     Some(waits(keys, &args[1]))

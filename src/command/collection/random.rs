@@ -1,4 +1,4 @@
-//! Elements chosen at random: each place in a collection with the same probability.
+//! Chooses elements of a collection uniformly at random.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,17 @@ use resp::Reply;
 use crate::command::parse::integer_argument;
 use crate::keyspace::Random;
 
-/// How many are wanted, as HRANDFIELD and its like say it.
+/// The count argument of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wanted {
-    /// So many different ones at most.
+    /// At most this many distinct elements.
     Different(u64),
-    /// So many, of which some may be the same.
+    /// Exactly this many elements, possibly with repetitions.
     Any(u64),
 }
 
 impl Wanted {
-    /// From the argument. `pairs`: each takes two places in the reply.
+    /// Parses the count argument. `pairs` is true if each element takes two items of the reply.
     pub fn parse(argument: &Bytes, pairs: bool) -> Result<Wanted, Reply> {
         let count = integer_argument(argument)?;
         if count == i64::MIN {
@@ -33,7 +33,7 @@ impl Wanted {
         Ok(Wanted::of(count))
     }
 
-    /// Negative counts allow the same element again.
+    /// Interprets a count. A negative one allows repetitions.
     pub fn of(count: i64) -> Wanted {
         match count < 0 {
             true => Wanted::Any(count.unsigned_abs()),
@@ -41,12 +41,13 @@ impl Wanted {
         }
     }
 
-    /// Places among `count` elements, without an end where any are wanted. Different ones ascend.
+    /// Draws the ranks of the sample among `count` elements. Distinct ranks are ascending. Ranks
+    /// with repetitions are drawn lazily, because the client may ask for any number of them.
     pub fn ranks(self, count: u64, random: &mut Random) -> Box<dyn Iterator<Item = u64> + '_> {
         match self {
             Wanted::Any(wanted) => Box::new((0..wanted).map(move |_| random.below(count))),
             Wanted::Different(wanted) if wanted >= count => Box::new(0..count),
-            // Robert Floyd's algorithm: as many draws as elements.
+            // Robert Floyd's sampling algorithm needs only one draw for each chosen element.
             Wanted::Different(wanted) => {
                 let mut ranks = BTreeSet::new();
                 for last in count - wanted..count {

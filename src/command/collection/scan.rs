@@ -1,8 +1,9 @@
-//! HSCAN, SSCAN and ZSCAN: a page of elements, and a cursor to go on from.
+//! HSCAN, SSCAN and ZSCAN, which return a page of elements and the cursor of the next page.
 //!
-//! A cursor is a place in the order of the names' hashes (`keyspace::tree`), so it is good on every node and
-//! after every change: what is there all the time comes exactly once, and every scan ends. Collections that fit in
-//! their key's row are one page.
+//! Elements are ordered by the hash of their name (`keyspace::tree`), and a cursor is a position in
+//! that order. It is therefore valid on every node and after any change. An element that exists
+//! throughout the scan is returned exactly once, and every scan terminates. A collection that fits
+//! in its key's row is returned as one page.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -14,7 +15,8 @@ use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::keyspace::tree::Found;
 use crate::keyspace::{Type, View};
 
-/// Runs one of them. `put` adds what is answered of an element; `values` is false when only names are wanted.
+/// Runs HSCAN, SSCAN or ZSCAN. `put` appends an element to the reply; its second argument is false
+/// if the client asked for NOVALUES.
 pub fn page(
     view: &View,
     args: &[Bytes],
@@ -23,7 +25,7 @@ pub fn page(
 ) -> Outcome {
     let cursor = std::str::from_utf8(&args[2]).ok().and_then(|text| text.parse::<u64>().ok());
     let cursor = cursor.ok_or_else(|| Reply::error("ERR invalid cursor"))?;
-    // Options of a key that is not there are not looked at, as in Redis.
+    // As in Redis, the options are not validated if the key does not exist.
     let Some(elements) = elements(view, &args[1], kind)? else {
         return Ok(Reply::Array(vec![Reply::bulk("0"), Reply::Array(Vec::new())]));
     };

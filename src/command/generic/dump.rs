@@ -1,4 +1,4 @@
-//! DUMP and RESTORE: values as Redis writes them to its own files, see [`crate::rdb`].
+//! DUMP and RESTORE, which serialize values in Redis' RDB encoding; see [`crate::rdb`].
 
 use bytes::Bytes;
 use resp::Reply;
@@ -16,7 +16,7 @@ use crate::keyspace::tree::Found;
 use crate::keyspace::{HashField, Keyspace, LogClock, ReadError, Stored, Type, V1, V2, View};
 use crate::rdb::{self, Checksum, DecodeError, Dump, Field, Rules, Value};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "dump",
@@ -48,10 +48,11 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// Up to this one nodes from before an upgrade read dumps.
-const VERSION_MAX_BEFORE: u16 = 12;
+/// The highest RDB version that RESTORE accepts in cluster version 0.
+const V0_RDB_VERSION_MAX: u16 = 12;
 
-/// The rules before cluster version 2. Those versions had no limit on elements, and their entries must replay alike.
+/// The decoding rules before cluster version 2. Those versions had no limit on elements, and their
+/// entries must replay unchanged.
 const RULES_BEFORE_V2: Rules = Rules { elements_max: u64::MAX, reads_new_streams: false };
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
@@ -59,7 +60,7 @@ fn dump(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Bulk(rdb::encode(&value_of(view, &stored)?)))
 }
 
-/// Returns the value of a key.
+/// Loads the whole value of a key.
 fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let kind = stored.header.kind;
     if kind == Type::String {
@@ -107,15 +108,15 @@ fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply>
     let upgraded = is_at_least(V1);
     let wrong = || Reply::error("ERR DUMP payload version or checksum are wrong");
     let dump = Dump::open(dump).ok_or_else(wrong)?;
-    let taken = match upgraded {
+    let is_accepted = match upgraded {
         true => dump.checksum == Checksum::Right,
-        false => dump.checksum != Checksum::Wrong && dump.version <= VERSION_MAX_BEFORE,
+        false => dump.checksum != Checksum::Wrong && dump.version <= V0_RDB_VERSION_MAX,
     };
-    if !taken {
+    if !is_accepted {
         return Err(wrong());
     }
     if is_at_least(V2) {
-        return dump.value(Rules::NEWEST).map_err(refusal);
+        return dump.value(Rules::NEWEST).map_err(decode_error_reply);
     }
     match dump.value(RULES_BEFORE_V2) {
         Ok(value @ Value::String(_)) => Ok(value),
@@ -125,7 +126,7 @@ fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply>
 }
 
 /// Returns a limit error, or Redis' error for a payload that cannot be read, followed by the reason.
-fn refusal(error: DecodeError) -> Reply {
+fn decode_error_reply(error: DecodeError) -> Reply {
     let reason = match error {
         DecodeError::Format => "the payload is truncated or malformed".to_owned(),
         DecodeError::TooLarge => return too_large_to_restore("64 MiB of decompressed data"),
@@ -137,7 +138,8 @@ fn refusal(error: DecodeError) -> Reply {
     Reply::error(format!("ERR Bad data format: {reason}"))
 }
 
-/// How long the string in a dump can be; 0: no longer than the dump.
+/// Returns an upper bound on the length of the string in a payload, or 0 if it is no longer than
+/// the payload.
 fn bytes_of_dump(args: &[Bytes]) -> usize {
     rdb::string_bytes_max(&args[3])
 }
@@ -154,7 +156,7 @@ impl<'a> RestoreCall<'a> {
     fn parse(args: &'a [Bytes]) -> Result<RestoreCall<'a>, Reply> {
         let (key, time, dump) = (&args[1], &args[2], &args[3]);
         let mut call = RestoreCall { key, time, dump, replace: false, absolute: false };
-        // No time or frequency of use is kept; the two contradict each other all the same.
+        // IDLETIME and FREQ are validated but not stored. As in Redis, they exclude each other.
         let (mut idle, mut frequency) = (false, false);
         let mut options = args[4..].iter();
         while let Some(option) = options.next() {
@@ -182,7 +184,7 @@ impl<'a> RestoreCall<'a> {
         Ok(call)
     }
 
-    /// 0: never. What is past becomes a deadline that has passed.
+    /// Returns the expiry time on the log clock, or 0 for none. The time may be in the past.
     fn deadline_ms(&self, clock: LogClock) -> Result<u64, Reply> {
         let time_ms = integer(self.time).ok_or(NOT_AN_INTEGER)?;
         let time_ms = u64::try_from(time_ms);
@@ -190,7 +192,7 @@ impl<'a> RestoreCall<'a> {
         Ok(match time_ms {
             0 => 0,
             time_ms if self.absolute => clock.at_real_ms(time_ms).max(1),
-            // Redis' sum wraps: what it cannot hold is past.
+            // In Redis the sum overflows, which gives a time in the past.
             time_ms => match time_ms.checked_add(clock.now_ms) {
                 Some(deadline_ms) if deadline_ms <= i64::MAX as u64 => deadline_ms,
                 _ => 1,
@@ -268,19 +270,19 @@ mod tests {
 
     use super::*;
 
-    /// A dump of these bytes, with a right footer.
+    /// Returns a payload with this body and a valid footer.
     fn sealed(body: &[u8], version: u16) -> Bytes {
         rdb::sealed(BytesMut::from(body), version)
     }
 
     #[test]
-    fn what_is_damaged_is_refused_and_any_version_is_read() {
+    fn corrupt_payloads_are_rejected_and_any_version_is_read() {
         let text = |dump: Bytes| match load(&dump, |it| it <= V1) {
             Err(Reply::Error(text)) => text.into_owned(),
             other => panic!("{other:?}"),
         };
         let wrong = "ERR DUMP payload version or checksum are wrong";
-        // Redis 8 and Valkey 9.
+        // These are the RDB versions of Redis 8 and Valkey 9.
         for version in [13, 14, 80] {
             let dump = sealed(b"\x00\x03abc", version);
             assert_eq!(load(&dump, |_| true), Ok(Value::String("abc".into())));

@@ -1,5 +1,7 @@
-//! Deadlines of keys. Relative times count from the stamp of the log entry, so that all nodes
-//! agree; remaining lifetimes from the log's current time.
+//! Key expiry: EXPIRE, TTL, PERSIST and their variants.
+//!
+//! A relative expiry time counts from the timestamp of the log entry, so all nodes compute the same
+//! result. A TTL is measured from the current time of the log clock.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,7 +12,7 @@ use crate::command::spec::access::{CHANGE_UNSEEN, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "expire",
@@ -154,16 +156,16 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// When to change the deadline. Any combination that does not contradict itself.
+/// The conditions under which an expiry time is changed. Compatible conditions can be combined.
 #[derive(Clone, Copy, Debug, Default)]
 struct Conditions {
-    /// Only if there is none.
+    /// NX: the key has no expiry time.
     absent: bool,
-    /// Only if there is one.
+    /// XX: the key has an expiry time.
     present: bool,
-    /// Only to a later one; none counts as infinitely late.
+    /// GT: the new time is later. No expiry counts as infinitely late.
     greater: bool,
-    /// Only to an earlier one.
+    /// LT: the new time is earlier.
     less: bool,
 }
 
@@ -194,7 +196,7 @@ impl Conditions {
         Ok(conditions)
     }
 
-    /// 0: no deadline.
+    /// Returns whether all conditions hold. `old_ms` is 0 for a key without an expiry time.
     fn allow(&self, old_ms: u64, new_ms: u64) -> bool {
         let old = if old_ms == 0 { u64::MAX } else { old_ms };
         !(self.absent && old_ms != 0
@@ -268,12 +270,13 @@ fn persist(keyspace: &mut Keyspace, key: &Bytes) -> Outcome {
 const NO_KEY: Reply = Reply::Integer(-2);
 const NO_DEADLINE: Reply = Reply::Integer(-1);
 
-/// Answers with what `answer` makes of a key's deadline, in ms since the epoch.
-fn with_deadline(view: &View, key: &Bytes, answer: impl FnOnce(u64) -> u64) -> Outcome {
+/// Replies with `convert` applied to a key's expiry time, which is in milliseconds on the log
+/// clock.
+fn with_deadline(view: &View, key: &Bytes, convert: impl FnOnce(u64) -> u64) -> Outcome {
     Ok(match view.find(key)? {
         None => NO_KEY,
         Some(stored) if stored.header.deadline_ms == 0 => NO_DEADLINE,
-        Some(stored) => Reply::Integer(answer(stored.header.deadline_ms) as i64),
+        Some(stored) => Reply::Integer(convert(stored.header.deadline_ms) as i64),
     })
 }
 
@@ -301,7 +304,7 @@ fn pexpiretime(view: &View, args: &[Bytes]) -> Outcome {
     with_deadline(view, &args[1], |deadline_ms| clock.real_ms(deadline_ms))
 }
 
-/// The clock by which lifetimes are counted. Unlike wall clocks it never goes back.
+/// Returns the log clock, against which keys expire. Unlike a wall clock, it never goes back.
 fn clock(view: &View, _args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(view.clock().now_ms as i64))
 }

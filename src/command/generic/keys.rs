@@ -1,4 +1,4 @@
-//! Keys of any type: existence, deletion, whole databases.
+//! Commands that test or delete keys of any type, and that count or flush whole databases.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -11,7 +11,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{KeyRange, Keyspace, Random, ReadError, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "del",
@@ -192,7 +192,7 @@ fn type_of(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Simple(stored.map_or("none", |stored| stored.header.kind.name()).into()))
 }
 
-/// Up to this many keys, RANDOMKEY counts to one of them; each is equally likely.
+/// With at most this many keys, RANDOMKEY picks one by its rank, so that all are equally likely.
 const COUNTED_KEYS_MAX: u64 = 256;
 
 fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
@@ -205,8 +205,8 @@ fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
     }
     let mut skip = random.below(view.keys().clamp(1, COUNTED_KEYS_MAX));
     let mut found = None;
-    // Expired keys count but are not there, and there may be few keys behind a place in between:
-    // what is last then must do.
+    // The key count includes expired keys, and few keys may follow a random starting point. If the
+    // scan ends early, the last key that it saw is returned.
     view.scan(&range, false, &mut |key, _, _| {
         found = Some(Bytes::copy_from_slice(key));
         skip = skip.wrapping_sub(1);
@@ -215,7 +215,7 @@ fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
     Ok(found.map_or(Reply::Null, Reply::Bulk))
 }
 
-/// The least key, or the greatest.
+/// Returns the lowest key, or the highest if `greatest` is true.
 fn first_key(view: &View, greatest: bool) -> Result<Option<Bytes>, ReadError> {
     let mut found = None;
     view.scan(&KeyRange::all(), greatest, &mut |key, _, _| {
@@ -225,7 +225,8 @@ fn first_key(view: &View, greatest: bool) -> Result<Option<Bytes>, ReadError> {
     Ok(found)
 }
 
-/// A byte string that is not above `greatest` and, but for what the two have in common, random.
+/// Returns a byte string that starts with the common prefix of both keys, continues randomly, and
+/// is not above `greatest`.
 fn between(least: &[u8], greatest: &[u8], random: &mut Random) -> Vec<u8> {
     let common = least.iter().zip(greatest).take_while(|(one, other)| one == other).count();
     let low = least.get(common).copied().unwrap_or(0);
@@ -240,7 +241,8 @@ fn dbsize(view: &View, _: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(view.keys() as i64))
 }
 
-/// Both modes are the same here: the keys are gone at once, the room is freed later.
+/// Parses ASYNC or SYNC. Both behave the same: the keys disappear at once, and their space is freed
+/// later.
 fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
     match &args[1..] {
         [] => Ok(()),

@@ -1,7 +1,7 @@
-//! What Redis tells about how it keeps a value.
+//! OBJECT and MEMORY USAGE, which describe how a value is stored.
 //!
-//! Values here have no such representations, no counts of references and no time of last use; the
-//! answers are those that Redis gives for a value that was just set.
+//! Arakoon has none of Redis' encodings, reference counts or access times. OBJECT returns what
+//! Redis would return for a value that was just set.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -13,7 +13,7 @@ use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::command::v1_texts;
 use crate::keyspace::{HEADER_BYTES, ReadError, Stored, Type, V2, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "object",
     arity: -2,
@@ -118,13 +118,14 @@ const HELP: &[&str] = &[
     "    Print this help.",
 ];
 
-/// Longest string that Redis keeps beside its object.
+/// The longest string that Redis stores as `embstr`.
 const EMBEDDED_BYTES_MAX: usize = 44;
-/// Elements of a hash, or numbers in a set, that Redis keeps in one piece; a quarter of that for other members.
-const LISTED_MAX: u64 = 512;
-/// Bytes that each of them may have.
-const LISTED_BYTES_MAX: usize = 64;
-/// Bytes of a list that Redis keeps in one piece.
+/// The most fields of a `listpack` hash, or members of an `intset`. Sets and sorted sets are a
+/// `listpack` up to a quarter of this.
+const LISTPACK_ELEMENTS_MAX: u64 = 512;
+/// The longest element of a `listpack` hash, set or sorted set, in bytes.
+const LISTPACK_ELEMENT_BYTES_MAX: usize = 64;
+/// The largest list that Redis stores as one `listpack`, in bytes.
 const LIST_BYTES_MAX: u64 = 8 << 10;
 
 fn encoding_of(view: &View, args: &[Bytes]) -> Outcome {
@@ -135,9 +136,9 @@ fn encoding_of(view: &View, args: &[Bytes]) -> Outcome {
     })
 }
 
-/// The same for every key that exists.
-fn constant(view: &View, key: &[u8], answer: Reply) -> Outcome {
-    Ok(view.find(key)?.map_or(Reply::Null, |_| answer))
+/// Returns `reply` if the key exists, and null otherwise.
+fn constant(view: &View, key: &[u8], reply: Reply) -> Outcome {
+    Ok(view.find(key)?.map_or(Reply::Null, |_| reply))
 }
 
 fn reference_count(view: &View, args: &[Bytes]) -> Outcome {
@@ -157,7 +158,7 @@ fn frequency(view: &View, args: &[Bytes]) -> Outcome {
     constant(view, &args[2], error)
 }
 
-/// As OBJECT ENCODING answers it: what Redis' default settings make of the elements.
+/// Returns the encoding that Redis would choose for a value with its default settings.
 pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError> {
     let kind = stored.header.kind;
     if kind == Type::Stream {
@@ -176,17 +177,18 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
         return Ok(if elements.bytes() <= LIST_BYTES_MAX { "listpack" } else { "quicklist" });
     }
     let (mut short, mut numbers) = (true, kind == Type::Set);
-    if elements.count() <= LISTED_MAX {
-        elements.page(0, LISTED_MAX, &mut |found| {
-            short &= found.name.len().max(found.value.len()) <= LISTED_BYTES_MAX;
+    if elements.count() <= LISTPACK_ELEMENTS_MAX {
+        elements.page(0, LISTPACK_ELEMENTS_MAX, &mut |found| {
+            short &= found.name.len().max(found.value.len()) <= LISTPACK_ELEMENT_BYTES_MAX;
             numbers &= integer(&found.name).is_some();
             Ok(short || numbers)
         })?;
     }
-    let listed_max = if kind == Type::Hash { LISTED_MAX } else { LISTED_MAX / 4 };
+    let listpack_max =
+        if kind == Type::Hash { LISTPACK_ELEMENTS_MAX } else { LISTPACK_ELEMENTS_MAX / 4 };
     Ok(match kind {
-        _ if numbers && elements.count() <= LISTED_MAX => "intset",
-        _ if short && elements.count() <= listed_max => match elements.has_deadlines() {
+        _ if numbers && elements.count() <= LISTPACK_ELEMENTS_MAX => "intset",
+        _ if short && elements.count() <= listpack_max => match elements.has_deadlines() {
             true => "listpackex",
             false => "listpack",
         },
@@ -195,7 +197,8 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     })
 }
 
-/// MEMORY USAGE: bytes of a key with its value or elements; the same on every node, so scripts may ask for it.
+/// Runs MEMORY USAGE, which returns the size of a key and its value in bytes. The result is the
+/// same on every node, so scripts may call it.
 pub fn memory_usage(view: &View, args: &[Bytes]) -> Outcome {
     let (key, options) = (&args[2], &args[3..]);
     match options {

@@ -1,4 +1,4 @@
-//! Values that go to another key, keys that go to another database, and databases that change places.
+//! RENAME, RENAMENX, COPY, MOVE and SWAPDB.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -11,7 +11,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{EventClass, Keyspace, Stored, V2};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rename",
@@ -105,7 +105,8 @@ fn renamenx(keyspace: &mut Keyspace, (from, to): (&Bytes, &Bytes)) -> Outcome {
     Ok(Reply::Integer(i64::from(move_value(keyspace, from, to, false)?)))
 }
 
-/// Whether the value was moved.
+/// Renames a key, and returns whether it did. An existing destination is overwritten only if
+/// `replace` is true.
 fn move_value(
     keyspace: &mut Keyspace,
     from: &Bytes,
@@ -132,11 +133,11 @@ fn move_value(
     Ok(true)
 }
 
-/// The limit of cluster version 1. Later versions count the real bytes against the budget, because the stored size is an
-/// estimate after a bulk removal.
+/// The largest collection that cluster version 1 copies. Later versions count the real bytes
+/// against the budget, because the stored size is an estimate after a bulk removal.
 const COPIED_BYTES_MAX: u64 = 256 << 20;
 
-/// Refuses what cannot be copied to this key.
+/// Returns an error if the value is too large to copy to this key.
 fn check_copy(keyspace: &Keyspace, key: &[u8], stored: &Stored) -> Result<(), Failure> {
     let bytes = stored.bytes()?;
     if stored.header.kind.is_collection() && bytes > COPIED_BYTES_MAX && !keyspace.is_at_least(V2) {
@@ -218,7 +219,7 @@ fn two_databases(args: &[Bytes]) -> Result<(u8, u8), Reply> {
         let number = integer(argument).and_then(|number| i32::try_from(number).ok());
         number.ok_or_else(|| Reply::error(format!("ERR invalid {which} DB index")))
     };
-    // Both must be numbers before one may be out of range.
+    // As in Redis, both arguments are parsed before either is checked for its range.
     number(&args[1], "first")?;
     number(&args[2], "second")?;
     Ok((parse_db(&args[1])?, parse_db(&args[2])?))

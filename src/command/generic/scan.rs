@@ -1,20 +1,22 @@
-//! Walking over the keys, in the order of their bytes.
+//! SCAN and KEYS, which iterate over the keys in byte order.
 //!
-//! A key that is there during the whole scan comes exactly once, and every scan ends, whatever its reader
-//! writes meanwhile. Both rest on one rule: **a scan is of the keys that were there when it began.** The row
-//! of a key says since when the key has been there, also once it was overwritten ([`Header::born`]); one that
-//! came into being after the scan began, as by RENAME, is stepped over. So a reader that gives each key a name
-//! further on meets none twice. A page looks at a bounded number of rows and may be empty. Rows from before
-//! the cluster was upgraded do not say that; a scan that began then still ends behind the last key that was
-//! there.
+//! A key that exists throughout a scan is returned exactly once, and every scan terminates,
+//! whatever the client writes meanwhile. Both follow from one rule: **a scan covers only the keys
+//! that existed when it began.** A key's header records the version at which the key was created,
+//! and an overwrite keeps it ([`Header::born`]). The scan skips keys that were created later, for
+//! example by RENAME, so a client that renames each key to a higher name never sees it twice. Rows
+//! written in cluster version 0 lack that record. A scan that began in that version still
+//! terminates, because it stops after what was then the last key.
 //!
-//! Scans of the elements of a collection have to keep the same rule. Where elements are in the order of a
-//! hash of their names, the rule may rest on that order instead: of the names that a reader makes up, ever
-//! fewer lie ahead, and a scan whose reader renames everything ends after fewer than two rounds.
+//! One page examines a bounded number of rows, and may be empty.
 //!
-//! SCAN's place in the keyspace is a key and what was there at the beginning, its cursor a number: the session
-//! keeps which is which (`server::cursors`). The function here takes and answers `Place`s, so that it
-//! depends on the arguments and the keyspace alone and may stand in a transaction.
+//! Scans of a collection must give the same guarantee. They rely on the hash order of the elements
+//! instead: ever fewer of the names that a client creates fall ahead of the cursor, so a scan that
+//! renames every element ends in fewer than two passes.
+//!
+//! The position of a scan is a key plus the bounds that were fixed at its start, but a Redis cursor
+//! is a number. The session maps between the two. The handler here takes and returns an encoded
+//! `Position`, so it depends only on its arguments and the keyspace, and can run in a transaction.
 //!
 //! [`Header::born`]: crate::keyspace::Header::born
 
@@ -28,7 +30,7 @@ use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, Tip, re
 use crate::keyspace::{KeyRange, Version, View, after_prefix, next_key};
 use crate::planted::{Bug, plants};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "scan",
@@ -69,37 +71,40 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// Rows that a SCAN looks at although it is asked for fewer keys: where many were deleted or are
-/// expired and their rows are still there, a page may be empty, but the pages do not get many.
+/// SCAN may examine this many rows even if COUNT is lower. That keeps the number of empty pages
+/// small where many rows belong to deleted or expired keys.
 const ROWS_MIN: usize = 1000;
 
-/// How far a SCAN has come. Encoded, it takes the cursor's place among the arguments; the beginning of a
-/// scan is empty there.
+/// The progress of a scan. The session replaces the cursor argument with its encoding, or with an
+/// empty string to start a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Place {
-    /// Goes on behind this key; `None`: at the first one.
+struct Position {
+    /// The scan resumes after this key. `None` starts at the first key.
     after: Option<Bytes>,
-    /// Ends before this one: no key was behind it when the scan began. Empty: with the last key.
+    /// The exclusive upper bound, above every key that existed when the scan began. Empty means
+    /// unbounded.
     end: Bytes,
-    /// Keys that came into being later are no part of the scan; `None`: that is not known.
+    /// The scan skips keys that were created after this version. `None` means that the version is
+    /// unknown.
     since: Option<Version>,
 }
 
-/// Longer keys are rounded up to a shorter end, since each cursor keeps it.
+/// Every cursor stores its upper bound, so a longer key is rounded up to a bound of at most this
+/// length.
 const END_BYTES_MAX: usize = 256;
 
-impl Place {
-    /// The beginning of a scan; `None`: there is no key.
-    fn first(view: &View) -> Result<Option<Place>, Failure> {
+impl Position {
+    /// Returns the position at which a new scan starts, or `None` if the database is empty.
+    fn first(view: &View) -> Result<Option<Position>, Failure> {
         let Some(last) = view.last_key(&KeyRange::all())? else { return Ok(None) };
         let end = match last.split_at_checked(END_BYTES_MAX) {
             Some((beginning, _)) => after_prefix(beginning).unwrap_or_default(),
             None => next_key(&last),
         };
-        Ok(Some(Place { after: None, end: end.into(), since: view.latest()? }))
+        Ok(Some(Position { after: None, end: end.into(), since: view.latest()? }))
     }
 
-    /// The part of a range that is still to be looked at.
+    /// Returns the part of `range` that the scan has not covered yet.
     fn rest_of(&self, range: KeyRange) -> KeyRange {
         let mut rest = match &self.after {
             Some(key) => range.after(key),
@@ -111,10 +116,12 @@ impl Place {
         rest
     }
 
-    /// Index u64 and place u32 of `since`, or zeros; length of `end` u32; `end`; `after`.
+    /// Encodes `since` (u64 and u32, zeros for `None`), the length of `end` (u32), `end` and
+    /// `after`.
     fn encode(&self) -> Bytes {
         let after = self.after.as_deref().unwrap_or_default();
-        let mut argument = BytesMut::with_capacity(PLACE_BYTES_MIN + self.end.len() + after.len());
+        let mut argument =
+            BytesMut::with_capacity(POSITION_BYTES_MIN + self.end.len() + after.len());
         let since = self.since.unwrap_or(Version::ABSENT);
         argument.put_u64(since.index);
         argument.put_u32(since.place);
@@ -124,43 +131,43 @@ impl Place {
         argument.freeze()
     }
 
-    fn decode(mut argument: Bytes) -> Option<Place> {
-        if argument.len() < PLACE_BYTES_MIN {
+    fn decode(mut argument: Bytes) -> Option<Position> {
+        if argument.len() < POSITION_BYTES_MIN {
             return None;
         }
         let since = Version { index: argument.get_u64(), place: argument.get_u32() };
         let end_bytes = argument.get_u32() as usize;
         let end = (end_bytes <= argument.len()).then(|| argument.split_to(end_bytes))?;
         let since = (since != Version::ABSENT).then_some(since);
-        Some(Place { after: Some(argument), end, since })
+        Some(Position { after: Some(argument), end, since })
     }
 }
 
-const PLACE_BYTES_MIN: usize = 8 + 4 + 4;
+const POSITION_BYTES_MIN: usize = 8 + 4 + 4;
 
-/// What SCAN answers before its place becomes a cursor: `[next, keys]`, where `next` is null at the
-/// end and otherwise the encoded [`Place`] it came to.
+/// Returns `[next, keys]`, where `next` is the encoded [`Position`] of the next page, or null at
+/// the end. The session turns `next` into a cursor.
 fn scan(view: &View, args: &[Bytes]) -> Outcome {
     let call = ScanCall::parse(args)?;
     let end = || Reply::Array(vec![Reply::Null, Reply::Array(Vec::new())]);
     let place = match args[1].is_empty() {
-        true => Place::first(view)?,
-        false => Some(Place::decode(args[1].clone()).ok_or(SYNTAX)?),
+        true => Position::first(view)?,
+        false => Some(Position::decode(args[1].clone()).ok_or(SYNTAX)?),
     };
     let Some(place) = place else { return Ok(end()) };
     let prefix = call.pattern.map(|pattern| glob::literal_prefix(pattern)).unwrap_or_default();
     let range = place.rest_of(KeyRange::of_prefix(&prefix));
-    let mut looked_at = 0;
+    let mut examined = 0;
     let mut found = Vec::new();
     let rows_max = call.count.max(ROWS_MIN);
     let next = view.scan_some(&range, rows_max, &mut |key, header, _| {
-        if looked_at == call.count {
+        if examined == call.count {
             return false;
         }
         if place.since.is_some_and(|since| header.born > since) && !plants(Bug::ScanMeetsNewKeys) {
             return true;
         }
-        looked_at += 1;
+        examined += 1;
         if call.kind.is_none_or(|kind| is(kind, header.kind.name()))
             && call.pattern.is_none_or(|pattern| matches(view, pattern, key))
             && view.answer(key.len()).is_ok()
@@ -169,11 +176,12 @@ fn scan(view: &View, args: &[Bytes]) -> Outcome {
         }
         view.exceeded().is_none()
     })?;
-    let next = next.map(|key| Place { after: Some(key), ..place }.encode());
+    let next = next.map(|key| Position { after: Some(key), ..place }.encode());
     Ok(Reply::Array(vec![next.map_or(Reply::Null, Reply::Bulk), Reply::Array(found)]))
 }
 
-/// Whether a key matches, at a price: a long pattern can take long.
+/// Returns whether a key matches, and counts the work against the view's budget, because a long
+/// pattern can be slow.
 fn matches(view: &View, pattern: &[u8], key: &[u8]) -> bool {
     view.spend(glob::steps(pattern, key)).is_ok() && glob::matches(pattern, key)
 }

@@ -1,4 +1,5 @@
-//! SORT: the elements of a list, set or sorted set in another order, or what other keys hold for them.
+//! SORT and SORT_RO, which sort the elements of a list, set or sorted set and can look up other
+//! keys for each element.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -26,7 +27,7 @@ const DESTINATION: KeySpec = KeySpec {
     ..KeySpec::at(0, OVERWRITE)
 };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sort",
@@ -66,7 +67,7 @@ const SORT_RO: Spec = Spec {
     },
 };
 
-/// SORT without STORE.
+/// The spec for SORT without STORE, which is a read.
 static SORT_READING: Spec = Spec { name: "sort", kind: read_kind!(sort), ..SORT_RO };
 
 fn reading(args: &[Bytes]) -> Option<&'static Spec> {
@@ -76,20 +77,20 @@ fn reading(args: &[Bytes]) -> Option<&'static Spec> {
 
 struct Call<'a> {
     key: &'a Bytes,
-    /// What elements are ordered by; `None`: by themselves.
+    /// BY: where to find the sort key of an element. `None` sorts by the elements themselves.
     by: Option<Pattern<'a>>,
-    /// BY a pattern that is the same for all: they keep the order that they have.
+    /// Whether BY has a pattern without `*`, which disables sorting.
     keeps_order: bool,
-    /// What is answered of each; nothing: the element.
+    /// GET: the values to return for each element. If empty, the element itself is returned.
     gets: Vec<Pattern<'a>>,
-    /// LIMIT
+    /// The offset of LIMIT.
     offset: i64,
-    /// Negative: all.
+    /// The count of LIMIT. A negative count means all.
     count: i64,
     descending: bool,
-    /// ALPHA: by bytes instead of by number.
+    /// ALPHA: compare as byte strings instead of as numbers.
     by_bytes: bool,
-    /// STORE
+    /// The key of STORE.
     destination: Option<&'a Bytes>,
 }
 
@@ -136,7 +137,7 @@ impl<'a> Call<'a> {
         Ok(call)
     }
 
-    /// Places among so many elements.
+    /// Returns the ranks that LIMIT selects among `count` elements.
     fn range(&self, count: usize) -> Range<usize> {
         let start = usize::try_from(self.offset).unwrap_or(0).min(count);
         let wanted = usize::try_from(self.count).unwrap_or(count);
@@ -144,17 +145,17 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Where to look something up for an element.
+/// A BY or GET pattern, which maps an element to a value.
 enum Pattern<'a> {
     /// `#`: the element itself.
     Element,
-    /// Without an asterisk: nowhere.
+    /// A pattern without `*`, which finds no value.
     Constant,
-    /// A key's name is the element between these two.
+    /// The value of the key whose name is the element with this prefix and suffix.
     Key {
-        before: &'a [u8],
-        behind: &'a [u8],
-        /// Of a hash; `None`: the key holds a string.
+        prefix: &'a [u8],
+        suffix: &'a [u8],
+        /// The hash field after `->`. `None` reads a string key.
         field: Option<&'a [u8]>,
     },
 }
@@ -168,23 +169,23 @@ impl<'a> Pattern<'a> {
         let Some(asterisk) = pattern.iter().position(|byte| *byte == b'*') else {
             return Pattern::Constant;
         };
-        let (before, rest) = (&pattern[..asterisk], &pattern[asterisk + 1..]);
+        let (prefix, rest) = (&pattern[..asterisk], &pattern[asterisk + 1..]);
         let arrow = rest.windows(ARROW.len()).position(|bytes| bytes == ARROW);
-        // An arrow at the end belongs to the name.
+        // An arrow at the very end is part of the key name.
         match arrow.filter(|arrow| arrow + ARROW.len() < rest.len()) {
             Some(arrow) => {
                 let field = Some(&rest[arrow + ARROW.len()..]);
-                Pattern::Key { before, behind: &rest[..arrow], field }
+                Pattern::Key { prefix, suffix: &rest[..arrow], field }
             }
-            None => Pattern::Key { before, behind: rest, field: None },
+            None => Pattern::Key { prefix, suffix: rest, field: None },
         }
     }
 
     fn look_up(&self, view: &View, element: &Bytes) -> Result<Option<Bytes>, ReadError> {
-        let Pattern::Key { before, behind, field } = self else {
+        let Pattern::Key { prefix, suffix, field } = self else {
             return Ok(matches!(self, Pattern::Element).then(|| element.clone()));
         };
-        let Some(stored) = view.find(&[before, &element[..], behind].concat())? else {
+        let Some(stored) = view.find(&[prefix, &element[..], suffix].concat())? else {
             return Ok(None);
         };
         match (stored.header.kind, field) {
@@ -195,10 +196,10 @@ impl<'a> Pattern<'a> {
     }
 }
 
-/// What an element is ordered by.
+/// The sort key of an element.
 enum Weight {
     Number(f64),
-    /// `None`: the key to order by is not there. Such elements come first.
+    /// `None` means that the BY key does not exist. Such elements sort first.
     Bytes(Option<Bytes>),
 }
 
@@ -211,7 +212,7 @@ impl Weight {
         if call.by_bytes {
             return Ok(Weight::Bytes(text));
         }
-        // An empty string and a key that is not there count as 0.
+        // An empty string and a missing key count as 0.
         let text = text.filter(|text| !text.is_empty());
         let number = text.map_or(Some(0.0), |text| double::parse(text.trim_ascii_start()));
         Ok(Weight::Number(number.ok_or_else(|| {
@@ -220,7 +221,8 @@ impl Weight {
     }
 }
 
-/// Elements with equal numbers are ordered by their bytes; those with equal bytes stay as they are.
+/// Compares two elements. Equal numbers are ordered by the elements' bytes, and equal ALPHA weights
+/// keep their order.
 fn compare((one, weight): &(Bytes, Weight), (other, other_weight): &(Bytes, Weight)) -> Ordering {
     match (weight, other_weight) {
         (Weight::Number(number), Weight::Number(other_number)) => {
@@ -232,7 +234,7 @@ fn compare((one, weight): &(Bytes, Weight), (other, other_weight): &(Bytes, Weig
     }
 }
 
-/// The elements that are wanted, in order.
+/// Returns the elements that LIMIT selects, in sorted order.
 fn sorted(view: &View, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
     let Some(stored) = view.find(call.key)? else { return Ok(Vec::new()) };
     let kind = stored.header.kind;
@@ -243,7 +245,8 @@ fn sorted(view: &View, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
     let range = call.range(elements.count() as usize);
     if call.keeps_order && kind == Type::Set && (call.destination.is_some() || view.is_for_script())
     {
-        // A set has no order that could be kept.
+        // A set has no order to keep, so it is sorted as with ALPHA to make the result
+        // deterministic.
         (call.keeps_order, call.by_bytes, call.by) = (false, true, None);
     }
     if call.keeps_order {
@@ -264,7 +267,7 @@ fn sorted(view: &View, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
     Ok(weighed.drain(range).map(|(element, _)| element).collect())
 }
 
-/// Elements by their places, which count from the end if `reverse`.
+/// Returns the elements in a range of ranks, which count from the end if `reverse` is true.
 fn taken(
     view: &View,
     elements: &Elements,
@@ -289,7 +292,8 @@ fn taken(
     Ok(taken)
 }
 
-/// What is answered or stored: for each element itself, or what GET says.
+/// Returns the values to reply with or store: the sorted elements, or what the GET patterns find
+/// for each.
 fn results(view: &View, mut call: Call) -> Result<Vec<Option<Bytes>>, Failure> {
     let elements = sorted(view, &mut call)?;
     if call.gets.is_empty() {
@@ -328,7 +332,7 @@ fn with_store(args: &[Bytes]) -> Result<(Call<'_>, &Bytes), Reply> {
 fn sort_and_store(keyspace: &mut Keyspace, (call, destination): (Call, &Bytes)) -> Outcome {
     let results = results(&source_view(keyspace), call)?;
     let mut list = keyspace.replacement(destination, Type::List)?;
-    // What is not there becomes an empty element.
+    // A missing value is stored as an empty string.
     let results: Vec<Bytes> = results.into_iter().map(Option::unwrap_or_default).collect();
     list.load_list(&results)?;
     list.finish_as("sortstore")?;

@@ -1,76 +1,78 @@
-//! Places on earth as scores, and which scores a search has to look at.
+//! Encodes coordinates as sorted set scores, and computes the score ranges that a search must scan.
 //!
-//! A grid divides longitudes and latitudes into 2^step parts each. A cell's number takes its bits from
-//! both in turn, longitude first, so that cells near each other mostly have numbers near each other.
-//! A score is the number of a cell of the finest grid.
+//! A grid divides longitude and latitude into 2^step intervals each. A cell's number interleaves
+//! the bits of its two interval indexes, longitude first, so that nearby cells usually have nearby
+//! numbers. A score is the number of a cell in the finest grid.
 //!
-//! Formulas and their order are those of Redis, as are the results. Trigonometric functions are
-//! those of `libm`, the same on every processor: a distance may become a score, and then all nodes
-//! must store the same. It may differ from that of Redis in the last bit, which depends on the C
-//! library there.
+//! The formulas and the order of operations are those of Redis. The trigonometric functions come
+//! from `libm` and give the same result on every processor, which matters because a distance can be
+//! stored as a score. A distance may differ in its last bit from that of Redis, which depends on
+//! the C library.
 
 use std::ops::Range;
 
-/// Parts of the finest grid, as a power of two.
+/// The step of the finest grid, which has 2^26 intervals on each axis.
 const STEP_MAX: u32 = 26;
 const EARTH_RADIUS_M: f64 = 6_372_797.560856;
-/// Half of the equator on the map of EPSG:3857, about.
+/// About half the length of the equator in the EPSG:3857 projection, in metres.
 const MAP_HALF_M: f64 = 20_037_726.37;
 const RADIANS_PER_DEGREE: f64 = std::f64::consts::PI / 180.0;
 
-/// Degrees that a grid divides.
+/// The range of degrees that a grid divides.
 #[derive(Clone, Copy)]
 struct Axis {
     min: f64,
     max: f64,
 }
 
-/// Of scores: the map of EPSG:3857, which has no poles.
+/// Scores cover the EPSG:3857 projection, which excludes the poles.
 const LONGITUDES: Axis = Axis { min: -180.0, max: 180.0 };
 const LATITUDES: Axis = Axis { min: -85.05112878, max: 85.05112878 };
-/// Of the geohashes that others exchange.
+/// Standard geohash strings cover all latitudes.
 const STANDARD_LATITUDES: Axis = Axis { min: -90.0, max: 90.0 };
 
 impl Axis {
-    /// The part that these degrees are in. The greatest ones are in a part of their own.
-    fn part(self, degrees: f64, step: u32) -> u32 {
+    /// Returns the index of the interval that contains `degrees`. The maximum falls in an extra
+    /// interval of its own.
+    fn interval(self, degrees: f64, step: u32) -> u32 {
         ((degrees - self.min) / (self.max - self.min) * f64::from(1u32 << step)) as u32
     }
 
-    /// Where a part begins.
-    fn start(self, part: u32, step: u32) -> f64 {
-        self.min + f64::from(part) / f64::from(1u32 << step) * (self.max - self.min)
+    /// Returns the lower bound of an interval, in degrees.
+    fn start(self, interval: u32, step: u32) -> f64 {
+        self.min + f64::from(interval) / f64::from(1u32 << step) * (self.max - self.min)
     }
 
-    fn middle(self, part: u32, step: u32) -> f64 {
-        let sum = self.start(part, step) + self.start(part.wrapping_add(1), step);
+    fn middle(self, interval: u32, step: u32) -> f64 {
+        let sum = self.start(interval, step) + self.start(interval.wrapping_add(1), step);
         (sum / 2.0).clamp(self.min, self.max)
     }
 }
 
-/// A place, in degrees.
+/// A position on earth.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
-    /// East of Greenwich.
+    /// Degrees east of Greenwich.
     pub longitude: f64,
-    /// North of the equator.
+    /// Degrees north of the equator.
     pub latitude: f64,
 }
 
 impl Point {
-    /// `None`: it is not on the map.
+    /// Returns `None` if the coordinates are outside the supported range.
     pub fn new(longitude: f64, latitude: f64) -> Option<Point> {
         let on_map = (LONGITUDES.min..=LONGITUDES.max).contains(&longitude)
             && (LATITUDES.min..=LATITUDES.max).contains(&latitude);
         on_map.then_some(Point { longitude, latitude })
     }
 
-    /// The score that stands for it.
+    /// Encodes the position as a score.
     pub fn score(self) -> f64 {
         Cell::of(self, STEP_MAX).number() as f64
     }
 
-    /// The middle of the cell with this score. Scores that are no cell's have a place, too.
+    /// Returns the centre of the cell with this score. Any score decodes to some position, even one
+    /// that no cell has.
     pub fn of_score(score: f64) -> Point {
         let cell = Cell::numbered(truncated(score), STEP_MAX);
         Point {
@@ -79,16 +81,16 @@ impl Point {
         }
     }
 
-    /// The standard geohash: 50 bits as ten characters, and a zero.
+    /// Returns the standard geohash string: 50 bits as ten characters, followed by `0`.
     pub fn geohash(self) -> String {
         const CHARACTERS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
-        let latitude = STANDARD_LATITUDES.part(self.latitude, STEP_MAX);
+        let latitude = STANDARD_LATITUDES.interval(self.latitude, STEP_MAX);
         let number = Cell { latitude, ..Cell::of(self, STEP_MAX) }.number();
-        let bits = (0..10).map(|place| number >> (47 - 5 * place) & 31);
+        let bits = (0..10).map(|position| number >> (47 - 5 * position) & 31);
         bits.map(|bits| char::from(CHARACTERS[bits as usize])).chain(['0']).collect()
     }
 
-    /// Returns the distance in metres, along a great circle of a round earth.
+    /// Returns the great-circle distance in metres on a spherical earth.
     pub fn distance(self, other: Point) -> f64 {
         defined(self.distance_or_nan(other))
     }
@@ -107,7 +109,7 @@ impl Point {
         2.0 * EARTH_RADIUS_M * libm::asin(haversine.sqrt())
     }
 
-    /// Between their circles of latitude.
+    /// Returns the north-south distance in metres.
     fn distance_north(self, other: Point) -> f64 {
         EARTH_RADIUS_M * (radians(other.latitude) - radians(self.latitude)).abs()
     }
@@ -121,7 +123,7 @@ fn degrees(radians: f64) -> f64 {
     radians / RADIANS_PER_DEGREE
 }
 
-/// A score without its fraction, as x86 makes it unsigned.
+/// Truncates a score to an unsigned integer as C's cast does on x86.
 fn truncated(score: f64) -> u64 {
     const SIGN: f64 = (1u64 << 63) as f64;
     match () {
@@ -132,7 +134,7 @@ fn truncated(score: f64) -> u64 {
     }
 }
 
-/// A cell of the grid of a step.
+/// A cell in the grid of a given step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Cell {
     longitude: u32,
@@ -143,8 +145,8 @@ struct Cell {
 impl Cell {
     fn of(point: Point, step: u32) -> Cell {
         Cell {
-            longitude: LONGITUDES.part(point.longitude, step),
-            latitude: LATITUDES.part(point.latitude, step),
+            longitude: LONGITUDES.interval(point.longitude, step),
+            latitude: LATITUDES.interval(point.latitude, step),
             step,
         }
     }
@@ -157,11 +159,12 @@ impl Cell {
         spread(self.longitude) << 1 | spread(self.latitude)
     }
 
-    /// The cell so many to the east and to the north; behind the map's edge it begins anew.
+    /// Returns the cell at the given offsets to the east and north, wrapping around at the edges of
+    /// the map.
     fn neighbour(self, (east, north): (i32, i32)) -> Cell {
-        let moved = |part: u32, by: i32| match by {
-            0 => part,
-            by => part.wrapping_add_signed(by) & ((1 << self.step) - 1),
+        let moved = |interval: u32, by: i32| match by {
+            0 => interval,
+            by => interval.wrapping_add_signed(by) & ((1 << self.step) - 1),
         };
         let (longitude, latitude) = (moved(self.longitude, east), moved(self.latitude, north));
         Cell { longitude, latitude, ..self }
@@ -176,7 +179,7 @@ impl Cell {
         }
     }
 
-    /// The scores of all that is in it.
+    /// Returns the range of scores of the positions in the cell.
     fn scores(self) -> Range<f64> {
         let shift = 2 * (STEP_MAX - self.step);
         let number = self.number();
@@ -184,7 +187,7 @@ impl Cell {
     }
 }
 
-/// Halves of a word that is spread, smaller and smaller ones.
+/// The shifts and masks that interleave a word with zeros, from the widest shift to the narrowest.
 const SPREAD: [(u32, u64); 5] = [
     (16, 0x0000_ffff_0000_ffff),
     (8, 0x00ff_00ff_00ff_00ff),
@@ -193,21 +196,21 @@ const SPREAD: [(u32, u64); 5] = [
     (1, 0x5555_5555_5555_5555),
 ];
 
-/// Puts a zero before each bit.
-fn spread(part: u32) -> u64 {
-    SPREAD.iter().fold(u64::from(part), |bits, (shift, mask)| (bits | bits << shift) & mask)
+/// Moves bit `n` to bit `2n`, leaving zeros in between.
+fn spread(interval: u32) -> u64 {
+    SPREAD.iter().fold(u64::from(interval), |bits, (shift, mask)| (bits | bits << shift) & mask)
 }
 
-/// The opposite: takes the lowest bit, the third, and so on.
+/// Collects the even-numbered bits. This is the inverse of [`spread`].
 fn every_other_bit(number: u64) -> u32 {
     let mut bits = number & SPREAD[4].1;
-    for place in (0..4).rev() {
-        bits = (bits | bits >> SPREAD[place + 1].0) & SPREAD[place].1;
+    for position in (0..4).rev() {
+        bits = (bits | bits >> SPREAD[position + 1].0) & SPREAD[position].1;
     }
     (bits | bits >> SPREAD[0].0) as u32
 }
 
-/// In degrees.
+/// A bounding box in degrees.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Bounds {
     west: f64,
@@ -216,40 +219,40 @@ struct Bounds {
     north: f64,
 }
 
-/// What is searched around a point; lengths in metres.
+/// The shape of a search area. Lengths are in metres.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Shape {
-    /// All that is so near.
+    /// A circle around the centre.
     Circle {
-        /// Its radius.
+        /// The radius.
         radius: f64,
     },
-    /// A rectangle whose sides point north and east.
+    /// A rectangle aligned with the compass directions.
     Rectangle {
-        /// From west to east.
+        /// The extent from west to east.
         width: f64,
-        /// From south to north.
+        /// The extent from south to north.
         height: f64,
     },
 }
 
-/// A part of the map.
+/// A search area.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Area {
-    /// Its middle.
+    /// The centre of the shape.
     pub centre: Point,
-    /// What is around that.
+    /// The shape and its size.
     pub shape: Shape,
 }
 
 impl Area {
-    /// How far from the centre a point is, in metres; `None`: it is not in the area.
+    /// Returns a point's distance from the centre in metres, or `None` if it is outside the area.
     pub fn distance(&self, point: Point, measure: Measure) -> Option<f64> {
         let distance = measure(self.centre, point);
         let outside = match self.shape {
             Shape::Circle { radius } => distance > radius,
             Shape::Rectangle { width, height } => {
-                // Degrees of longitude are as wide as they are where the point is.
+                // The east-west distance is measured at the point's latitude.
                 let beside = Point { longitude: self.centre.longitude, ..point };
                 point.distance_north(self.centre) > height / 2.0
                     || measure(point, beside) > width / 2.0
@@ -258,8 +261,8 @@ impl Area {
         (!outside).then_some(distance)
     }
 
-    /// The scores of all that may be in the area, in the order in which Redis looks at them: those of
-    /// the centre's cell and of cells around it.
+    /// Returns the score ranges that can contain points of the area: those of the centre's cell and
+    /// its neighbours, in the order in which Redis scans them.
     pub fn scores(&self) -> Vec<Range<f64>> {
         const NEIGHBOURS: [(i32, i32); 8] =
             [(0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1)];
@@ -271,13 +274,13 @@ impl Area {
         let covered = cell.bounds();
         let mut cells = vec![cell];
         for (east, north) in NEIGHBOURS {
-            // The area ends within the centre's cell on that side.
+            // A neighbour is not needed if the area ends inside the centre's cell on that side.
             let needless = east < 0 && covered.west < bounds.west
                 || east > 0 && covered.east > bounds.east
                 || north < 0 && covered.south < bounds.south
                 || north > 0 && covered.north > bounds.north;
             let neighbour = cell.neighbour((east, north));
-            // With few cells the one to the east is also the one to the west.
+            // On a coarse grid, the eastern neighbour is also the western one.
             let repeated = cells.len() > 1 && cells.last() == Some(&neighbour);
             let skipped = needless && cell.step > 1 || repeated;
             if !skipped {
@@ -287,7 +290,7 @@ impl Area {
         cells.into_iter().map(Cell::scores).collect()
     }
 
-    /// The finest grid on which the centre's cell and those around it cover the area, or nearly so.
+    /// Estimates the finest step at which the centre's cell and its neighbours cover the area.
     fn step(&self) -> u32 {
         let mut reach = match self.shape {
             Shape::Circle { radius } => radius,
@@ -316,7 +319,7 @@ impl Area {
             Shape::Rectangle { width, height } => (width / 2.0, height / 2.0),
         };
         let north = degrees(height / EARTH_RADIUS_M);
-        // Where degrees of longitude are narrowest.
+        // Use the edge nearest to the pole, where a degree of longitude is shortest.
         let edge = if latitude < 0.0 { latitude - north } else { latitude + north };
         let east = degrees(width / EARTH_RADIUS_M / libm::cos(radians(edge)));
         Bounds {
@@ -336,7 +339,7 @@ pub fn defined(metres: f64) -> f64 {
     if metres.is_nan() { EARTH_RADIUS_M * std::f64::consts::PI } else { metres }
 }
 
-/// Whether the cells around this one go as far as the bounds.
+/// Returns whether the cell's neighbours extend to the bounds on all four sides.
 fn reaches(cell: Cell, bounds: Bounds) -> bool {
     let neighbour = |east, north| cell.neighbour((east, north)).bounds();
     neighbour(0, 1).north >= bounds.north
@@ -355,8 +358,9 @@ mod tests {
     }
 
     #[test]
-    fn scores_places_and_geohashes_are_those_of_redis() {
-        // What redis-server answers to GEOADD, ZSCORE, GEOPOS and GEOHASH.
+    fn scores_positions_and_geohashes_match_redis() {
+        // The expected values are the replies of redis-server to ZSCORE, GEOPOS and GEOHASH after
+        // GEOADD.
         for (longitude, latitude, score, east, north, geohash) in [
             (
                 13.361389,
@@ -409,16 +413,16 @@ mod tests {
         ] {
             let found = point(longitude, latitude).score();
             assert_eq!(found, score, "{longitude} {latitude}");
-            let place = Point::of_score(found);
-            assert_eq!(print_coordinate(place.longitude), east);
-            assert_eq!(print_coordinate(place.latitude), north);
-            assert_eq!(place.geohash(), geohash);
+            let position = Point::of_score(found);
+            assert_eq!(print_coordinate(position.longitude), east);
+            assert_eq!(print_coordinate(position.latitude), north);
+            assert_eq!(position.geohash(), geohash);
         }
     }
 
     #[test]
-    fn every_score_has_a_place() {
-        // As redis-server answers after ZADD.
+    fn every_score_decodes_to_a_position() {
+        // The expected values are the replies of redis-server to GEOPOS after ZADD.
         let north_east = ("180", "85.0511287799999991");
         let south_west = ("-179.99999731779098511", "-85.05112751263942528");
         for (score, (longitude, latitude)) in [
@@ -430,14 +434,14 @@ mod tests {
             (f64::INFINITY, south_west),
             (f64::NEG_INFINITY, ("180", south_west.1)),
         ] {
-            let place = Point::of_score(score);
-            assert_eq!(print_coordinate(place.longitude), longitude, "{score}");
-            assert_eq!(print_coordinate(place.latitude), latitude, "{score}");
+            let position = Point::of_score(score);
+            assert_eq!(print_coordinate(position.longitude), longitude, "{score}");
+            assert_eq!(print_coordinate(position.latitude), latitude, "{score}");
         }
     }
 
     #[test]
-    fn only_the_map_has_points() {
+    fn coordinates_out_of_range_are_rejected() {
         for (longitude, latitude) in
             [(180.1, 0.0), (-181.0, 0.0), (0.0, 85.0512), (0.0, -90.0), (f64::INFINITY, 0.0)]
         {
@@ -446,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn distances_are_those_of_redis() {
+    fn distances_match_redis() {
         for (from, to, distance) in [
             ((13.361389, 38.115556), (15.087269, 37.502669), "166274.1516"),
             ((-122.419416, 37.774929), (151.209296, -33.86882), "11951033.4435"),
@@ -460,7 +464,7 @@ mod tests {
         }
     }
 
-    /// The members in the area, in the order in which its scores meet them.
+    /// Returns the members in the area, in the order in which its score ranges are scanned.
     fn search(members: &[(f64, String)], area: Area) -> String {
         let mut found = Vec::new();
         for scores in area.scores() {
@@ -474,12 +478,13 @@ mod tests {
 
     #[test]
     fn searches_find_what_redis_finds_in_the_same_order() {
-        // Members on a grid around the centre, called by how far they are from it in degrees.
+        // The members lie on a grid around the centre, and are named after their offsets in
+        // degrees.
         let away = [-3i8, -1, 0, 1, 3];
         let mut members = Vec::new();
         for (east, north) in away.iter().flat_map(|east| away.map(|north| (*east, north))) {
-            let place = point(15.0 + f64::from(east), 37.0 + f64::from(north));
-            members.push((place.score(), format!("{east},{north}")));
+            let position = point(15.0 + f64::from(east), 37.0 + f64::from(north));
+            members.push((position.score(), format!("{east},{north}")));
         }
         members.sort_by(|a, b| a.0.total_cmp(&b.0));
         let rectangle = |width_km: f64, height_km: f64| Shape::Rectangle {
@@ -506,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn the_whole_map_is_searched_as_by_redis() {
+    fn a_search_of_the_whole_map_matches_redis() {
         let places = [(-90.0, -40.0), (-90.0, 40.0), (90.0, -40.0), (90.0, 40.0)];
         let member = |(longitude, latitude)| {
             (point(longitude, latitude).score(), format!("{longitude},{latitude}"))
@@ -516,7 +521,8 @@ mod tests {
             (point(0.0, 0.0), "90,40 90,-40 -90,40 -90,-40"),
             (point(179.99, 85.0), "90,40 90,-40 -90,40 -90,-40"),
             (point(-180.0, -85.0), "-90,-40 -90,40 90,-40 90,40"),
-            // The last degree has a cell of its own, whose neighbours are all in the east.
+            // Longitude 180 has a cell of its own, whose neighbours are all in the eastern
+            // hemisphere.
             (point(180.0, 85.0), "90,40 90,-40"),
         ] {
             let area = Area { centre, shape: Shape::Circle { radius: 1e9 } };

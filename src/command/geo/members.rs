@@ -1,4 +1,4 @@
-//! Members of one sorted set as places.
+//! Commands that store and look up the positions of individual members.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -14,7 +14,7 @@ use crate::command::spec::access::{CHANGE_UNSEEN, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "geoadd",
@@ -90,14 +90,14 @@ fn places(args: &[Bytes]) -> Result<Add<'_>, Reply> {
     if places.is_empty() || !places.len().is_multiple_of(3) || call.only_new && call.only_there {
         return Err(SYNTAX);
     }
-    for place in places.chunks(3) {
-        check_elements([&place[2]])?;
-        call.pairs.push((point(&place[0], &place[1])?.score(), &place[2]));
+    for triple in places.chunks(3) {
+        check_elements([&triple[2]])?;
+        call.pairs.push((point(&triple[0], &triple[1])?.score(), &triple[2]));
     }
     Ok(call)
 }
 
-/// Where members are, if they are there.
+/// Returns the position of each member, or `None` for a missing one.
 fn points(view: &View, key: &Bytes, members: &[Bytes]) -> Result<Vec<Option<Point>>, Failure> {
     let set = elements(view, key, Type::SortedSet)?;
     let point = |member: &Bytes| -> Result<Option<Point>, Failure> {

@@ -1,4 +1,4 @@
-//! Places on earth, as the scores of a sorted set.
+//! Geospatial commands, which store positions as the scores of a sorted set.
 
 pub mod geohash;
 pub mod members;
@@ -12,20 +12,20 @@ use super::double;
 use super::parse::is;
 use crate::keyspace::{V2, View};
 
-fn number(argument: &Bytes, refusal: &'static str) -> Result<f64, Reply> {
-    double::parse(argument).ok_or_else(|| Reply::error(refusal))
+fn number(argument: &Bytes, error: &'static str) -> Result<f64, Reply> {
+    double::parse(argument).ok_or_else(|| Reply::error(error))
 }
 
-/// A longitude and a latitude.
+/// Parses a longitude and a latitude.
 fn point(longitude: &Bytes, latitude: &Bytes) -> Result<Point, Reply> {
-    const REFUSAL: &str = "ERR value is not a valid float";
-    let (longitude, latitude) = (number(longitude, REFUSAL)?, number(latitude, REFUSAL)?);
+    const NOT_A_FLOAT: &str = "ERR value is not a valid float";
+    let (longitude, latitude) = (number(longitude, NOT_A_FLOAT)?, number(latitude, NOT_A_FLOAT)?);
     Point::new(longitude, latitude).ok_or_else(|| {
         Reply::error(format!("ERR invalid longitude,latitude pair {longitude:.6},{latitude:.6}"))
     })
 }
 
-/// How many metres a unit has.
+/// Parses a distance unit, and returns its length in metres.
 fn unit(argument: &Bytes) -> Result<f64, Reply> {
     match () {
         () if is(argument, "M") => Ok(1.0),

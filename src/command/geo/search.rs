@@ -1,4 +1,4 @@
-//! Members of a sorted set that are in an area.
+//! GEOSEARCH, GEORADIUS and their variants, which find the members inside a circle or rectangle.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -16,7 +16,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "georadius",
@@ -129,10 +129,10 @@ const GEORADIUSBYMEMBER_RO: Spec = Spec {
     ..GEORADIUS_RO
 };
 
-/// GEORADIUS without STORE or STOREDIST,
+/// The spec for GEORADIUS without STORE or STOREDIST, which is a read.
 static GEORADIUS_READING: Spec =
     Spec { name: "georadius", kind: read_kind!(georadius), ..GEORADIUS_RO };
-/// and GEORADIUSBYMEMBER.
+/// The spec for GEORADIUSBYMEMBER without STORE or STOREDIST, which is a read.
 static GEORADIUSBYMEMBER_READING: Spec =
     Spec { name: "georadiusbymember", kind: read_kind!(georadiusbymember), ..GEORADIUSBYMEMBER_RO };
 
@@ -140,9 +140,9 @@ const fn destination(word: &'static str, start: usize) -> KeySpec {
     KeySpec { begin: Begin::Keyword { word, start }, ..KeySpec::at(0, OVERWRITE) }
 }
 
-fn reading(call: Result<Search, Reply>, row: &'static Spec) -> Option<&'static Spec> {
+fn reading(call: Result<Search, Reply>, spec: &'static Spec) -> Option<&'static Spec> {
     let stores = call.is_ok_and(|call| call.destination.is_some());
-    (!stores).then_some(row)
+    (!stores).then_some(spec)
 }
 
 enum Centre<'a> {
@@ -156,7 +156,7 @@ enum Order {
     Farthest,
 }
 
-/// What is told of each member.
+/// The WITHDIST, WITHHASH and WITHCOORD options.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Details {
     distance: bool,
@@ -164,32 +164,32 @@ struct Details {
     coordinates: bool,
 }
 
-/// Which options a command has.
+/// The option syntax of a command.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Options {
-    /// Centre and radius stand before them.
+    /// GEORADIUS and its variants, where the centre and the radius precede the options.
     Radius { may_store: bool },
-    /// They say all.
+    /// GEOSEARCH and GEOSEARCHSTORE, where options also give the centre and the shape.
     Search { stores: bool },
 }
 
 struct Search<'a> {
     key: &'a Bytes,
     centre: Option<Centre<'a>>,
-    /// In metres.
+    /// The shape to search, with lengths in metres.
     shape: Option<Shape>,
-    /// Metres of the unit of distances.
+    /// The length of the client's distance unit in metres.
     unit: f64,
     order: Option<Order>,
-    /// How many are wanted; 0: all.
+    /// The maximum number of results, or 0 for no limit.
     count: usize,
-    /// ANY: the first ones that are found will do.
+    /// ANY: stop at the first `count` matches instead of finding the nearest ones.
     any: bool,
     details: Details,
     destination: Option<&'a Bytes>,
-    /// Scores of what is stored are distances.
+    /// STOREDIST: store distances as the scores.
     stores_distance: bool,
-    /// What subscribers are told of the destination.
+    /// The name of the keyspace event for the destination.
     event: &'static str,
 }
 
@@ -210,7 +210,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// GEORADIUS and its like: radius, unit and options come behind the centre.
+    /// Parses GEORADIUS or a variant. `rest` holds the radius, the unit and the options.
     fn parse_radius(
         key: &'a Bytes,
         centre: Centre<'a>,
@@ -228,7 +228,8 @@ impl<'a> Search<'a> {
         call.check_any()
     }
 
-    /// GEOSEARCH, with its key as the first argument. `name`: the command's, for the error.
+    /// Parses GEOSEARCH. `args` starts at the source key, and `name` is the command name for error
+    /// messages.
     fn parse(args: &'a [Bytes], name: &Bytes, stores: bool) -> Result<Search<'a>, Reply> {
         let mut call = Search::new(&args[0]);
         call.parse_options(&args[1..], Options::Search { stores })?;
@@ -245,7 +246,7 @@ impl<'a> Search<'a> {
         Err(Reply::error(format!("ERR {missing} can be specified for {}", shown(name))))
     }
 
-    /// GEOSEARCHSTORE.
+    /// Parses GEOSEARCHSTORE.
     fn parse_storing(args: &'a [Bytes]) -> Result<Search<'a>, Reply> {
         let call = Search::parse(&args[2..], &args[0], true)?;
         Ok(Search { destination: Some(&args[1]), event: "geosearchstore", ..call })
@@ -356,7 +357,7 @@ impl<'a> Search<'a> {
         Ok(Area { centre, shape: self.shape.expect("it is parsed") })
     }
 
-    fn run(&self, view: &View) -> Result<Vec<Near>, Failure> {
+    fn run(&self, view: &View) -> Result<Vec<Match>, Failure> {
         let Some(set) = elements(view, self.key, Type::SortedSet)? else { return Ok(Vec::new()) };
         let area = self.area(&set)?;
         let enough = if self.any { self.count } else { usize::MAX };
@@ -367,7 +368,7 @@ impl<'a> Search<'a> {
             }
             find(&set, &area, scores.start..scores.end, enough, &mut found)?;
         }
-        // The nearest ones, unless any will do.
+        // COUNT without ANY implies ASC, so that the nearest members are returned.
         let order = self.order.or((self.count > 0 && !self.any).then_some(Order::Nearest));
         match order {
             Some(Order::Nearest) => found.sort_by(|one, other| one.metres.total_cmp(&other.metres)),
@@ -382,7 +383,7 @@ impl<'a> Search<'a> {
         Ok(found)
     }
 
-    fn describe(&self, found: Near) -> Reply {
+    fn describe(&self, found: Match) -> Reply {
         let member = Reply::Bulk(found.member);
         if self.details == Details::default() {
             return member;
@@ -406,21 +407,22 @@ impl<'a> Search<'a> {
     }
 }
 
-/// A member in the area.
-struct Near {
+/// A member that was found in the area.
+struct Match {
     member: Bytes,
     score: f64,
-    /// From the centre.
+    /// The distance from the centre.
     metres: f64,
 }
 
-/// Adds the members in the area that have these scores, until there are enough.
+/// Appends the members in this score range that are inside the area, until `found` has `enough` of
+/// them.
 fn find(
     set: &Elements,
     area: &Area,
     scores: std::ops::Range<f64>,
     enough: usize,
-    found: &mut Vec<Near>,
+    found: &mut Vec<Match>,
 ) -> Result<(), ReadError> {
     set.scan_scored(set.below(scores.start, false)?, false, &mut |member, score| {
         if score >= scores.end {
@@ -428,7 +430,7 @@ fn find(
         }
         if let Some(metres) = area.distance(Point::of_score(score), super::measure(set.view())) {
             set.view().answer(member.len())?;
-            found.push(Near { member, score, metres });
+            found.push(Match { member, score, metres });
         }
         Ok(found.len() < enough)
     })
@@ -475,8 +477,8 @@ fn search_and_store(keyspace: &mut Keyspace, call: Search) -> Outcome {
     let destination = call.destination.expect("it is parsed");
     let found = call.run(&source_view(keyspace))?.into_iter();
     // A NaN score crashed every node of cluster version 1, so replacing it there changes no stored result.
-    let distance = |it: &Near| super::geohash::defined(it.metres) / call.unit;
-    let score = |it: &Near| if call.stores_distance { distance(it) } else { it.score };
+    let distance = |it: &Match| super::geohash::defined(it.metres) / call.unit;
+    let score = |it: &Match| if call.stores_distance { distance(it) } else { it.score };
     let members: Vec<(Bytes, f64)> = found.map(|it| (it.member.clone(), score(&it))).collect();
     store(keyspace, destination, &members, call.event)
 }

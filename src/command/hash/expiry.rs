@@ -1,4 +1,4 @@
-//! Deadlines of fields: HEXPIRE, HTTL, HPERSIST and their like.
+//! Expiry of hash fields: HEXPIRE, HTTL, HPERSIST and their variants.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -12,8 +12,8 @@ use crate::command::spec::access::{CHANGE_UNSEEN, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
-/// What the setting commands have in common.
-const SETS: Spec = Spec {
+/// The spec of HEXPIRE, on which those of the other writes are based.
+const HEXPIRE: Spec = Spec {
     name: "hexpire",
     arity: -6,
     kind: write_kind!(ExpireCall::parse_hexpire, expire),
@@ -28,8 +28,8 @@ const SETS: Spec = Spec {
     more: More::NONE,
 };
 
-/// What the asking commands have in common.
-const ASKS: Spec = Spec {
+/// The spec of HTTL, on which those of the other reads are based.
+const HTTL: Spec = Spec {
     name: "httl",
     arity: -5,
     kind: read_kind!(httl),
@@ -44,29 +44,29 @@ const ASKS: Spec = Spec {
     more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
 };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
-    SETS,
+    HEXPIRE,
     Spec {
         name: "hpexpire",
         kind: write_kind!(ExpireCall::parse_hpexpire, expire),
         syntax: "key milliseconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
         summary: "Sets the lifetime of fields in milliseconds.",
-        ..SETS
+        ..HEXPIRE
     },
     Spec {
         name: "hexpireat",
         kind: write_kind!(ExpireCall::parse_hexpireat, expire),
         syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
         summary: "Sets the deadline of fields, in seconds since the epoch.",
-        ..SETS
+        ..HEXPIRE
     },
     Spec {
         name: "hpexpireat",
         kind: write_kind!(ExpireCall::parse_hpexpireat, expire),
         syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
         summary: "Sets the deadline of fields, in milliseconds since the epoch.",
-        ..SETS
+        ..HEXPIRE
     },
     Spec {
         name: "hpersist",
@@ -75,28 +75,28 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::Fast],
         syntax: "key FIELDS numfields:integer field ...",
         summary: "Removes the deadline of fields.",
-        ..SETS
+        ..HEXPIRE
     },
-    ASKS,
+    HTTL,
     Spec {
         name: "hpttl",
         kind: read_kind!(hpttl),
         summary: "Answers the remaining milliseconds of fields; -1: no deadline, -2: no such field.",
-        ..ASKS
+        ..HTTL
     },
     Spec {
         name: "hexpiretime",
         kind: read_kind!(hexpiretime),
         summary: "Answers the deadline of fields in seconds since the epoch; -1: none, -2: no such field.",
         more: More::NONE,
-        ..ASKS
+        ..HTTL
     },
     Spec {
         name: "hpexpiretime",
         kind: read_kind!(hpexpiretime),
         summary: "Answers the deadline of fields in ms since the epoch; -1: none, -2: no such field.",
         more: More::NONE,
-        ..ASKS
+        ..HTTL
     },
 ];
 
@@ -106,17 +106,17 @@ const CONDITION_NOT_MET: Reply = Reply::Integer(0);
 const DONE: Reply = Reply::Integer(1);
 const DELETED: Reply = Reply::Integer(2);
 
-/// When to change a deadline.
+/// The condition under which an expiry time is changed.
 #[derive(Clone, Copy, Debug)]
 enum Condition {
     Always,
-    /// If there is none.
+    /// NX: the field has no expiry time.
     Absent,
-    /// If there is one.
+    /// XX: the field has an expiry time.
     Present,
-    /// To a later one; none is the latest.
+    /// GT: the new time is later. No expiry counts as infinitely late.
     Greater,
-    /// To an earlier one.
+    /// LT: the new time is earlier.
     Less,
 }
 
@@ -131,7 +131,7 @@ impl Condition {
         all.into_iter().find(|(word, _)| is(argument, word)).map(|(_, condition)| condition)
     }
 
-    /// `old_ms` 0: there is none.
+    /// Returns whether the condition holds. `old_ms` is 0 for a field without an expiry time.
     fn allows(self, old_ms: u64, new_ms: u64) -> bool {
         match self {
             Condition::Always => true,
@@ -186,9 +186,9 @@ fn expire(keyspace: &mut Keyspace, call: ExpireCall) -> Outcome {
     let clock = keyspace.clock();
     let deadline_ms = call.time.deadline_ms(clock)?;
     let mut hash = collection(keyspace, call.key, Type::Hash)?;
-    let mut answers = Vec::with_capacity(call.fields.len());
+    let mut replies = Vec::with_capacity(call.fields.len());
     for field in call.fields {
-        answers.push(if hash.get(field)?.is_none() {
+        replies.push(if hash.get(field)?.is_none() {
             NO_FIELD
         } else if !call.condition.allows(hash.deadline_ms(field)?, deadline_ms) {
             CONDITION_NOT_MET
@@ -198,14 +198,14 @@ fn expire(keyspace: &mut Keyspace, call: ExpireCall) -> Outcome {
             if deadline_ms <= clock.now_ms { DELETED } else { DONE }
         });
     }
-    if answers.contains(&DONE) {
+    if replies.contains(&DONE) {
         hash.note("hexpire");
     }
-    if answers.contains(&DELETED) {
+    if replies.contains(&DELETED) {
         hash.note("hdel");
     }
     hash.finish()?;
-    Ok(Reply::Array(answers))
+    Ok(Reply::Array(replies))
 }
 
 fn key_and_fields(args: &[Bytes]) -> Result<(&Bytes, &[Bytes]), Reply> {
@@ -214,9 +214,9 @@ fn key_and_fields(args: &[Bytes]) -> Result<(&Bytes, &[Bytes]), Reply> {
 
 fn persist(keyspace: &mut Keyspace, (key, fields): (&Bytes, &[Bytes])) -> Outcome {
     let mut hash = collection(keyspace, key, Type::Hash)?;
-    let mut answers = Vec::with_capacity(fields.len());
+    let mut replies = Vec::with_capacity(fields.len());
     for field in fields {
-        answers.push(if hash.get(field)?.is_none() {
+        replies.push(if hash.get(field)?.is_none() {
             NO_FIELD
         } else if hash.deadline_ms(field)? == 0 {
             NO_DEADLINE
@@ -226,27 +226,28 @@ fn persist(keyspace: &mut Keyspace, (key, fields): (&Bytes, &[Bytes])) -> Outcom
         });
     }
     hash.finish_as("hpersist")?;
-    Ok(Reply::Array(answers))
+    Ok(Reply::Array(replies))
 }
 
-/// Answers with what `answer` makes of each field's deadline, by the log's clock in ms since the epoch.
-fn with_deadlines(view: &View, args: &[Bytes], answer: impl Fn(u64) -> u64) -> Outcome {
+/// Replies with `convert` applied to each field's expiry time, which is in milliseconds on the log
+/// clock.
+fn with_deadlines(view: &View, args: &[Bytes], convert: impl Fn(u64) -> u64) -> Outcome {
     let (key, fields) = key_and_fields(args)?;
     let Some(hash) = elements(view, key, Type::Hash)? else {
         return Ok(Reply::Array(vec![NO_FIELD; fields.len()]));
     };
-    let mut answers = Vec::with_capacity(fields.len());
+    let mut replies = Vec::with_capacity(fields.len());
     for field in fields {
-        answers.push(if hash.get(field)?.is_none() {
+        replies.push(if hash.get(field)?.is_none() {
             NO_FIELD
         } else {
             match hash.deadline_ms(field)? {
                 0 => NO_DEADLINE,
-                deadline_ms => Reply::Integer(answer(deadline_ms) as i64),
+                deadline_ms => Reply::Integer(convert(deadline_ms) as i64),
             }
         });
     }
-    Ok(Reply::Array(answers))
+    Ok(Reply::Array(replies))
 }
 
 fn httl(view: &View, args: &[Bytes]) -> Outcome {

@@ -1,4 +1,5 @@
-//! Times at which fields expire. Unlike those of keys they must not be negative, and may not be as far away.
+//! Parses the expiry times of hash fields. Unlike those of keys, they must not be negative, and
+//! their upper limit is lower.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -6,20 +7,20 @@ use resp::Reply;
 use crate::command::parse::{TimeForm, integer_argument, invalid_expire_time};
 use crate::keyspace::LogClock;
 
-/// No field may expire later, in ms since the epoch.
+/// The latest expiry time of a field, as Unix time in milliseconds.
 const DEADLINE_MS_MAX: i64 = (1 << 46) - 1;
 
-/// A time argument, not yet absolute.
+/// A parsed time argument, which may be relative.
 #[derive(Clone, Copy, Debug)]
 pub struct FieldTime {
     milliseconds: i64,
     relative: bool,
-    /// For errors.
+    /// The command name, for error messages.
     command: &'static str,
 }
 
 impl FieldTime {
-    /// Reads a time of a command.
+    /// Parses a time argument of `command`.
     pub fn parse(text: &Bytes, form: TimeForm, command: &'static str) -> Result<FieldTime, Reply> {
         let number = integer_argument(text)?;
         if number < 0 {
@@ -31,7 +32,7 @@ impl FieldTime {
         Ok(FieldTime { milliseconds, relative: form.relative, command })
     }
 
-    /// What the log's clock shows at that time, at least 1.
+    /// Returns the expiry time on the log clock. It is at least 1, because 0 means no expiry.
     pub fn deadline_ms(self, clock: LogClock) -> Result<u64, Reply> {
         let milliseconds = self.milliseconds as u64;
         let deadline_ms = match self.relative {

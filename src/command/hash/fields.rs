@@ -1,4 +1,4 @@
-//! Fields: set, answered, counted, deleted.
+//! Commands that set, read, count and delete the fields of a hash.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -21,7 +21,7 @@ use crate::keyspace::{Keyspace, ReadError, Type, View};
 
 const RANDOM_ORDER: More = More { tips: &[Tip::NondeterministicOutputOrder], ..More::NONE };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hset",
@@ -255,7 +255,7 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// A key and arguments in pairs.
+/// Checks that the key is followed by field-value pairs within the size limit.
 fn pairs_of(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     if !args.len().is_multiple_of(2) {
         return Err(wrong_arity(&String::from_utf8_lossy(&args[0]).to_lowercase()));
@@ -266,7 +266,7 @@ fn pairs_of(args: &[Bytes]) -> Result<&[Bytes], Reply> {
 
 fn set_all(keyspace: &mut Keyspace, args: &[Bytes]) -> Result<i64, Failure> {
     let mut hash = collection(keyspace, &args[1], Type::Hash)?;
-    // Also when all values are what they were.
+    // The hash counts as modified even if no value changes.
     hash.touch();
     let mut added = 0;
     for pair in args[2..].chunks(2) {
@@ -330,7 +330,7 @@ fn hlen(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(hash.map_or(0, |hash| hash.count() as i64)))
 }
 
-/// What `take` makes of all fields.
+/// Returns `take` applied to every field of the hash.
 fn all<T>(view: &View, args: &[Bytes], take: impl Fn(Found) -> T) -> Result<Vec<T>, Failure> {
     let mut all = Vec::new();
     if let Some(hash) = elements(view, &args[1], Type::Hash)? {

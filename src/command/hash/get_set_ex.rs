@@ -1,4 +1,4 @@
-//! Values and deadlines of fields in one command: HGETDEL, HGETEX and HSETEX.
+//! HGETDEL, HGETEX and HSETEX, which read or write fields and change their expiry in one command.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -12,7 +12,7 @@ use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hgetdel",
@@ -40,7 +40,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] FIELDS numfields:integer field ...",
         summary: "Answers the values of fields and changes their deadline.",
         complexity: "O(N log M), N: the fields given, M: those there",
-        more: More { idle: Some(only_answers), ..More::NONE },
+        more: More { idle: Some(only_reads), ..More::NONE },
     },
     Spec {
         name: "hsetex",
@@ -80,7 +80,7 @@ fn takes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> 
     Ok(values.iter().all(|value| *value == Reply::Null).then_some(Reply::Array(values)))
 }
 
-/// What HMGET answers.
+/// Returns the values of the fields, with null for a missing one.
 fn values_of(view: &View, key: &[u8], fields: &[Bytes]) -> Result<Vec<Reply>, Failure> {
     let hash = elements(view, key, Type::Hash)?;
     let mut values = Vec::with_capacity(fields.len());
@@ -92,10 +92,9 @@ fn values_of(view: &View, key: &[u8], fields: &[Bytes]) -> Result<Vec<Reply>, Fa
     Ok(values)
 }
 
-/// What becomes of the deadline of a field.
+/// How a command changes the expiry time of a field.
 #[derive(Clone, Copy, Debug)]
-enum Change {
-    /// Nothing.
+enum ExpiryChange {
     Keep,
     Remove,
     Set(FieldTime),
@@ -103,16 +102,16 @@ enum Change {
 
 struct GetCall<'a> {
     key: &'a Bytes,
-    change: Change,
+    change: ExpiryChange,
     fields: &'a [Bytes],
 }
 
 impl<'a> GetCall<'a> {
     fn parse(args: &'a [Bytes]) -> Result<GetCall<'a>, Reply> {
         let (change, fields_at) = match TimeForm::of_option(&args[2]) {
-            Some(form) => (Change::Set(FieldTime::parse(&args[3], form, "hgetex")?), 4),
-            None if is(&args[2], "PERSIST") => (Change::Remove, 3),
-            None => (Change::Keep, 2),
+            Some(form) => (ExpiryChange::Set(FieldTime::parse(&args[3], form, "hgetex")?), 4),
+            None if is(&args[2], "PERSIST") => (ExpiryChange::Remove, 3),
+            None => (ExpiryChange::Keep, 2),
         };
         let fields = counted_fields(&args[fields_at..], INVALID_COUNT)?;
         Ok(GetCall { key: &args[1], change, fields })
@@ -121,9 +120,9 @@ impl<'a> GetCall<'a> {
 
 fn hgetex(keyspace: &mut Keyspace, call: GetCall) -> Outcome {
     let deadline_ms = match call.change {
-        Change::Keep => None,
-        Change::Remove => Some(0),
-        Change::Set(time) => Some(time.deadline_ms(keyspace.clock())?),
+        ExpiryChange::Keep => None,
+        ExpiryChange::Remove => Some(0),
+        ExpiryChange::Set(time) => Some(time.deadline_ms(keyspace.clock())?),
     };
     let event = match deadline_ms {
         Some(0) => "hpersist",
@@ -144,33 +143,33 @@ fn hgetex(keyspace: &mut Keyspace, call: GetCall) -> Outcome {
     Ok(Reply::Array(values))
 }
 
-fn only_answers(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+fn only_reads(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = GetCall::parse(args)?;
     match call.change {
-        Change::Keep => Ok(Some(Reply::Array(values_of(view, call.key, call.fields)?))),
-        Change::Remove | Change::Set(_) => Ok(None),
+        ExpiryChange::Keep => Ok(Some(Reply::Array(values_of(view, call.key, call.fields)?))),
+        ExpiryChange::Remove | ExpiryChange::Set(_) => Ok(None),
     }
 }
 
 struct SetCall<'a> {
     key: &'a Bytes,
-    /// Set nothing unless all fields are there, or none.
-    wanted: Option<bool>,
-    change: Change,
-    /// Fields and values in turn.
+    /// `Some(true)` for FXX (all fields must exist), `Some(false)` for FNX (none may exist).
+    must_exist: Option<bool>,
+    change: ExpiryChange,
+    /// Alternating fields and values.
     pairs: &'a [Bytes],
 }
 
 impl<'a> SetCall<'a> {
     fn parse(args: &'a [Bytes]) -> Result<SetCall<'a>, Reply> {
-        let (mut wanted, mut change) = (None, None);
+        let (mut must_exist, mut change) = (None, None);
         let mut at = 2;
         while let Some(option) = args.get(at) {
             at += 1;
             if is(option, "FIELDS") {
                 let pairs = SetCall::pairs(&args[at..])?;
-                let change = change.unwrap_or(Change::Remove);
-                return Ok(SetCall { key: &args[1], wanted, change, pairs });
+                let change = change.unwrap_or(ExpiryChange::Remove);
+                return Ok(SetCall { key: &args[1], must_exist, change, pairs });
             }
             let form = TimeForm::of_option(option);
             if form.is_some() || is(option, "KEEPTTL") {
@@ -179,15 +178,15 @@ impl<'a> SetCall<'a> {
                         "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified",
                     ));
                 }
-                change = Some(Change::Keep);
+                change = Some(ExpiryChange::Keep);
             }
             if let Some(form) = form {
                 let missing = || Reply::error("ERR missing expire time");
                 let time = args.get(at).ok_or_else(missing)?;
                 at += 1;
-                change = Some(Change::Set(FieldTime::parse(time, form, "hsetex")?));
+                change = Some(ExpiryChange::Set(FieldTime::parse(time, form, "hsetex")?));
             } else if is(option, "FXX") || is(option, "FNX") {
-                if wanted.replace(is(option, "FXX")).is_some() {
+                if must_exist.replace(is(option, "FXX")).is_some() {
                     return Err(Reply::error(
                         "ERR Only one of FXX or FNX arguments can be specified",
                     ));
@@ -200,7 +199,7 @@ impl<'a> SetCall<'a> {
         Err(wrong_arity("hsetex"))
     }
 
-    /// What stands behind FIELDS: a number, and so many pairs.
+    /// Parses the arguments after FIELDS: a count, and that many field-value pairs.
     fn pairs(args: &[Bytes]) -> Result<&[Bytes], Reply> {
         let [number, pairs @ ..] = args else { return Err(wrong_arity("hsetex")) };
         if pairs.len() < 2 {
@@ -219,14 +218,14 @@ impl<'a> SetCall<'a> {
 
 fn hsetex(keyspace: &mut Keyspace, call: SetCall) -> Outcome {
     let deadline_ms = match call.change {
-        Change::Keep | Change::Remove => 0,
-        Change::Set(time) => time.deadline_ms(keyspace.clock())?,
+        ExpiryChange::Keep | ExpiryChange::Remove => 0,
+        ExpiryChange::Set(time) => time.deadline_ms(keyspace.clock())?,
     };
     let is_past = deadline_ms <= keyspace.clock_ms();
     let mut hash = collection(keyspace, call.key, Type::Hash)?;
-    if let Some(wanted) = call.wanted {
+    if let Some(must_exist) = call.must_exist {
         for pair in call.pairs.chunks(2) {
-            if hash.get(&pair[0])?.is_some() != wanted {
+            if hash.get(&pair[0])?.is_some() != must_exist {
                 return Ok(Reply::Integer(0));
             }
         }
@@ -234,15 +233,15 @@ fn hsetex(keyspace: &mut Keyspace, call: SetCall) -> Outcome {
     hash.touch();
     for pair in call.pairs.chunks(2) {
         match call.change {
-            Change::Keep => hash.update(&pair[0], &pair[1])?,
-            Change::Remove | Change::Set(_) => {
+            ExpiryChange::Keep => hash.update(&pair[0], &pair[1])?,
+            ExpiryChange::Remove | ExpiryChange::Set(_) => {
                 hash.set(&pair[0], &pair[1])?;
                 hash.set_deadline(&pair[0], deadline_ms)?;
             }
         }
     }
     hash.note("hset");
-    if let Change::Set(_) = call.change {
+    if let ExpiryChange::Set(_) = call.change {
         hash.note(if is_past { "hdel" } else { "hexpire" });
     }
     hash.finish()?;

@@ -1,4 +1,4 @@
-//! Hashes: fields with values.
+//! Commands on hashes.
 
 pub mod expiry;
 mod field_time;
@@ -13,10 +13,11 @@ use super::parse::{integer, is};
 
 const NO_FIELDS: &str = "ERR Mandatory argument FIELDS is missing or not at the right position";
 const WRONG_COUNT: &str = "ERR The `numfields` parameter must match the number of arguments";
-/// For a number of fields that is none, or not above 0.
+/// The error for a field count that is not a positive integer.
 const INVALID_COUNT: &str = "ERR Number of fields must be a positive integer";
 
-/// The fields that stand behind FIELDS and their number. `invalid`: the error for what is no number above 0.
+/// Parses `FIELDS numfields field ...` and returns the fields. `invalid` is the error for a count
+/// that is not a positive integer.
 fn counted_fields<'a>(args: &'a [Bytes], invalid: &'static str) -> Result<&'a [Bytes], Reply> {
     let Some((_, rest)) = args.split_first().filter(|(word, _)| is(word, "FIELDS")) else {
         return Err(Reply::error(NO_FIELDS));

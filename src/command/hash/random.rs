@@ -1,4 +1,4 @@
-//! Random fields, each with the same probability.
+//! Chooses fields of a hash uniformly at random, skipping expired ones.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use crate::command::collection::random::Wanted;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{Elements, Random, ReadError};
 
-/// Calls `visit` with as many fields of a hash as are wanted.
+/// Calls `visit` with each field of the sample.
 pub fn random_fields(
     hash: &Elements,
     wanted: Wanted,
@@ -20,14 +20,15 @@ pub fn random_fields(
         }
         return Ok(());
     }
-    // Expired fields are still stored, until clock entries have deleted them. While they are the lesser part, and
-    // no more than half of the others are wanted, few places have to be tried for each field.
+    // Expired fields stay stored until clock items delete them. Rejection sampling needs few tries
+    // for each field if at most half of the stored fields have expired and at most half of the live
+    // ones are requested.
     let few = match wanted {
         Wanted::Any(_) => true,
         Wanted::Different(wanted) => wanted <= count / 2,
     };
     if few && places / 2 <= count {
-        return tried_places(hash, wanted, &mut random, visit);
+        return sample_by_rejection(hash, wanted, &mut random, visit);
     }
     let mut all = Vec::new();
     hash.scan(0, false, &mut |found| {
@@ -37,7 +38,7 @@ pub fn random_fields(
     wanted.ranks(count, &mut random).try_for_each(|rank| visit(all[rank as usize].clone()))
 }
 
-fn tried_places(
+fn sample_by_rejection(
     hash: &Elements,
     wanted: Wanted,
     random: &mut Random,

@@ -1,4 +1,4 @@
-//! Elements of a list by their places or by what they are.
+//! Commands that address the elements of a list by index or by value.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -13,7 +13,7 @@ use crate::command::spec::access::{ADD, CHANGE_UNSEEN, DROP, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Collection, EventClass, Keyspace, Type, V2, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "llen",
@@ -60,7 +60,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lset",
         arity: 4,
-        kind: write_kind!(place_and_element, lset),
+        kind: write_kind!(parse_lset, lset),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
         flags: &[Flag::DenyOom],
@@ -74,7 +74,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "linsert",
         arity: 5,
-        kind: write_kind!(insertion, linsert),
+        kind: write_kind!(parse_linsert, linsert),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom],
@@ -157,7 +157,7 @@ fn lindex(view: &View, args: &[Bytes]) -> Outcome {
     Ok(list.at(rank)?.map_or(Reply::Null, |element| Reply::Bulk(element.name)))
 }
 
-fn place_and_element(args: &[Bytes]) -> Result<&[Bytes], Reply> {
+fn parse_lset(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     check_elements([&args[3]])?;
     Ok(args)
 }
@@ -175,8 +175,8 @@ fn lset(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::OK)
 }
 
-/// Whether the element comes behind the other one.
-fn insertion(args: &[Bytes]) -> Result<(&[Bytes], bool), Reply> {
+/// Parses LINSERT. The flag is true for AFTER.
+fn parse_linsert(args: &[Bytes]) -> Result<(&[Bytes], bool), Reply> {
     check_elements([&args[4]])?;
     match () {
         () if is(&args[2], "BEFORE") => Ok((args, false)),
@@ -185,7 +185,7 @@ fn insertion(args: &[Bytes]) -> Result<(&[Bytes], bool), Reply> {
     }
 }
 
-fn linsert(keyspace: &mut Keyspace, (args, behind): (&[Bytes], bool)) -> Outcome {
+fn linsert(keyspace: &mut Keyspace, (args, after): (&[Bytes], bool)) -> Outcome {
     let mut list = collection(keyspace, &args[1], Type::List)?;
     if list.count() == 0 {
         return Ok(Reply::Integer(0));
@@ -199,7 +199,7 @@ fn linsert(keyspace: &mut Keyspace, (args, behind): (&[Bytes], bool)) -> Outcome
     if !found {
         return Ok(Reply::Integer(-1));
     }
-    list.insert(rank + u64::from(behind), &args[4])?;
+    list.insert(rank + u64::from(after), &args[4])?;
     let count = list.count();
     list.finish_as("linsert")?;
     Ok(Reply::Integer(count as i64))
@@ -243,22 +243,22 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
     Ok(list.remove_equal(ranks, element)?)
 }
 
-/// Does the same by the rules of cluster version 1.
+/// Removes occurrences one at a time, under the limits of cluster version 1.
 fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
     let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
-    let (mut found, mut looked_at, mut work) = (Vec::new(), 0, Work::new());
+    let (mut found, mut examined, mut work) = (Vec::new(), 0, Work::new());
     let mut refused = Ok(());
     list.scan(0, count < 0, &mut |element| {
         if element.name == wanted_element {
-            found.push(looked_at);
+            found.push(examined);
             refused = work.change(element.name.len());
         }
-        looked_at += 1;
+        examined += 1;
         Ok(refused.is_ok() && (found.len() as u64) < wanted)
     })?;
     refused?;
     let (all, removed) = (list.count(), found.len() as u64);
-    // The last place first, so that the others stay where they are.
+    // Remove the highest rank first, so that the other ranks stay valid.
     match count < 0 {
         true => found.iter_mut().for_each(|from_end| *from_end = all - 1 - *from_end),
         false => found.reverse(),
@@ -289,7 +289,7 @@ fn ltrim(keyspace: &mut Keyspace, (key, first, last): (&Bytes, i64, i64)) -> Out
         return Ok(Reply::OK);
     };
     let mut work = Work::new();
-    for (end, removed) in [(End::Tail, count - 1 - last), (End::Head, first)] {
+    for (end, removed) in [(End::Right, count - 1 - last), (End::Left, first)] {
         if list.removes_in_bulk(removed) {
             list.cut_list(end.ranks(removed, list.count()))?;
             continue;
@@ -314,17 +314,17 @@ fn trims_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> 
 
 struct Search<'a> {
     element: &'a Bytes,
-    /// The first match that counts, from 1; negative: from the end.
+    /// RANK: the first match to return, counted from 1. A negative rank searches from the tail.
     rank: i64,
-    /// `None`: one, answered by itself; 0: all.
+    /// COUNT: `None` returns one match without an enclosing array, and 0 returns all matches.
     count: Option<u64>,
-    /// Elements to look at; 0: all.
-    looked_at_max: u64,
+    /// MAXLEN: the number of elements to compare, or 0 for all.
+    examined_max: u64,
 }
 
 impl<'a> Search<'a> {
     fn parse(args: &'a [Bytes]) -> Result<Search<'a>, Reply> {
-        let mut search = Search { element: &args[2], rank: 1, count: None, looked_at_max: 0 };
+        let mut search = Search { element: &args[2], rank: 1, count: None, examined_max: 0 };
         for option in args[3..].chunks(2) {
             let [name, value] = option else { return Err(SYNTAX) };
             let not_negative = |error: &'static str| {
@@ -348,7 +348,7 @@ impl<'a> Search<'a> {
             } else if is(name, "COUNT") {
                 search.count = Some(not_negative("ERR COUNT can't be negative")?);
             } else if is(name, "MAXLEN") {
-                search.looked_at_max = not_negative("ERR MAXLEN can't be negative")?;
+                search.examined_max = not_negative("ERR MAXLEN can't be negative")?;
             } else {
                 return Err(SYNTAX);
             }
@@ -366,20 +366,20 @@ fn lpos(view: &View, args: &[Bytes]) -> Outcome {
             count => count.unwrap_or(1) as usize,
         };
         let mut skipped = search.rank.unsigned_abs() - 1;
-        let (mut looked_at, reverse) = (0, search.rank < 0);
+        let (mut examined, reverse) = (0, search.rank < 0);
         list.scan(0, reverse, &mut |element| {
             if element.name == search.element {
                 match skipped {
                     0 => {
                         view.answer(0)?;
-                        let rank = if reverse { list.count() - 1 - looked_at } else { looked_at };
+                        let rank = if reverse { list.count() - 1 - examined } else { examined };
                         found.push(Reply::Integer(rank as i64));
                     }
                     _ => skipped -= 1,
                 }
             }
-            looked_at += 1;
-            Ok(found.len() < wanted && looked_at != search.looked_at_max)
+            examined += 1;
+            Ok(found.len() < wanted && examined != search.examined_max)
         })?;
     }
     Ok(match search.count {

@@ -1,4 +1,4 @@
-//! Lists: elements in the order in which they were put.
+//! Commands on lists.
 
 pub mod elements;
 pub mod multi_key;
@@ -14,42 +14,43 @@ use super::parse::{SYNTAX, is};
 /// One end of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    Head,
-    Tail,
+    Left,
+    Right,
 }
 
 impl End {
-    /// From LEFT or RIGHT.
+    /// Parses LEFT or RIGHT.
     fn parse(argument: &Bytes) -> Result<End, Reply> {
         match () {
-            () if is(argument, "LEFT") => Ok(End::Head),
-            () if is(argument, "RIGHT") => Ok(End::Tail),
+            () if is(argument, "LEFT") => Ok(End::Left),
+            () if is(argument, "RIGHT") => Ok(End::Right),
             () => Err(SYNTAX),
         }
     }
 
-    /// Where the next element is put among so many,
+    /// Returns the rank at which a push inserts into a list of `count` elements.
     fn insertion(self, count: u64) -> u64 {
-        if self == End::Head { 0 } else { count }
+        if self == End::Left { 0 } else { count }
     }
 
-    /// and from where one is taken, if there are any.
+    /// Returns the rank that a pop removes from a list of `count` elements, which must not be
+    /// empty.
     fn removal(self, count: u64) -> u64 {
-        if self == End::Head { 0 } else { count - 1 }
+        if self == End::Left { 0 } else { count - 1 }
     }
 
     /// Returns the ranks of the `count` elements at this end of a list.
     fn ranks(self, count: u64, length: u64) -> Range<u64> {
-        if self == End::Head { 0..count } else { length - count..length }
+        if self == End::Left { 0..count } else { length - count..length }
     }
 
-    /// What subscribers are told of elements that came here,
+    /// Returns the name of the keyspace event for a push at this end.
     fn push_event(self) -> &'static str {
-        if self == End::Head { "lpush" } else { "rpush" }
+        if self == End::Left { "lpush" } else { "rpush" }
     }
 
-    /// and of those that went.
+    /// Returns the name of the keyspace event for a pop at this end.
     fn pop_event(self) -> &'static str {
-        if self == End::Head { "lpop" } else { "rpop" }
+        if self == End::Left { "lpop" } else { "rpop" }
     }
 }

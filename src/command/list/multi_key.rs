@@ -1,7 +1,7 @@
-//! Taking elements from the first list that has any, and moving them to another; also waiting for them.
+//! List commands on several keys: moving an element between lists, popping from the first non-empty
+//! list, and their blocking forms.
 //!
-//! A command that waits is first run like any other. The session keeps it while it answers that there is nothing
-//! (`server/session/parked`), so what is here never waits.
+//! The handlers never block; see `collection/popping.rs`.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -19,7 +19,7 @@ use crate::command::spec::access::{ADD, TAKE};
 use crate::command::spec::{Cost, Deprecated, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lmove",
@@ -59,7 +59,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lmpop",
         arity: -4,
-        kind: write_kind!(Take::parse_lmpop, take_first),
+        kind: write_kind!(MultiPop::parse_lmpop, take_first),
         cost: Cost::ARGUMENTS,
         keys: &[MPOP_KEYS],
         flags: &[],
@@ -76,7 +76,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "blpop",
         arity: -3,
-        kind: write_kind!(Take::parse_blpop, pop_first),
+        kind: write_kind!(MultiPop::parse_blpop, pop_first),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -94,7 +94,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "brpop",
         arity: -3,
-        kind: write_kind!(Take::parse_brpop, pop_first),
+        kind: write_kind!(MultiPop::parse_brpop, pop_first),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -148,7 +148,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "blmpop",
         arity: -5,
-        kind: write_kind!(Take::parse_blmpop, take_first),
+        kind: write_kind!(MultiPop::parse_blmpop, take_first),
         cost: Cost::ARGUMENTS,
         keys: &[BMPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -179,7 +179,7 @@ impl<'a> Move<'a> {
     }
 
     fn parse_rpoplpush(args: &'a [Bytes]) -> Result<Move<'a>, Reply> {
-        Ok(Move { from: &args[1], to: &args[2], from_end: End::Tail, to_end: End::Head })
+        Ok(Move { from: &args[1], to: &args[2], from_end: End::Right, to_end: End::Left })
     }
 
     fn parse_blmove(args: &'a [Bytes]) -> Result<Move<'a>, Reply> {
@@ -209,7 +209,7 @@ fn move_element(keyspace: &mut Keyspace, call: Move) -> Outcome {
         return Ok(Reply::Bulk(element));
     }
     drop(source);
-    // Before anything is changed.
+    // Check the destination's type before anything is changed.
     if keyspace.find_header(to)?.is_some_and(|header| header.kind != Type::List) {
         return Err(WRONG_TYPE.into());
     }
@@ -227,47 +227,47 @@ fn moves_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> 
     Ok(all_absent(view, [&args[1]])?.then_some(Reply::Null))
 }
 
-struct Take<'a> {
+struct MultiPop<'a> {
     keys: &'a [Bytes],
     end: End,
     count: u64,
 }
 
-impl<'a> Take<'a> {
-    fn parse_lmpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
-        Take::parse_counted(&args[1..])
+impl<'a> MultiPop<'a> {
+    fn parse_lmpop(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
+        MultiPop::parse_counted(&args[1..])
     }
 
-    fn parse_counted(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
+    fn parse_counted(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
         let (keys, rest) = counted_keys(args)?;
         let (end, options) = rest.split_first().ok_or(SYNTAX)?;
-        Ok(Take { keys, end: End::parse(end)?, count: count_option(options)? })
+        Ok(MultiPop { keys, end: End::parse(end)?, count: count_option(options)? })
     }
 
-    fn parse_blmpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
+    fn parse_blmpop(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
         check_timeout(&args[1])?;
-        Take::parse_counted(&args[2..])
+        MultiPop::parse_counted(&args[2..])
     }
 
-    fn parse_blpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
-        Take::parse_waiting(args, End::Head)
+    fn parse_blpop(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
+        MultiPop::parse_waiting(args, End::Left)
     }
 
-    fn parse_brpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
-        Take::parse_waiting(args, End::Tail)
+    fn parse_brpop(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
+        MultiPop::parse_waiting(args, End::Right)
     }
 
-    fn parse_waiting(args: &'a [Bytes], end: End) -> Result<Take<'a>, Reply> {
+    fn parse_waiting(args: &'a [Bytes], end: End) -> Result<MultiPop<'a>, Reply> {
         let (timeout, keys) = args[1..].split_last().expect("its arity was checked");
         check_timeout(timeout)?;
-        Ok(Take { keys, end, count: 1 })
+        Ok(MultiPop { keys, end, count: 1 })
     }
 }
 
-/// The first list that has elements, and some of them.
+/// Pops from the first non-empty list, and returns its key and the elements.
 fn take_elements(
     keyspace: &mut Keyspace,
-    call: &Take,
+    call: &MultiPop,
 ) -> Result<Option<(Reply, Vec<Reply>)>, Failure> {
     for key in call.keys {
         let mut list = collection(keyspace, key, Type::List)?;
@@ -280,16 +280,16 @@ fn take_elements(
     Ok(None)
 }
 
-fn take_first(keyspace: &mut Keyspace, call: Take) -> Outcome {
+fn take_first(keyspace: &mut Keyspace, call: MultiPop) -> Outcome {
     let taken = take_elements(keyspace, &call)?;
-    let answer = |(key, taken)| Reply::Array(vec![key, Reply::Array(taken)]);
-    Ok(taken.map_or(Reply::NullArray, answer))
+    let reply = |(key, taken)| Reply::Array(vec![key, Reply::Array(taken)]);
+    Ok(taken.map_or(Reply::NullArray, reply))
 }
 
-fn pop_first(keyspace: &mut Keyspace, call: Take) -> Outcome {
+fn pop_first(keyspace: &mut Keyspace, call: MultiPop) -> Outcome {
     let taken = take_elements(keyspace, &call)?;
-    let answer = |(key, taken): (Reply, Vec<Reply>)| {
+    let reply = |(key, taken): (Reply, Vec<Reply>)| {
         Reply::Array(std::iter::once(key).chain(taken).collect())
     };
-    Ok(taken.map_or(Reply::NullArray, answer))
+    Ok(taken.map_or(Reply::NullArray, reply))
 }

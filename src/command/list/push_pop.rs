@@ -1,4 +1,4 @@
-//! Adding to the ends of a list, and taking from them.
+//! Commands that push to and pop from the ends of one list.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -11,12 +11,12 @@ use crate::command::spec::access::{ADD, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Collection, Keyspace, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lpush",
         arity: -3,
-        kind: write_kind!(to_head, push),
+        kind: write_kind!(parse_lpush, push),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -30,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpush",
         arity: -3,
-        kind: write_kind!(to_tail, push),
+        kind: write_kind!(parse_rpush, push),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -44,7 +44,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lpushx",
         arity: -3,
-        kind: write_kind!(to_head_if_there, push),
+        kind: write_kind!(parse_lpushx, push),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -58,7 +58,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpushx",
         arity: -3,
-        kind: write_kind!(to_tail_if_there, push),
+        kind: write_kind!(parse_rpushx, push),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -72,7 +72,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lpop",
         arity: -2,
-        kind: write_kind!(from_head, pop),
+        kind: write_kind!(parse_lpop, pop),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -86,7 +86,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpop",
         arity: -2,
-        kind: write_kind!(from_tail, pop),
+        kind: write_kind!(parse_rpop, pop),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -103,36 +103,36 @@ struct Push<'a> {
     key: &'a Bytes,
     elements: &'a [Bytes],
     end: End,
-    /// Only to a list that is there.
-    if_there: bool,
+    /// Push only if the list exists (LPUSHX and RPUSHX).
+    only_if_exists: bool,
 }
 
 impl<'a> Push<'a> {
-    fn parse(args: &'a [Bytes], end: End, if_there: bool) -> Result<Push<'a>, Reply> {
+    fn parse(args: &'a [Bytes], end: End, only_if_exists: bool) -> Result<Push<'a>, Reply> {
         check_elements(&args[2..])?;
-        Ok(Push { key: &args[1], elements: &args[2..], end, if_there })
+        Ok(Push { key: &args[1], elements: &args[2..], end, only_if_exists })
     }
 }
 
-fn to_head(args: &[Bytes]) -> Result<Push<'_>, Reply> {
-    Push::parse(args, End::Head, false)
+fn parse_lpush(args: &[Bytes]) -> Result<Push<'_>, Reply> {
+    Push::parse(args, End::Left, false)
 }
 
-fn to_tail(args: &[Bytes]) -> Result<Push<'_>, Reply> {
-    Push::parse(args, End::Tail, false)
+fn parse_rpush(args: &[Bytes]) -> Result<Push<'_>, Reply> {
+    Push::parse(args, End::Right, false)
 }
 
-fn to_head_if_there(args: &[Bytes]) -> Result<Push<'_>, Reply> {
-    Push::parse(args, End::Head, true)
+fn parse_lpushx(args: &[Bytes]) -> Result<Push<'_>, Reply> {
+    Push::parse(args, End::Left, true)
 }
 
-fn to_tail_if_there(args: &[Bytes]) -> Result<Push<'_>, Reply> {
-    Push::parse(args, End::Tail, true)
+fn parse_rpushx(args: &[Bytes]) -> Result<Push<'_>, Reply> {
+    Push::parse(args, End::Right, true)
 }
 
 fn push(keyspace: &mut Keyspace, call: Push) -> Outcome {
     let mut list = collection(keyspace, call.key, Type::List)?;
-    if call.if_there && list.count() == 0 {
+    if call.only_if_exists && list.count() == 0 {
         return Ok(Reply::Integer(0));
     }
     for element in call.elements {
@@ -146,7 +146,7 @@ fn push(keyspace: &mut Keyspace, call: Push) -> Outcome {
 struct Pop<'a> {
     key: &'a Bytes,
     end: End,
-    /// `None`: one, answered by itself.
+    /// `None` pops one element and returns it without an enclosing array.
     count: Option<u64>,
 }
 
@@ -159,18 +159,18 @@ impl<'a> Pop<'a> {
                 let out_of_range = "ERR value is out of range, must be positive";
                 Some(count.ok_or_else(|| Reply::error(out_of_range))?)
             }
-            _ => return Err(wrong_arity(if end == End::Head { "lpop" } else { "rpop" })),
+            _ => return Err(wrong_arity(if end == End::Left { "lpop" } else { "rpop" })),
         };
         Ok(Pop { key: &args[1], end, count })
     }
 }
 
-fn from_head(args: &[Bytes]) -> Result<Pop<'_>, Reply> {
-    Pop::parse(args, End::Head)
+fn parse_lpop(args: &[Bytes]) -> Result<Pop<'_>, Reply> {
+    Pop::parse(args, End::Left)
 }
 
-fn from_tail(args: &[Bytes]) -> Result<Pop<'_>, Reply> {
-    Pop::parse(args, End::Tail)
+fn parse_rpop(args: &[Bytes]) -> Result<Pop<'_>, Reply> {
+    Pop::parse(args, End::Right)
 }
 
 fn nothing(counted: bool) -> Reply {
@@ -190,13 +190,13 @@ fn pop(keyspace: &mut Keyspace, call: Pop) -> Outcome {
     })
 }
 
-/// Takes so many elements, or all.
+/// Pops up to `count` elements from one end.
 pub(super) fn take(list: &mut Collection, end: End, count: u64) -> Result<Vec<Reply>, Failure> {
     let (mut taken, mut popped) = (Vec::new(), Popped::default());
     let count = count.min(list.count());
     if list.removes_in_bulk(count) {
         let mut refused = Ok(());
-        list.scan(0, end == End::Tail, &mut |element| {
+        list.scan(0, end == End::Right, &mut |element| {
             refused = popped.add(list, element.name.len());
             taken.push(Reply::Bulk(element.name));
             Ok(refused.is_ok() && (taken.len() as u64) < count)
@@ -214,7 +214,7 @@ pub(super) fn take(list: &mut Collection, end: End, count: u64) -> Result<Vec<Re
 }
 
 fn pops_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    // Another type is an error either way.
+    // A key of another type gives WRONGTYPE without going through the log.
     elements(view, &args[1], Type::List)?;
     Ok(all_absent(view, [&args[1]])?.then(|| nothing(args.len() > 2)))
 }

@@ -1,4 +1,4 @@
-//! What several sets have, together or one without the others.
+//! Set union, intersection and difference.
 
 use std::collections::HashSet;
 
@@ -14,7 +14,7 @@ use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Elements, Keyspace, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sinter",
@@ -116,10 +116,10 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// Gets a member; whether to go on.
-type Take<'f> = dyn FnMut(Bytes) -> bool + 'f;
+/// Receives one member of the result, and returns whether to continue.
+type Visitor<'f> = dyn FnMut(Bytes) -> bool + 'f;
 
-type Combine = fn(&View, &[Bytes], &mut Take) -> Result<(), Failure>;
+type Combine = fn(&View, &[Bytes], &mut Visitor) -> Result<(), Failure>;
 
 fn sets<'v, 'a>(
     view: &'v View<'a>,
@@ -128,9 +128,9 @@ fn sets<'v, 'a>(
     keys.iter().map(|key| elements(view, key, Type::Set)).collect()
 }
 
-fn intersection(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failure> {
+fn intersection(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {
     let sets: Option<Vec<_>> = sets(view, keys)?.into_iter().collect();
-    // One that is not there has no members.
+    // A missing key is an empty set, so the intersection is empty.
     let Some(mut sets) = sets else { return Ok(()) };
     sets.sort_by_key(Elements::count);
     let (first, others) = sets.split_first().expect("there is a key");
@@ -141,12 +141,12 @@ fn intersection(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Fail
             }
         }
         view.answer(found.name.len())?;
-        Ok(take(found.name))
+        Ok(visit(found.name))
     })?;
     Ok(())
 }
 
-fn union(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failure> {
+fn union(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {
     let mut seen = HashSet::new();
     for set in sets(view, keys)?.into_iter().flatten() {
         set.scan(0, false, &mut |found| {
@@ -155,13 +155,13 @@ fn union(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failure> {
             }
             view.answer(found.name.len())?;
             seen.insert(found.name.clone());
-            Ok(take(found.name))
+            Ok(visit(found.name))
         })?;
     }
     Ok(())
 }
 
-fn difference(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failure> {
+fn difference(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {
     let mut sets = sets(view, keys)?.into_iter();
     let first = sets.next().expect("there is a key");
     let Some(first) = first else { return Ok(()) };
@@ -171,7 +171,7 @@ fn difference(view: &View, keys: &[Bytes], take: &mut Take) -> Result<(), Failur
             return Ok(true);
         }
         view.answer(found.name.len())?;
-        Ok(take(found.name))
+        Ok(visit(found.name))
     })?;
     Ok(())
 }
@@ -228,7 +228,7 @@ fn sdiffstore(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     store(keyspace, args, difference, "sdiffstore")
 }
 
-/// Keys behind their number, and how many members are counted at most; 0: all.
+/// Parses SINTERCARD into its keys and its limit. A limit of 0 means none.
 fn keys_and_limit(args: &[Bytes]) -> Result<(&[Bytes], u64), Reply> {
     let count = integer(&args[1]).and_then(|count| usize::try_from(count).ok());
     let count = count.filter(|count| *count > 0);
@@ -239,7 +239,7 @@ fn keys_and_limit(args: &[Bytes]) -> Result<(&[Bytes], u64), Reply> {
     Ok((keys, limit_of(options)?))
 }
 
-/// The value of LIMIT, or 0.
+/// Parses the LIMIT option. The default is 0, which means no limit.
 pub(in crate::command) fn limit_of(options: &[Bytes]) -> Result<u64, Reply> {
     let mut limit = 0;
     for option in options.chunks(2) {

@@ -1,4 +1,4 @@
-//! Members of one set.
+//! Commands that add, remove, test and list the members of a set.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -13,7 +13,7 @@ use crate::command::spec::access::{ADD, DROP, LOOK, READ, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Random, ReadError, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sadd",
@@ -200,7 +200,7 @@ fn smembers(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Set(members))
 }
 
-/// 1 for each of the members that the set has, 0 for the others.
+/// Returns 1 for each given member that is in the set, and 0 for the others.
 fn has(view: &View, args: &[Bytes]) -> Result<Vec<Reply>, Failure> {
     let set = elements(view, &args[1], Type::Set)?;
     let has = |member: &Bytes| -> Result<Reply, ReadError> {
@@ -223,7 +223,7 @@ fn scard(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(set.map_or(0, |set| set.count() as i64)))
 }
 
-/// `None`: one, answered by itself.
+/// Parses SPOP. Without a count, it returns one member without an enclosing array.
 fn key_and_count(args: &[Bytes]) -> Result<(&Bytes, Option<u64>), Reply> {
     match &args[2..] {
         [] => Ok((&args[1], None)),
@@ -243,7 +243,7 @@ fn spop(keyspace: &mut Keyspace, (key, count): (&Bytes, Option<u64>)) -> Outcome
     if set.count() > 0 {
         let ranks = Wanted::Different(count.unwrap_or(1)).ranks(set.count(), &mut random);
         let ranks: Vec<u64> = ranks.collect();
-        // From the last one, so that the others stay where they are.
+        // Remove the highest rank first, so that the other ranks stay valid.
         for rank in ranks.into_iter().rev() {
             let member = set.remove_at(rank)?.name;
             popped.add(&set, member.len())?;
@@ -294,9 +294,9 @@ fn smove(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     if to_kind.is_some_and(|kind| kind != Type::Set) {
         return Err(WRONG_TYPE.into());
     }
-    let is_there = source.get(member)?.is_some();
+    let is_member = source.get(member)?.is_some();
     drop(source);
-    if is_there && from != to {
+    if is_member && from != to {
         let mut source = collection(keyspace, from, Type::Set)?;
         source.remove(member)?;
         source.finish_as("srem")?;
@@ -304,7 +304,7 @@ fn smove(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
         destination.set(member, &[])?;
         destination.finish_as("sadd")?;
     }
-    Ok(Reply::Integer(i64::from(is_there)))
+    Ok(Reply::Integer(i64::from(is_member)))
 }
 
 fn sscan(view: &View, args: &[Bytes]) -> Outcome {

@@ -1,4 +1,4 @@
-//! Sets: members without an order.
+//! Commands on sets.
 
 pub mod algebra;
 pub mod members;

@@ -1,11 +1,12 @@
-//! Taking over what another consumer has not acknowledged.
+//! XCLAIM and XAUTOCLAIM, which transfer pending entries to another consumer.
 
 use bytes::Bytes;
 use resp::Reply;
 
 use super::delivery::Delivery;
 use super::{
-    bytes_of, counted_up, entry_reply, first_id, id_argument, id_reply, now_ms, stream_and_group,
+    add_to_counter, bytes_of, entry_reply, first_id, id_argument, id_reply, now_ms,
+    stream_and_group,
 };
 use crate::command::collection::check_elements;
 use crate::command::outcome::{Failure, Outcome};
@@ -14,7 +15,7 @@ use crate::command::spec::access::CHANGE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
 use crate::keyspace::{Collection, Consumer, Keyspace, Pending, ReadStream, StreamGroup, StreamId};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xclaim",
@@ -46,8 +47,8 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// Entries that XAUTOCLAIM looks at for each that it is to find.
-const LOOKS_PER_ENTRY: u64 = 10;
+/// XAUTOCLAIM examines at most this many pending entries for each one that COUNT asks for.
+const ATTEMPTS_PER_ENTRY: u64 = 10;
 
 fn milliseconds(argument: &Bytes, what: &str) -> Result<u64, Reply> {
     let number = integer(argument).ok_or_else(|| Reply::error(format!("ERR Invalid {what}")))?;
@@ -59,9 +60,9 @@ struct Claim<'a> {
     key: Option<&'a Bytes>,
     idle_ms_min: u64,
     ids: Vec<StreamId>,
-    /// How long ago the entries count as delivered.
+    /// IDLE: the new delivery time, as milliseconds before now.
     idle_ms: Option<u64>,
-    /// Or when.
+    /// TIME: the new delivery time, as Unix time in milliseconds.
     time_ms: Option<u64>,
     deliveries: Option<u64>,
     force: bool,
@@ -107,8 +108,9 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// The consumer is there, and was seen now; it also got something, if it is `active`.
-fn see(
+/// Creates the consumer if needed, and sets its seen time. If `active` is true, this also sets its
+/// active time.
+fn mark_seen(
     stream: &mut Collection,
     group: StreamGroup,
     name: &Bytes,
@@ -119,8 +121,13 @@ fn see(
     Ok(stream.put_consumer(group, name, Consumer { seen_ms: now_ms, active_ms })?)
 }
 
-/// An entry as the caller wants it.
-fn answer(id: StreamId, fields: Vec<Bytes>, just_id: bool, delivery: &mut Delivery) -> Outcome {
+/// Returns the reply for one claimed entry: its id with JUSTID, and otherwise the whole entry.
+fn claimed_reply(
+    id: StreamId,
+    fields: Vec<Bytes>,
+    just_id: bool,
+    delivery: &mut Delivery,
+) -> Outcome {
     if just_id {
         return Ok(id_reply(id));
     }
@@ -153,7 +160,7 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
         delivery.add(consumer.len())?;
         let before = stream.pending(group, id)?;
         let Some(fields) = stream.entry(id)? else {
-            // It was deleted: nobody can acknowledge it.
+            // The entry was deleted from the stream, so it is removed from the pending list too.
             if let Some(before) = before {
                 stream.delete_pending(group, &before)?;
             }
@@ -165,13 +172,16 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
             continue;
         }
         let deliveries = before.as_ref().map_or(1, |before| before.deliveries);
-        let deliveries =
-            call.deliveries.unwrap_or(counted_up(&stream, deliveries, u64::from(!call.just_id)));
+        let deliveries = call.deliveries.unwrap_or(add_to_counter(
+            &stream,
+            deliveries,
+            u64::from(!call.just_id),
+        ));
         let pending = Pending { id, consumer: consumer.clone(), delivered_ms, deliveries };
         stream.put_pending(group, &pending, before.as_ref())?;
-        replies.push(answer(id, fields, call.just_id, &mut delivery)?);
+        replies.push(claimed_reply(id, fields, call.just_id, &mut delivery)?);
     }
-    see(&mut stream, group, consumer, (now_ms, !replies.is_empty()))?;
+    mark_seen(&mut stream, group, consumer, (now_ms, !replies.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(replies))
 }
@@ -213,7 +223,7 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
     let mut delivery = Delivery::new(keyspace);
     let (mut stream, group) = stream_and_group(keyspace, call.key, group_name)?;
     let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
-    let (mut left, mut looks) = (call.count, call.count.saturating_mul(LOOKS_PER_ENTRY));
+    let (mut left, mut attempts) = (call.count, call.count.saturating_mul(ATTEMPTS_PER_ENTRY));
     let mut next = Some(call.first);
     let cursor = loop {
         let mut found = None;
@@ -225,10 +235,10 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
         }
         let Some(before) = found else { break StreamId::MIN };
         let id = before.id;
-        if left == 0 || looks == 0 || delivery.is_full() {
+        if left == 0 || attempts == 0 || delivery.is_full() {
             break id;
         }
-        looks -= 1;
+        attempts -= 1;
         next = id.next();
         delivery.add(consumer.len())?;
         let Some(fields) = stream.entry(id)? else {
@@ -240,14 +250,14 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
         if now_ms.saturating_sub(before.delivered_ms) < call.idle_ms_min {
             continue;
         }
-        let deliveries = counted_up(&stream, before.deliveries, u64::from(!call.just_id));
+        let deliveries = add_to_counter(&stream, before.deliveries, u64::from(!call.just_id));
         let consumer = consumer.clone();
         let pending = Pending { id, consumer, delivered_ms: now_ms, deliveries };
         stream.put_pending(group, &pending, Some(&before))?;
-        claimed.push(answer(id, fields, call.just_id, &mut delivery)?);
+        claimed.push(claimed_reply(id, fields, call.just_id, &mut delivery)?);
         left -= 1;
     };
-    see(&mut stream, group, consumer, (now_ms, !claimed.is_empty()))?;
+    mark_seen(&mut stream, group, consumer, (now_ms, !claimed.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(vec![id_reply(cursor), Reply::Array(claimed), Reply::Array(deleted)]))
 }

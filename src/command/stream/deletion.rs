@@ -1,4 +1,4 @@
-//! Deleting entries by their ids.
+//! XDEL, XDELEX and XACKDEL, which delete entries by id.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -13,7 +13,7 @@ use crate::command::spec::access::{DROP, EDIT};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Collection, Keyspace, ReadStream, Readers, StreamId, StreamState, V2};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xdel",
@@ -77,25 +77,25 @@ fn delete(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(deleted))
 }
 
-/// What XDELEX and XACKDEL have in common.
+/// The arguments that XDELEX and XACKDEL share.
 struct Delete<'a> {
     key: &'a Bytes,
     references: References,
     ids: &'a [Bytes],
 }
 
-/// There is no such entry, or the group does not wait for it.
-const NOT_THERE: Reply = Reply::Integer(-1);
+/// The entry does not exist or, for XACKDEL, is not pending in the group.
+const NOT_FOUND: Reply = Reply::Integer(-1);
 const DELETED: Reply = Reply::Integer(1);
-/// Somebody needs it.
-const STAYS: Reply = Reply::Integer(2);
+/// The entry was kept, because a consumer group still needs it.
+const KEPT: Reply = Reply::Integer(2);
 
 impl<'a> Delete<'a> {
     fn parse(args: &'a [Bytes]) -> Result<Delete<'a>, Reply> {
         Delete::parse_options(args, 2)
     }
 
-    /// The group, and the rest.
+    /// Parses XACKDEL into the group name and the other arguments.
     fn parse_for_group(args: &'a [Bytes]) -> Result<(&'a Bytes, Delete<'a>), Reply> {
         Ok((&args[2], Delete::parse_options(args, 3)?))
     }
@@ -115,10 +115,10 @@ impl<'a> Delete<'a> {
             let count = count
                 .ok_or_else(|| Reply::error("ERR Number of IDs must be a positive integer"))?;
             let found = usize::try_from(count).ok().and_then(|count| more.split_at_checked(count));
-            let (found, behind) = found.ok_or_else(|| {
+            let (found, remaining) = found.ok_or_else(|| {
                 Reply::error("ERR The `numids` parameter must match the number of arguments")
             })?;
-            (ids, rest) = (Some(found), behind);
+            (ids, rest) = (Some(found), remaining);
         }
         let ids = ids.ok_or(SYNTAX)?;
         let references = references.unwrap_or_default();
@@ -130,16 +130,16 @@ impl<'a> Delete<'a> {
     }
 
     fn nothing(&self) -> Outcome {
-        Ok(Reply::Array(vec![NOT_THERE; self.ids.len()]))
+        Ok(Reply::Array(vec![NOT_FOUND; self.ids.len()]))
     }
 }
 
 fn delete_with(keyspace: &mut Keyspace, call: Delete) -> Outcome {
     let Some(stream) = stream(keyspace, call.key)? else { return call.nothing() };
-    let mut deleting = Deleting::new(stream, call.references)?;
-    let replies = call.ids()?.into_iter().map(|id| deleting.delete(id));
+    let mut deletion = Deletion::new(stream, call.references)?;
+    let replies = call.ids()?.into_iter().map(|id| deletion.delete(id));
     let replies = replies.collect::<Result<_, Failure>>()?;
-    deleting.finish()?;
+    deletion.finish()?;
     Ok(Reply::Array(replies))
 }
 
@@ -147,25 +147,25 @@ fn acknowledge_and_delete(keyspace: &mut Keyspace, (group, call): (&Bytes, Delet
     let Some(stream) = stream(keyspace, call.key)? else { return call.nothing() };
     let Some(group) = stream.group(group)? else { return call.nothing() };
     let (ids, mut replies) = (call.ids()?, Vec::new());
-    let mut deleting = Deleting::new(stream, call.references)?;
+    let mut deletion = Deletion::new(stream, call.references)?;
     for id in ids {
-        let Some(pending) = deleting.stream.pending(group, id)? else {
-            replies.push(NOT_THERE);
+        let Some(pending) = deletion.stream.pending(group, id)? else {
+            replies.push(NOT_FOUND);
             continue;
         };
-        deleting.stream.delete_pending(group, &pending)?;
-        // It may have been deleted before: that it was acknowledged counts.
-        let stays = deleting.delete(id)? == STAYS;
-        replies.push(if stays { STAYS } else { DELETED });
+        deletion.stream.delete_pending(group, &pending)?;
+        // The acknowledgement succeeds even if the entry was already deleted from the stream.
+        let is_kept = deletion.delete(id)? == KEPT;
+        replies.push(if is_kept { KEPT } else { DELETED });
     }
-    deleting.finish()?;
+    deletion.finish()?;
     Ok(Reply::Array(replies))
 }
 
 const TOO_MANY_CHECKS: &str = "the number of ids times the number of consumer groups with pending entries may be at most 1048576";
 
-/// One command that deletes entries of a stream.
-struct Deleting<'k, 'a> {
+/// The state of one XDELEX or XACKDEL while it runs.
+struct Deletion<'k, 'a> {
     stream: Collection<'k, 'a>,
     state: StreamState,
     references: References,
@@ -174,14 +174,14 @@ struct Deleting<'k, 'a> {
     deleted: bool,
 }
 
-impl<'k, 'a> Deleting<'k, 'a> {
+impl<'k, 'a> Deletion<'k, 'a> {
     fn new(stream: Collection<'k, 'a>, references: References) -> Result<Self, Failure> {
         let (state, work) = (stream.state()?, Work::new());
         let readers = match references {
             References::Keep => Readers::default(),
-            References::Delete | References::Heed => stream.readers()?,
+            References::Delete | References::OnlyAcknowledged => stream.readers()?,
         };
-        Ok(Deleting { stream, state, references, readers, work, deleted: false })
+        Ok(Deletion { stream, state, references, readers, work, deleted: false })
     }
 
     fn delete(&mut self, id: StreamId) -> Result<Reply, Failure> {
@@ -194,11 +194,13 @@ impl<'k, 'a> Deleting<'k, 'a> {
         match self.references {
             References::Keep => {}
             References::Delete => self.stream.release(&self.readers, id)?,
-            References::Heed if self.stream.is_needed(&self.readers, id)? => return Ok(STAYS),
-            References::Heed => {}
+            References::OnlyAcknowledged if self.stream.is_needed(&self.readers, id)? => {
+                return Ok(KEPT);
+            }
+            References::OnlyAcknowledged => {}
         }
         if !self.stream.delete_entry(id)? {
-            return Ok(NOT_THERE);
+            return Ok(NOT_FOUND);
         }
         self.deleted = true;
         self.state.deleted = self.state.deleted.max(id);

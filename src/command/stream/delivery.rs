@@ -5,19 +5,20 @@ use resp::Reply;
 use crate::command::collection::Work;
 use crate::keyspace::{Keyspace, V2};
 
-/// A command stops delivering with the entry that takes it to this size. All nodes must have the same number.
+/// A command stops delivering after the entry that brings its total to this size. All nodes must
+/// use the same value.
 const DELIVERY_BYTES: usize = 64 << 20;
 /// Up to this size each further stream of an XREADGROUP still delivers one entry, so that a backlog in the first
 /// stream does not starve the others.
 const FIRST_ENTRIES_BYTES: usize = 2 * DELIVERY_BYTES;
-/// What each part of a reply counts in addition to its bytes.
+/// The estimated overhead of each part of a reply, in bytes.
 const PART_BYTES: usize = 64;
 
 /// The size of a command's delivery so far.
 pub(super) enum Delivery {
-    /// Cluster version 1 refuses a command that exceeds the bound.
+    /// Cluster version 1 rejects a command that exceeds the bound.
     Refusing(Work),
-    /// Later versions end the command early. The entries that are left can be read with the next one.
+    /// Later versions end the command early. The next command can read the remaining entries.
     Stopping { bytes: usize },
 }
 
@@ -38,12 +39,12 @@ impl Delivery {
         Ok(())
     }
 
-    /// Whether the command delivers no further entry of the current stream.
+    /// Returns whether the command must stop delivering entries of the current stream.
     pub fn is_full(&self) -> bool {
         matches!(self, Delivery::Stopping { bytes: DELIVERY_BYTES.. })
     }
 
-    /// Whether the command leaves out all further streams.
+    /// Returns whether the command must skip all remaining streams.
     pub fn is_exhausted(&self) -> bool {
         matches!(self, Delivery::Stopping { bytes: FIRST_ENTRIES_BYTES.. })
     }

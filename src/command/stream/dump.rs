@@ -1,4 +1,4 @@
-//! Streams as DUMP writes them and RESTORE takes them.
+//! Converts streams to and from their RDB representation, for DUMP and RESTORE.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -12,11 +12,11 @@ use crate::keyspace::{
 };
 use crate::rdb;
 
-/// The most that a restored stream may take, see [`expanded_bytes`]. All nodes must have the same number.
+/// The size limit of a restored stream; see [`expanded_bytes`]. All nodes must use the same value.
 const EXPANDED_BYTES_MAX: usize = 128 << 20;
 const EXPANDED_LIMIT: &str = "128 MiB of stream entries, groups and pending entries";
 
-/// All that there is to know of a stream.
+/// Loads a whole stream, with its groups, consumers and pending entries.
 pub(in crate::command) fn value_of(view: &View, stream: &Elements) -> Result<rdb::Stream, Failure> {
     let (state, mut entries) = (stream.state()?, Vec::new());
     stream.range(StreamId::MIN..=StreamId::MAX, false, &mut |(id, fields)| {
@@ -45,7 +45,8 @@ pub(in crate::command) fn value_of(view: &View, stream: &Elements) -> Result<rdb
     })
 }
 
-/// Returns a counter as a dump can hold it. Cluster version 1 let counters grow past that.
+/// Clamps a counter to the range that a dump can hold. Cluster version 1 let counters grow past
+/// that range.
 fn counter(view: &View, count: u64) -> u64 {
     if view.is_at_least(V2) { count.min(COUNTER_MAX) } else { count }
 }
@@ -85,18 +86,18 @@ fn consumer_of(
     Ok(rdb::Consumer { name, seen_ms, active_ms, pending: all })
 }
 
-/// Sets a key to a stream.
+/// Stores a stream at a key, replacing any existing value.
 pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
     // Cluster version 1 has a lower limit, which it checks record by record.
     let mut work = (!keyspace.is_at_least(V2)).then(Work::new);
     if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
         return Err(too_large_to_restore(EXPANDED_LIMIT).into());
     }
-    let mut charge = |bytes| work.as_mut().map_or(Ok(()), |work| work.change(bytes));
+    let mut count_work = |bytes| work.as_mut().map_or(Ok(()), |work| work.change(bytes));
     let mut stream = keyspace.replacement(key, Type::Stream)?;
     for (_, fields) in &value.entries {
         check_elements(fields)?;
-        charge(bytes_of(fields))?;
+        count_work(bytes_of(fields))?;
     }
     stream.load_entries(&value.entries)?;
     stream.put_state(StreamState {
@@ -106,7 +107,7 @@ pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(
         next_group: value.groups.len() as u32,
     })?;
     for (number, group) in (0..).zip(&value.groups) {
-        put_group(&mut stream, number, group, &mut charge)?;
+        put_group(&mut stream, number, group, &mut count_work)?;
     }
     stream.tell_groups();
     Ok(stream.finish()?)
@@ -116,15 +117,15 @@ fn put_group(
     stream: &mut Collection,
     number: u32,
     value: &rdb::Group,
-    charge: &mut impl FnMut(usize) -> Result<(), Reply>,
+    count_work: &mut impl FnMut(usize) -> Result<(), Reply>,
 ) -> Result<(), Failure> {
     let group = StreamGroup { number, last: StreamId::of_number(value.last), read: value.read };
     check_elements([&value.name])?;
-    charge(value.name.len())?;
+    count_work(value.name.len())?;
     stream.put_group(&value.name, group)?;
     for rdb::Consumer { name, seen_ms, active_ms, pending } in &value.consumers {
         check_elements([name])?;
-        charge(name.len())?;
+        count_work(name.len())?;
         let consumer = Consumer { seen_ms: *seen_ms, active_ms: *active_ms };
         stream.put_consumer(group, name, consumer)?;
         let all = pending.iter().map(|&rdb::Pending { id, delivered_ms, deliveries }| {
@@ -136,7 +137,7 @@ fn put_group(
             continue;
         }
         for pending in all {
-            charge(name.len())?;
+            count_work(name.len())?;
             stream.put_pending(group, &pending, None)?;
         }
     }

@@ -1,11 +1,11 @@
-//! Adding, reading and deleting entries.
+//! XADD, XLEN, XRANGE, XREVRANGE and XSETID.
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::trimming::{Options, PASSED_OVER_MAX};
+use super::trimming::{Options, SKIPPED_MAX};
 use super::{
-    INVALID_ID, bytes_of, counted_up, entry_reply, first_id, id_argument, id_reply, last_id,
+    INVALID_ID, add_to_counter, bytes_of, entry_reply, first_id, id_argument, id_reply, last_id,
     now_ms, stream,
 };
 use crate::command::collection::{check_elements, collection, elements};
@@ -15,7 +15,7 @@ use crate::command::spec::access::{ADD, CHANGE_UNSEEN, LOOK, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, StreamState, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xadd",
@@ -130,7 +130,8 @@ impl<'a> Add<'a> {
         Ok(Add { key: &args[1], options, id, fields })
     }
 
-    /// The new entry's id, above all that there were.
+    /// Returns the id of the new entry, which must be above `last`, the highest id that the stream
+    /// has had.
     fn id(&self, last: StreamId, now_ms: u64) -> Result<StreamId, Reply> {
         let Some(next) = last.next() else {
             return Err(Reply::error(
@@ -160,11 +161,11 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
     let mut stream = collection(keyspace, call.key, Type::Stream)?;
     let mut state = stream.state()?;
     let id = call.id(state.last, now_ms)?;
-    state = StreamState { last: id, added: counted_up(&stream, state.added, 1), ..state };
+    state = StreamState { last: id, added: add_to_counter(&stream, state.added, 1), ..state };
     stream.append(id, call.fields)?;
     stream.note("xadd");
     if let Some(trimming) = call.options.trimming
-        && trimming.apply(&mut stream, state.added, PASSED_OVER_MAX)? > 0
+        && trimming.apply(&mut stream, state.added, SKIPPED_MAX)? > 0
     {
         stream.note("xtrim");
     }
@@ -179,14 +180,14 @@ fn length(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn range(view: &View, args: &[Bytes]) -> Outcome {
-    answer_range(view, args, (&args[2], &args[3]), false)
+    range_reply(view, args, (&args[2], &args[3]), false)
 }
 
 fn reverse_range(view: &View, args: &[Bytes]) -> Outcome {
-    answer_range(view, args, (&args[3], &args[2]), true)
+    range_reply(view, args, (&args[3], &args[2]), true)
 }
 
-fn answer_range(
+fn range_reply(
     view: &View,
     args: &[Bytes],
     (first, last): (&Bytes, &Bytes),

@@ -1,4 +1,4 @@
-//! Groups of consumers, and what was delivered to them.
+//! XGROUP, XACK and XPENDING, which manage consumer groups and their pending entries.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -18,7 +18,7 @@ use crate::keyspace::{
     StreamState, Type, V2, View,
 };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xgroup",
@@ -176,7 +176,7 @@ fn help(view: &View, _: &[Bytes]) -> Outcome {
 struct SetGroup<'a> {
     key: &'a Bytes,
     group: &'a Bytes,
-    /// `None`: the last one there is.
+    /// The last delivered id. `None` stands for `$`, the stream's last id.
     last: Option<StreamId>,
     make_stream: bool,
     read: Option<u64>,
@@ -248,8 +248,8 @@ fn create(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     Ok(Reply::OK)
 }
 
-/// The stream and the group of an XGROUP that needs both.
-fn of_xgroup<'k, 'a>(
+/// Opens the stream and the group of an XGROUP subcommand. Both must exist.
+fn open_group<'k, 'a>(
     keyspace: &'k mut Keyspace<'a>,
     key: &'k [u8],
     group: &[u8],
@@ -259,14 +259,14 @@ fn of_xgroup<'k, 'a>(
     Ok((stream, found))
 }
 
-/// Where the key is there.
+/// Returns the error for a missing group of an existing stream.
 pub(super) fn no_such_group(key: &[u8], group: &[u8]) -> Reply {
     let (key, group) = (String::from_utf8_lossy(key), String::from_utf8_lossy(group));
     Reply::error(format!("NOGROUP No such consumer group '{group}' for key name '{key}'"))
 }
 
 fn set_id(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
-    let (mut stream, group) = of_xgroup(keyspace, call.key, call.group)?;
+    let (mut stream, group) = open_group(keyspace, call.key, call.group)?;
     let state = stream.state()?;
     let (last, read) = (call.last.unwrap_or(state.last), call.entries_read(&stream, &state));
     stream.put_group(call.group, StreamGroup { last, read, ..group })?;
@@ -287,7 +287,7 @@ fn destroy(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 fn create_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     check_elements([&args[4]])?;
     let seen_ms = now_ms(keyspace);
-    let (mut stream, group) = of_xgroup(keyspace, &args[2], &args[3])?;
+    let (mut stream, group) = open_group(keyspace, &args[2], &args[3])?;
     if stream.consumer(group, &args[4])?.is_some() {
         return Ok(Reply::Integer(0));
     }
@@ -297,7 +297,7 @@ fn create_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 }
 
 fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
-    let (mut stream, group) = of_xgroup(keyspace, &args[2], &args[3])?;
+    let (mut stream, group) = open_group(keyspace, &args[2], &args[3])?;
     let name = &args[4];
     if stream.consumer(group, name)?.is_none() {
         return Ok(Reply::Integer(0));
@@ -348,26 +348,26 @@ fn acknowledge(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 
 fn pending(view: &View, args: &[Bytes]) -> Outcome {
     let (key, group_name) = (&args[1], &args[2]);
-    let wanted = match args.len() {
+    let query = match args.len() {
         3 => None,
-        6..=9 => Some(Wanted::parse(&args[3..])?),
+        6..=9 => Some(PendingQuery::parse(&args[3..])?),
         _ => return Err(SYNTAX.into()),
     };
     let missing = || no_group(key, group_name);
     let stream = elements(view, key, Type::Stream)?.ok_or_else(missing)?;
     let group = stream.group(group_name)?.ok_or_else(missing)?;
-    let Some(wanted) = wanted else { return summary(view, &stream, group) };
+    let Some(query) = query else { return summary(view, &stream, group) };
     let (now_ms, mut found) = (now_ms_of(view), Vec::new());
-    if wanted.count == 0 {
+    if query.count == 0 {
         return Ok(Reply::Array(found));
     }
-    stream.all_pending(group, wanted.consumer.map(|name| &name[..]), wanted.first, &mut |one| {
+    stream.all_pending(group, query.consumer.map(|name| &name[..]), query.first, &mut |one| {
         let Pending { id, consumer, delivered_ms, deliveries } = one;
-        if id > wanted.last {
+        if id > query.last {
             return Ok(false);
         }
         let idle_ms = now_ms.saturating_sub(delivered_ms);
-        if idle_ms >= wanted.idle_ms {
+        if idle_ms >= query.idle_ms {
             view.answer(consumer.len() + 200)?;
             let (idle_ms, deliveries) = (idle_ms as i64, deliveries as i64);
             found.push(Reply::Array(vec![
@@ -377,12 +377,12 @@ fn pending(view: &View, args: &[Bytes]) -> Outcome {
                 Reply::Integer(deliveries),
             ]));
         }
-        Ok(found.len() < wanted.count)
+        Ok(found.len() < query.count)
     })?;
     Ok(Reply::Array(found))
 }
 
-struct Wanted<'a> {
+struct PendingQuery<'a> {
     idle_ms: u64,
     first: StreamId,
     last: StreamId,
@@ -390,8 +390,8 @@ struct Wanted<'a> {
     consumer: Option<&'a Bytes>,
 }
 
-impl<'a> Wanted<'a> {
-    fn parse(mut args: &'a [Bytes]) -> Result<Wanted<'a>, Reply> {
+impl<'a> PendingQuery<'a> {
+    fn parse(mut args: &'a [Bytes]) -> Result<PendingQuery<'a>, Reply> {
         let mut idle_ms = 0;
         if is(&args[0], "IDLE") {
             idle_ms = integer_argument(&args[1])?.max(0) as u64;
@@ -401,14 +401,17 @@ impl<'a> Wanted<'a> {
         let count = integer_argument(count)?.max(0) as usize;
         let (first, last) = (first_id(first)?, last_id(last)?);
         match consumer {
-            [] => Ok(Wanted { idle_ms, first, last, count, consumer: None }),
-            [consumer] => Ok(Wanted { idle_ms, first, last, count, consumer: Some(consumer) }),
+            [] => Ok(PendingQuery { idle_ms, first, last, count, consumer: None }),
+            [consumer] => {
+                Ok(PendingQuery { idle_ms, first, last, count, consumer: Some(consumer) })
+            }
             _ => Err(SYNTAX),
         }
     }
 }
 
-/// How many there are, the first, the last, and how many each consumer has.
+/// Returns the summary form of XPENDING: the number of pending entries, their lowest and highest
+/// id, and the count for each consumer.
 fn summary(view: &View, stream: &Elements, group: StreamGroup) -> Outcome {
     let count = stream.pending_count(group, None)?;
     if count == 0 {

@@ -1,4 +1,4 @@
-//! XINFO: what there is to know about a stream.
+//! XINFO, which describes a stream, its groups and their consumers.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -15,7 +15,7 @@ use crate::keyspace::{
     Elements, Pending, ReadStream, StreamGroup, StreamId, StreamState, Type, V2, View,
 };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "xinfo",
     arity: -2,
@@ -108,8 +108,9 @@ fn help(view: &View, _: &[Bytes]) -> Outcome {
     Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::XINFO_HELP }))
 }
 
-/// Redis keeps so many entries in one piece.
-const ENTRIES_OF_PIECE: u64 = 100;
+/// The default number of entries in one node of Redis' radix tree. XINFO STREAM derives its node
+/// counts from it.
+const ENTRIES_PER_NODE: u64 = 100;
 
 fn found<'v, 'a>(view: &'v View<'a>, key: &[u8]) -> Result<Elements<'v, 'a>, Failure> {
     let stream = elements(view, key, Type::Stream)?;
@@ -176,12 +177,12 @@ fn stream(view: &View, args: &[Bytes]) -> Outcome {
     let stream = found(view, &args[2])?;
     let state = stream.state()?;
     let (first, last) = (stream.edge(false)?, stream.edge(true)?);
-    let pieces = stream.entries().div_ceil(ENTRIES_OF_PIECE);
+    let nodes = stream.entries().div_ceil(ENTRIES_PER_NODE);
     let first_id = first.as_ref().map_or(StreamId::MIN, |(id, _)| *id);
     let Reply::Map(mut about) = map([
         ("length", number(stream.entries())),
-        ("radix-tree-keys", number(pieces)),
-        ("radix-tree-nodes", number(pieces + 1)),
+        ("radix-tree-keys", number(nodes)),
+        ("radix-tree-nodes", number(nodes + 1)),
         ("last-generated-id", id_reply(state.last)),
         ("max-deleted-entry-id", id_reply(state.deleted)),
         ("entries-added", number(state.added)),
@@ -244,7 +245,8 @@ fn all_of_groups(view: &View, stream: &Elements, state: &StreamState, count: usi
     Ok(Reply::Array(groups))
 }
 
-/// Who has an entry is said where it is not one consumer's.
+/// Returns the first `count` pending entries of a consumer or, with the consumers' names, of the
+/// whole group.
 fn first_pending(
     view: &View,
     stream: &Elements,

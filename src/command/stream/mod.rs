@@ -1,4 +1,4 @@
-//! Streams: entries of fields and values that are only added at the end, and groups of consumers who share them.
+//! Commands on streams: append-only sequences of entries, with consumer groups that share them out.
 
 pub mod claims;
 pub mod deletion;
@@ -24,7 +24,7 @@ const INVALID_ID: Reply = Reply::Error(std::borrow::Cow::Borrowed(
     "ERR Invalid stream ID specified as stream command argument",
 ));
 
-/// What the options of a subcommand cannot be.
+/// Returns the error for invalid options of a subcommand.
 fn wrong_options(container: &str, args: &[Bytes]) -> Reply {
     Reply::error(format!(
         "ERR unknown subcommand or wrong number of arguments for '{}'. Try {container} HELP.",
@@ -32,7 +32,7 @@ fn wrong_options(container: &str, args: &[Bytes]) -> Reply {
     ))
 }
 
-/// An id among the arguments; `sequence`: what it has where only its milliseconds are given.
+/// Parses an id. `sequence` is the default sequence number for an id that gives only milliseconds.
 fn id_argument(argument: &[u8], sequence: u64) -> Result<StreamId, Reply> {
     let text = std::str::from_utf8(argument).map_err(|_| INVALID_ID)?;
     let number = |text: &str| text.parse::<u64>().map_err(|_| INVALID_ID);
@@ -42,7 +42,7 @@ fn id_argument(argument: &[u8], sequence: u64) -> Result<StreamId, Reply> {
     }
 }
 
-/// The same, where `-` and `+` are the lowest and the highest one.
+/// Parses an id, and also accepts `-` and `+` for the lowest and highest possible ids.
 fn id_or_edge(argument: &[u8], sequence: u64) -> Result<StreamId, Reply> {
     match argument {
         b"-" => Ok(StreamId::MIN),
@@ -51,7 +51,7 @@ fn id_or_edge(argument: &[u8], sequence: u64) -> Result<StreamId, Reply> {
     }
 }
 
-/// Where a range begins; behind the id if `(` stands before it.
+/// Parses the start of a range. A leading `(` excludes the id.
 fn first_id(argument: &[u8]) -> Result<StreamId, Reply> {
     let invalid = || Reply::error("ERR invalid start ID for the interval");
     match argument.strip_prefix(b"(") {
@@ -60,7 +60,7 @@ fn first_id(argument: &[u8]) -> Result<StreamId, Reply> {
     }
 }
 
-/// Where it ends, likewise.
+/// Parses the end of a range. A leading `(` excludes the id.
 fn last_id(argument: &[u8]) -> Result<StreamId, Reply> {
     let invalid = || Reply::error("ERR invalid end ID for the interval");
     match argument.strip_prefix(b"(") {
@@ -78,27 +78,28 @@ fn entry_reply((id, fields): Entry) -> Reply {
     Reply::Array(vec![id_reply(id), Reply::Array(fields)])
 }
 
-/// What an entry takes in a reply.
+/// Estimates the size of an entry in a reply, in bytes.
 fn bytes_of((_, fields): &Entry) -> usize {
     fields.iter().map(|field| field.len() + 64).sum()
 }
 
-/// Adds to a count of entries or deliveries. From cluster version 2 on it stops at the highest value of a reply.
-fn counted_up(stream: &Collection, count: u64, more: u64) -> u64 {
+/// Adds to a count of entries or deliveries. From cluster version 2 on, the sum saturates at the
+/// largest integer that a reply can hold.
+fn add_to_counter(stream: &Collection, count: u64, more: u64) -> u64 {
     if stream.is_at_least(V2) { (count + more).min(COUNTER_MAX) } else { count + more }
 }
 
-/// A stream that is there, to change it.
+/// Opens a stream for writing, or returns `None` if the key does not exist.
 fn stream<'k, 'a>(
     keyspace: &'k mut Keyspace<'a>,
     key: &'k [u8],
 ) -> Result<Option<Collection<'k, 'a>>, Failure> {
-    let is_there = keyspace.find(key)?.is_some();
+    let exists = keyspace.find(key)?.is_some();
     let stream = collection(keyspace, key, Type::Stream)?;
-    Ok(is_there.then_some(stream))
+    Ok(exists.then_some(stream))
 }
 
-/// The present time in ms, as clients know it.
+/// Returns the entry's time as Unix time in milliseconds.
 fn now_ms(keyspace: &Keyspace) -> u64 {
     keyspace.clock().real_ms(keyspace.clock_ms())
 }
@@ -112,7 +113,7 @@ fn no_group(key: &[u8], group: &[u8]) -> Reply {
     Reply::error(format!("NOGROUP No such key '{key}' or consumer group '{group}'"))
 }
 
-/// A stream and one of its groups, to change them.
+/// Opens a stream and one of its groups for writing. Returns NOGROUP if either is missing.
 fn stream_and_group<'k, 'a>(
     keyspace: &'k mut Keyspace<'a>,
     key: &'k [u8],

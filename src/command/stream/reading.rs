@@ -1,11 +1,11 @@
-//! XREAD and XREADGROUP: what has come since an id.
+//! XREAD and XREADGROUP, which return the entries after a given id.
 
 use bytes::Bytes;
 use resp::Reply;
 
 use super::delivery::Delivery;
 use super::{
-    INVALID_ID, bytes_of, counted_up, entry_reply, id_argument, id_reply, no_group, now_ms,
+    INVALID_ID, add_to_counter, bytes_of, entry_reply, id_argument, id_reply, no_group, now_ms,
     now_ms_of,
 };
 use crate::command::collection::{collection, elements};
@@ -21,14 +21,14 @@ use crate::keyspace::{
 };
 use crate::planted::{Bug, plants};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xread",
         arity: -4,
         kind: read_kind!(read),
         cost: Cost::MANY,
-        keys: &[keys_behind(1)],
+        keys: &[stream_keys(1)],
         flags: &[Flag::Blocking],
         group: Group::Stream,
         since: "5.0.0",
@@ -42,7 +42,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -7,
         kind: write_kind!(Call::parse_for_group, read_for_group),
         cost: Cost::ARGUMENTS,
-        keys: &[keys_behind(4)],
+        keys: &[stream_keys(4)],
         flags: &[Flag::Blocking],
         group: Group::Stream,
         since: "5.0.0",
@@ -53,30 +53,31 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-const fn keys_behind(start: usize) -> KeySpec {
+const fn stream_keys(start: usize) -> KeySpec {
     let find = Find::Range { last: -1, step: 1, limit: 2 };
     let begin = Begin::Keyword { word: "STREAMS", start };
     KeySpec { flags: READ, flags_of_call: None, begin, find }
 }
 
-/// A poll that finds nothing is written down as a sign of its consumer's life, but not more often than this.
+/// A poll that finds nothing updates its consumer's seen time through the log, but at most once in
+/// this interval.
 const SEEN_EVERY_MS: u64 = 50;
-/// The same for a call with BLOCK, which idle consumers repeat for ever.
+/// The same interval for a call with BLOCK, which idle consumers repeat indefinitely.
 const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
 /// A consumer's history is looked up in batches of this many entries, since few of them may fit the reply.
 const HISTORY_BATCH: usize = 1024;
 
-/// Where to read on.
+/// The position from which a stream is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum From {
-    /// Behind an id; for a group: of what the consumer has.
+enum Start {
+    /// The entries after this id. XREADGROUP returns only the consumer's pending entries.
     Id(StreamId),
-    /// `$`: behind all that is there.
+    /// `$`: the entries that are added from now on.
     Last,
     /// `+`: the last entry.
     LastEntry,
-    /// `>`: what no consumer has been given.
+    /// `>`: the entries that were not yet delivered to the group.
     New,
 }
 
@@ -95,7 +96,7 @@ struct Call<'a> {
     timeout: Option<&'a Bytes>,
     no_ack: bool,
     keys: &'a [Bytes],
-    from: Vec<From>,
+    from: Vec<Start>,
 }
 
 impl<'a> Call<'a> {
@@ -166,10 +167,10 @@ impl<'a> Call<'a> {
                     ));
                 }
                 b"+" if syntax != Syntax::Read => return Err(INVALID_ID),
-                b"+" => From::LastEntry,
-                b"$" => From::Last,
-                b">" => From::New,
-                id => From::Id(id_argument(id, 0)?),
+                b"+" => Start::LastEntry,
+                b"$" => Start::Last,
+                b">" => Start::New,
+                id => Start::Id(id_argument(id, 0)?),
             });
         }
         Ok(self)
@@ -183,7 +184,7 @@ fn only_for_groups(option: &str, for_group: bool) -> Result<(), Reply> {
     if for_group { Ok(()) } else { Err(Reply::error(text)) }
 }
 
-/// How long a call waits, in ms; 0: for ever.
+/// Parses the BLOCK timeout in milliseconds. 0 means no timeout.
 fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
     let timeout = crate::command::parse::integer(argument);
     let timeout =
@@ -191,34 +192,35 @@ fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
     u64::try_from(timeout).map_err(|_| Reply::error("ERR timeout is negative"))
 }
 
-/// Only for what is new.
+/// Returns what a call with BLOCK waits for. XREADGROUP blocks only if all its ids are `>`.
 fn waits(args: &[Bytes]) -> Option<Waits<'_>> {
     let for_group = is(&args[0], "XREADGROUP");
     let call = Call::parse_as(args, if for_group { Syntax::Group } else { Syntax::Read }).ok()?;
-    if for_group && call.from.iter().any(|from| *from != From::New) {
+    if for_group && call.from.iter().any(|from| *from != Start::New) {
         return None;
     }
     let sharing = call.group.map_or(Sharing::Readers, |(group, _)| Sharing::Group(group.clone()));
     Some(Waits { keys: call.keys, timeout: call.timeout?, timeout_ms, sharing })
 }
 
-/// Whether cluster version 1 refuses this call in a script because it would block. Later versions run it without
-/// blocking.
+/// Returns whether cluster version 1 rejects this call in a script because it would block. Later
+/// versions run it without blocking.
 pub fn blocks_in_v1(spec: &Spec, args: &[Bytes]) -> bool {
     spec.group == Group::Stream
         && spec.waits(args).is_some()
         && (spec.is_write() || Call::parse_as(args, Syntax::ReadInV1).is_ok())
 }
 
-/// XREAD's arguments with the last id instead of each `$`, so that whoever waits misses nothing.
+/// Returns XREAD's arguments with each `$` replaced by the stream's current last id, so that a
+/// blocked client misses no entry.
 pub fn with_last_ids(view: &View, args: &[Bytes]) -> Result<Vec<Bytes>, Failure> {
     let mut args = args.to_vec();
     let Ok(call) = Call::parse(&args) else { return Ok(args) };
     let mut last = Vec::new();
     for (key, from) in call.keys.iter().zip(&call.from) {
-        let stream = if *from == From::Last { elements(view, key, Type::Stream)? } else { None };
+        let stream = if *from == Start::Last { elements(view, key, Type::Stream)? } else { None };
         let state = stream.map(|stream| stream.state()).transpose()?;
-        last.push((*from == From::Last).then(|| state.unwrap_or_default().last));
+        last.push((*from == Start::Last).then(|| state.unwrap_or_default().last));
     }
     let first = args.len() - last.len();
     for (argument, last) in args[first..].iter_mut().zip(last) {
@@ -232,13 +234,13 @@ pub fn with_last_ids(view: &View, args: &[Bytes]) -> Result<Vec<Bytes>, Failure>
 fn read(view: &View, args: &[Bytes]) -> Outcome {
     let syntax = if view.is_at_least(V2) { Syntax::Read } else { Syntax::ReadInV1 };
     let call = Call::parse_as(args, syntax)?;
-    let mut answers = Vec::new();
+    let mut replies = Vec::new();
     for (key, from) in call.keys.iter().zip(&call.from) {
         let Some(stream) = elements(view, key, Type::Stream)? else { continue };
         let (first, last_only) = match from {
-            From::Id(after) => (after.next(), false),
-            From::LastEntry => (Some(StreamId::MIN), true),
-            From::Last | From::New => continue,
+            Start::Id(after) => (after.next(), false),
+            Start::LastEntry => (Some(StreamId::MIN), true),
+            Start::Last | Start::New => continue,
         };
         let Some(first) = first else { continue };
         let mut found = Vec::new();
@@ -248,14 +250,14 @@ fn read(view: &View, args: &[Bytes]) -> Outcome {
             Ok(found.len() < call.count && !last_only)
         })?;
         if !found.is_empty() {
-            answers.push((Reply::Bulk(key.clone()), Reply::Array(found)));
+            replies.push((Reply::Bulk(key.clone()), Reply::Array(found)));
         }
     }
-    Ok(all_of(answers))
+    Ok(all_of(replies))
 }
 
-fn all_of(answers: Vec<(Reply, Reply)>) -> Reply {
-    if answers.is_empty() { Reply::NullArray } else { Reply::Keyed(answers) }
+fn all_of(replies: Vec<(Reply, Reply)>) -> Reply {
+    if replies.is_empty() { Reply::NullArray } else { Reply::Keyed(replies) }
 }
 
 fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
@@ -263,7 +265,8 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
     Reply::error(format!("{text} in XREADGROUP with GROUP option"))
 }
 
-/// Null when there is nothing new, and the consumer was seen just now.
+/// Returns the null reply if no stream has new entries and the consumer's seen time is recent. The
+/// call then need not enter the log.
 fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("it was parsed for a group");
@@ -274,12 +277,12 @@ fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
         let seen_ms = stream.consumer(group, consumer)?.map(|consumer| consumer.seen_ms);
         let every_ms = call.timeout.map_or(SEEN_EVERY_MS, |_| BLOCKED_SEEN_EVERY_MS);
         let is_known = seen_ms.is_some_and(|at| now_ms_of(view).saturating_sub(at) < every_ms);
-        let behind = group.last.next();
-        let has_new = match behind {
-            Some(behind) => stream.entries_before(behind)? < stream.entries(),
+        let next_id = group.last.next();
+        let has_new = match next_id {
+            Some(next_id) => stream.entries_before(next_id)? < stream.entries(),
             None => false,
         };
-        if *from != From::New || has_new || !is_known {
+        if *from != Start::New || has_new || !is_known {
             return Ok(None);
         }
     }
@@ -288,7 +291,7 @@ fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
 
 fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
     let (group_name, _) = call.group.expect("it was parsed for a group");
-    // All streams are looked at before anything changes.
+    // Validate all streams before anything is changed.
     for key in call.keys {
         let has_group = match keyspace.find(key)? {
             None => false,
@@ -298,7 +301,7 @@ fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
             return Err(no_group_to_read(key, group_name).into());
         }
     }
-    let (now_ms, mut answers) = (now_ms(keyspace), Vec::new());
+    let (now_ms, mut replies) = (now_ms(keyspace), Vec::new());
     let mut delivery = Delivery::new(keyspace);
     for (key, from) in call.keys.iter().zip(&call.from) {
         if delivery.is_exhausted() {
@@ -308,15 +311,15 @@ fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
         let group = stream.group(group_name)?.expect("it was there just now");
         let mut reader = Reader { stream: &mut stream, group, call: &call, now_ms };
         let found = match from {
-            From::Id(after) => Some(reader.history(*after, &mut delivery)?),
+            Start::Id(after) => Some(reader.history(*after, &mut delivery)?),
             _ => Some(reader.new_entries(&mut delivery)?).filter(|found| !found.is_empty()),
         };
         stream.finish()?;
         if let Some(found) = found {
-            answers.push((Reply::Bulk(key.clone()), Reply::Array(found)));
+            replies.push((Reply::Bulk(key.clone()), Reply::Array(found)));
         }
     }
-    Ok(all_of(answers))
+    Ok(all_of(replies))
 }
 
 struct Reader<'r, 'k, 'a, 'c> {
@@ -327,8 +330,9 @@ struct Reader<'r, 'k, 'a, 'c> {
 }
 
 impl Reader<'_, '_, '_, '_> {
-    /// It is there, and was seen now; it also got something, if it is `active`.
-    fn see(&mut self, active: bool) -> Result<(), Failure> {
+    /// Creates the consumer if needed, and sets its seen time. If `active` is true, this also sets
+    /// its active time.
+    fn mark_seen(&mut self, active: bool) -> Result<(), Failure> {
         let (_, name) = self.call.group.expect("it was parsed for a group");
         let before = self.stream.consumer(self.group, name)?;
         let active_ms = before.and_then(|consumer| consumer.active_ms);
@@ -337,10 +341,10 @@ impl Reader<'_, '_, '_, '_> {
         Ok(self.stream.put_consumer(self.group, name, consumer)?)
     }
 
-    /// What the consumer has not acknowledged, again.
+    /// Delivers the consumer's pending entries after an id again.
     fn history(&mut self, after: StreamId, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
         let (_, name) = self.call.group.expect("it was parsed for a group");
-        self.see(false)?;
+        self.mark_seen(false)?;
         let batch_max = if self.stream.is_at_least(V2) { HISTORY_BATCH } else { usize::MAX };
         let (mut next, mut replies) = (after.next(), Vec::new());
         while let Some(first) = next.filter(|_| replies.len() < self.call.count) {
@@ -369,13 +373,14 @@ impl Reader<'_, '_, '_, '_> {
         };
         let entry = (pending.id, fields);
         delivery.add(bytes_of(&entry))?;
-        let deliveries = counted_up(self.stream, pending.deliveries, 1);
+        let deliveries = add_to_counter(self.stream, pending.deliveries, 1);
         let again = Pending { delivered_ms: self.now_ms, deliveries, ..pending.clone() };
         self.stream.put_pending(self.group, &again, Some(pending))?;
         Ok(entry_reply(entry))
     }
 
-    /// Whether an entry from this id on is pending, which happens after XGROUP SETID or XCLAIM FORCE.
+    /// Returns whether any entry at or above this id is pending, which can happen after XGROUP
+    /// SETID or XCLAIM FORCE.
     fn has_pending_from(&self, id: StreamId) -> Result<bool, Failure> {
         let mut found = false;
         self.stream.all_pending(self.group, None, id, &mut |_| {
@@ -385,7 +390,7 @@ impl Reader<'_, '_, '_, '_> {
         Ok(found)
     }
 
-    /// What nobody of the group has been given.
+    /// Delivers the entries that the group has not received yet.
     fn new_entries(&mut self, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
         let (group_name, consumer) = self.call.group.expect("it was parsed for a group");
         let (mut entries, mut refused) = (Vec::new(), Ok(()));
@@ -397,7 +402,7 @@ impl Reader<'_, '_, '_, '_> {
             })?;
         }
         refused?;
-        self.see(!entries.is_empty())?;
+        self.mark_seen(!entries.is_empty())?;
         if entries.is_empty() {
             return Ok(Vec::new());
         }

@@ -1,17 +1,18 @@
-//! KEEPREF, DELREF and ACKED: what groups have to say when an entry is deleted that they were given.
+//! The options KEEPREF, DELREF and ACKED, which decide how deleting an entry affects consumer
+//! groups.
 
 use crate::command::parse::is;
 
-/// What becomes of an entry that somebody has not acknowledged.
+/// How to delete an entry that a consumer group has not acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum References {
-    /// It is deleted, and stays pending.
+    /// KEEPREF: delete the entry and leave it in the pending lists.
     #[default]
     Keep,
-    /// It is deleted, and nobody has to acknowledge it any more.
+    /// DELREF: delete the entry and remove it from the pending lists.
     Delete,
-    /// It stays, as does one that a group was not given yet.
-    Heed,
+    /// ACKED: keep the entry. An entry that some group has not read yet is kept too.
+    OnlyAcknowledged,
 }
 
 impl References {
@@ -19,7 +20,7 @@ impl References {
         match () {
             () if is(option, "KEEPREF") => Some(References::Keep),
             () if is(option, "DELREF") => Some(References::Delete),
-            () if is(option, "ACKED") => Some(References::Heed),
+            () if is(option, "ACKED") => Some(References::OnlyAcknowledged),
             () => None,
         }
     }

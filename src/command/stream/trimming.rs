@@ -1,4 +1,4 @@
-//! Deleting the oldest entries: XTRIM, and what XADD has of it.
+//! Trimming, which deletes the oldest entries of a stream, for XTRIM and XADD.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -12,7 +12,7 @@ use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, write_kind};
 use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, V2};
 use crate::store::StoreError;
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "xtrim",
     arity: -4,
@@ -28,14 +28,15 @@ pub static COMMANDS: &[Spec] = &[Spec {
     more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
 }];
 
-/// Redis keeps so many entries in one piece, and `~` deletes whole pieces only.
-const ENTRIES_OF_PIECE: u64 = 100;
-/// So many pieces at once, unless LIMIT says otherwise.
-const PIECES_MAX: u64 = 100;
+/// The default number of entries in one node of Redis' radix tree. Trimming with `~` deletes only
+/// whole nodes.
+const ENTRIES_PER_NODE: u64 = 100;
+/// The number of nodes that one call with `~` deletes at most, unless it has a LIMIT.
+const NODES_MAX: u64 = 100;
 
 /// With ACKED, XADD and approximate trimming stop after this many entries that a group still needs, so that a stuck
 /// consumer does not slow down every call.
-pub(super) const PASSED_OVER_MAX: usize = 10_000;
+pub(super) const SKIPPED_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Threshold {
@@ -43,22 +44,22 @@ enum Threshold {
     Id(StreamId),
 }
 
-/// Which entries are to go.
+/// A parsed trimming strategy.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trimming {
     threshold: Threshold,
-    /// `~`: so many at most, in whole pieces; `None`: exactly.
+    /// For `~`, the maximum number of entries to delete, in whole nodes. `None` trims exactly.
     approximate: Option<u64>,
     references: References,
 }
 
 impl Trimming {
-    /// Deletes them. How many there were.
+    /// Trims the stream, and returns the number of deleted entries.
     pub fn apply(
         self,
         stream: &mut Collection,
         added: u64,
-        passed_over_max: usize,
+        skipped_max: usize,
     ) -> Result<u64, StoreError> {
         let entries = stream.entries();
         let (count, before) = match self.threshold {
@@ -68,12 +69,14 @@ impl Trimming {
         let count = match self.approximate {
             None => count,
             Some(limit) if stream.is_at_least(V2) => self.in_nodes(stream, count, limit, added)?,
-            Some(limit) => self.in_pieces(count, limit, added, entries),
+            Some(limit) => self.in_nodes_v1(count, limit, added, entries),
         };
         match self.references {
             References::Keep => {}
             References::Delete => stream.release_first(count)?,
-            References::Heed => return stream.trim_unneeded(before, count, passed_over_max),
+            References::OnlyAcknowledged => {
+                return stream.trim_unneeded(before, count, skipped_max);
+            }
         }
         stream.trim(count)?;
         Ok(count)
@@ -92,38 +95,41 @@ impl Trimming {
         }
         match self.references {
             References::Keep => stream.whole_nodes(count.min(limit), added),
-            // Redis looks at each entry, so part of a node goes if the whole node is within the limit.
-            _ if limit >= stream.entries().min(count + ENTRIES_OF_PIECE) => Ok(count),
+            // Redis examines each entry here, so it deletes part of a node if the whole node is
+            // within the limit.
+            _ if limit >= stream.entries().min(count + ENTRIES_PER_NODE) => Ok(count),
             _ => Ok(count.min(stream.whole_nodes(limit, added)?)),
         }
     }
 
-    /// Does the same by the rules of cluster version 1, where the size of the entries does not count.
-    fn in_pieces(self, count: u64, limit: u64, added: u64, entries: u64) -> u64 {
+    /// Does the same as `in_nodes` by the rules of cluster version 1, which ignore the size of the
+    /// entries.
+    fn in_nodes_v1(self, count: u64, limit: u64, added: u64, entries: u64) -> u64 {
         if count == entries && count <= limit {
             return count;
         }
-        // Whatever is left of the first piece goes as a whole.
+        // The remaining entries of the first node count as a whole node.
         let begin = added.saturating_sub(entries);
-        let pieces = |count: u64| {
-            let end = (begin + count) / ENTRIES_OF_PIECE * ENTRIES_OF_PIECE;
+        let whole_nodes = |count: u64| {
+            let end = (begin + count) / ENTRIES_PER_NODE * ENTRIES_PER_NODE;
             end.saturating_sub(begin)
         };
         match self.references {
-            References::Keep => pieces(count.min(limit)),
-            // Each entry is looked at, so parts of a piece may go, if it is within the limit as a whole.
+            References::Keep => whole_nodes(count.min(limit)),
+            // Redis examines each entry here, so it deletes part of a node if the whole node is
+            // within the limit.
             _ if limit >= entries => count,
-            _ => count.min(pieces(limit)),
+            _ => count.min(whole_nodes(limit)),
         }
     }
 }
 
-/// What XADD and XTRIM have in common.
+/// The options that XADD and XTRIM share.
 #[derive(Default)]
 pub(super) struct Options {
     pub trimming: Option<Trimming>,
     pub no_stream: bool,
-    /// Where the id is.
+    /// The index of the first argument after the options, which is XADD's id.
     pub next: usize,
 }
 
@@ -179,7 +185,7 @@ impl Options {
             return Err(error("syntax error, LIMIT cannot be used without the special ~ option"));
         }
         let limit = match limit {
-            None => PIECES_MAX * ENTRIES_OF_PIECE,
+            None => NODES_MAX * ENTRIES_PER_NODE,
             Some(0) => u64::MAX >> 1,
             Some(limit) => limit,
         };
@@ -209,8 +215,8 @@ fn trim(keyspace: &mut Keyspace, call: Trim) -> Outcome {
     let Some(mut stream) = stream(keyspace, call.key)? else { return Ok(Reply::Integer(0)) };
     let added = stream.state()?.added;
     let is_exhaustive = stream.is_at_least(V2) && call.trimming.approximate.is_none();
-    let passed_over_max = if is_exhaustive { usize::MAX } else { PASSED_OVER_MAX };
-    let trimmed = call.trimming.apply(&mut stream, added, passed_over_max)?;
+    let skipped_max = if is_exhaustive { usize::MAX } else { SKIPPED_MAX };
+    let trimmed = call.trimming.apply(&mut stream, added, skipped_max)?;
     stream.finish_as("xtrim")?;
     Ok(Reply::Integer(trimmed as i64))
 }

@@ -1,4 +1,4 @@
-//! Strings as rows of numbers of any width, at any bit.
+//! BITFIELD and BITFIELD_RO, which treat a string as integers of any width at any bit offset.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -13,7 +13,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{EventClass, Keyspace, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bitfield",
@@ -45,24 +45,24 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// What to do with a number that does not fit.
+/// The OVERFLOW option: how to handle a result that does not fit its field.
 #[derive(Clone, Copy)]
 enum Overflow {
-    /// Keep its lower bits.
+    /// Keep the low bits.
     Wrap,
-    /// Take the nearest that fits.
+    /// Clamp to the field's minimum or maximum.
     Saturate,
-    /// Do nothing and answer null.
+    /// Leave the field unchanged and return null.
     Fail,
 }
 
-/// Where a number is and how it is written.
+/// The position and encoding of one integer.
 #[derive(Clone, Copy)]
 struct Field {
     signed: bool,
-    /// 1 to 64, for unsigned ones to 63.
+    /// The width: 1 to 64 bits if signed, 1 to 63 if unsigned.
     bits: u32,
-    /// Place of its first bit.
+    /// The offset of the first bit.
     offset: u64,
 }
 
@@ -76,7 +76,7 @@ enum Operation {
 struct BitfieldCall<'a> {
     key: &'a Bytes,
     operations: Vec<(Field, Operation)>,
-    /// Bytes that the string must have for what is written; 0: nothing is.
+    /// The string length, in bytes, that the writes need. 0 means that the call only reads.
     bytes: usize,
 }
 
@@ -136,35 +136,36 @@ impl Field {
         Ok(Field { signed, bits, offset: bit_offset(offset, bits)? })
     }
 
-    /// The number in a string that counts as followed by zeros.
+    /// Reads the field. Bits past the end of the string are 0.
     fn get(&self, string: &[u8]) -> i64 {
         let mut number = 0u64;
-        for place in self.offset..self.offset + u64::from(self.bits) {
-            let byte = string.get((place / 8) as usize).copied().unwrap_or(0);
-            number = number << 1 | u64::from(byte >> (7 - place % 8) & 1);
+        for position in self.offset..self.offset + u64::from(self.bits) {
+            let byte = string.get((position / 8) as usize).copied().unwrap_or(0);
+            number = number << 1 | u64::from(byte >> (7 - position % 8) & 1);
         }
         self.cut(i128::from(number))
     }
 
-    /// Writes the lower bits of a number. The string is long enough.
+    /// Writes the low bits of `number` to the field. The string must be long enough.
     fn set(&self, string: &mut [u8], number: i64) {
-        for place in 0..u64::from(self.bits) {
-            let at = self.offset + place;
+        for position in 0..u64::from(self.bits) {
+            let at = self.offset + position;
             let mask = 0x80 >> (at % 8);
-            let bit = number >> (u64::from(self.bits) - 1 - place) & 1;
+            let bit = number >> (u64::from(self.bits) - 1 - position) & 1;
             let byte = &mut string[(at / 8) as usize];
             *byte = if bit == 1 { *byte | mask } else { *byte & !mask };
         }
     }
 
-    /// The number that the lower bits of another are in this field.
+    /// Truncates a number to the field's width, with sign extension if the field is signed.
     fn cut(&self, number: i128) -> i64 {
         let unused = 128 - self.bits;
         let shifted = number << unused;
         (if self.signed { shifted >> unused } else { (shifted as u128 >> unused) as i128 }) as i64
     }
 
-    /// The number as far as the field can hold it; `None`: it cannot, and that fails.
+    /// Applies the overflow rule to a number. Returns `None` if it does not fit and the rule is
+    /// FAIL.
     fn fit(&self, number: i128, overflow: Overflow) -> Option<i64> {
         let (least, greatest) = match self.signed {
             true => (-(1i128 << (self.bits - 1)), (1i128 << (self.bits - 1)) - 1),
@@ -181,7 +182,7 @@ impl Field {
     }
 }
 
-/// How long a BITFIELD makes its string at least; 0: it writes nothing.
+/// Returns the string length that a BITFIELD call needs, or 0 if it only reads.
 fn bytes_of_bitfield(args: &[Bytes]) -> usize {
     BitfieldCall::parse(args).map_or(0, |call| call.bytes)
 }
@@ -195,13 +196,13 @@ fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
     let stored = keyspace.find(call.key)?;
     let old = stored.as_ref().map(string_of).transpose()?.unwrap_or_default();
     let mut value = old.to_vec();
-    // As in Redis, room is made even for what then fails.
+    // As in Redis, the string grows even for an operation that then fails.
     value.resize(value.len().max(call.bytes), 0);
     let replies = call.operations.iter().map(|(field, operation)| {
         let before = field.get(&value);
         let (after, overflow) = match *operation {
             Operation::Get => return Reply::Integer(before),
-            // Unsigned fields take a negative number for the great one with the same bits.
+            // An unsigned field reinterprets a negative number as the large one with the same bits.
             Operation::Set(number, overflow) if !field.signed => {
                 (i128::from(number as u64), overflow)
             }

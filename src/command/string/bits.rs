@@ -1,4 +1,4 @@
-//! Strings as rows of bits; bit 0 is the highest of the first byte.
+//! Bitmap commands on strings. Bit 0 is the most significant bit of the first byte.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,7 +10,7 @@ use crate::command::spec::access::{CHANGE, OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Values, read_kind, write_kind};
 use crate::keyspace::{EventClass, Keyspace, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "setbit",
@@ -87,7 +87,7 @@ pub static COMMANDS: &[Spec] = &[
 const OFFSET: Reply =
     Reply::Error(std::borrow::Cow::Borrowed("ERR bit offset is not an integer or out of range"));
 
-/// The place of a bit. `#N` means N times `width`, where `width` is not 0.
+/// Parses a bit offset. If `width` is not 0, `#N` is accepted and means N times `width`.
 pub(super) fn bit_offset(argument: &[u8], width: u32) -> Result<u64, Reply> {
     let (text, factor) = match argument {
         [b'#', text @ ..] if width > 0 => (text, i64::from(width)),
@@ -146,7 +146,7 @@ fn getbit(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(i64::from(byte >> (7 - offset % 8) & 1)))
 }
 
-/// The unit of a range: `true` for BIT, `false` for BYTE.
+/// Parses the unit of a range. Returns true for BIT and false for BYTE.
 fn counts_bits(unit: &[u8]) -> Result<bool, Reply> {
     match () {
         () if is(unit, "BIT") => Ok(true),
@@ -155,7 +155,7 @@ fn counts_bits(unit: &[u8]) -> Result<bool, Reply> {
     }
 }
 
-/// The first and last bit of a range in bits or bytes.
+/// Converts a range in bits or bytes to the offsets of its first and last bit.
 fn bit_range(value: &[u8], (first, last, in_bits): (i64, i64, bool)) -> Option<(u64, u64)> {
     let bytes = value.len() as u64;
     match in_bits {
@@ -164,15 +164,16 @@ fn bit_range(value: &[u8], (first, last, in_bits): (i64, i64, bool)) -> Option<(
     }
 }
 
-/// The bytes that hold these bits, with all bits beside them as `outside` says.
+/// Returns the bytes that contain bits `first` to `last`, with the bits outside that range set to
+/// `outside`.
 fn masked(value: &[u8], first: u64, last: u64, outside: bool) -> impl Iterator<Item = u8> {
     let (first_byte, last_byte) = ((first / 8) as usize, (last / 8) as usize);
-    value[first_byte..=last_byte].iter().enumerate().map(move |(place, byte)| {
+    value[first_byte..=last_byte].iter().enumerate().map(move |(position, byte)| {
         let mut mask = 0xff;
-        if place == 0 {
+        if position == 0 {
             mask &= 0xff_u8 >> (first % 8);
         }
-        if first_byte + place == last_byte {
+        if first_byte + position == last_byte {
             mask &= 0xff_u8 << (7 - last % 8);
         }
         if outside { byte | !mask } else { byte & mask }
@@ -180,14 +181,14 @@ fn masked(value: &[u8], first: u64, last: u64, outside: bool) -> impl Iterator<I
 }
 
 fn bitcount(view: &View, args: &[Bytes]) -> Outcome {
-    // Before the range is looked at, as in Redis 7.2.
+    // As in Redis 7.2, a missing key returns 0 before the range is validated.
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Integer(0)) };
     let value = string_of(&stored)?;
     let range = match &args[2..] {
         [] => (0, -1, false),
         [first, last, unit @ ..] if unit.len() < 2 => {
             let (first, last) = (integer_argument(first)?, integer_argument(last)?);
-            // Before the unit is looked at, too.
+            // As in Redis, this returns before the unit is validated.
             if first < 0 && last < 0 && first > last {
                 return Ok(Reply::Integer(0));
             }
@@ -230,10 +231,10 @@ fn bitpos(view: &View, args: &[Bytes]) -> Outcome {
     let mut bytes = masked(&value, first, last, !bit).map(wanted).enumerate();
     let found = bytes.find(|(_, byte)| *byte != 0);
     Ok(Reply::Integer(match found {
-        Some((place, byte)) => {
-            (first / 8 + place as u64) as i64 * 8 + i64::from(byte.leading_zeros())
+        Some((position, byte)) => {
+            (first / 8 + position as u64) as i64 * 8 + i64::from(byte.leading_zeros())
         }
-        // Without an end the string counts as followed by zeros without end.
+        // Without an explicit end, the string counts as padded with zeros on the right.
         None if !bit && !has_end => value.len() as i64 * 8,
         None => -1,
     }))

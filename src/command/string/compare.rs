@@ -1,7 +1,6 @@
-//! Comparing a string before something is done to it: the options IFEQ, IFNE, IFDEQ and IFDNE, and
-//! deleting under them.
+//! The conditions IFEQ, IFNE, IFDEQ and IFDNE, and the commands DELIFEQ, DELEX and DIGEST.
 //!
-//! A digest is XXH3 with 64 bits over the string's bytes, as 16 hexadecimal digits.
+//! A digest is the 64-bit XXH3 hash of the string, written as 16 hexadecimal digits.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -14,7 +13,7 @@ use crate::command::spec::access::{READ, REMOVE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "delifeq",
@@ -62,7 +61,7 @@ pub static COMMANDS: &[Spec] = &[
 
 const DIGEST_DIGITS: usize = 16;
 
-/// How to compare.
+/// The comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CompareKind {
     Equal,
@@ -72,7 +71,7 @@ pub(super) enum CompareKind {
 }
 
 impl CompareKind {
-    /// What the option of SET and DELEX with this name means.
+    /// Parses an option of SET or DELEX. Returns `None` if it is not a comparison.
     pub fn of_option(option: &[u8]) -> Option<CompareKind> {
         let kinds = [
             ("IFEQ", CompareKind::Equal),
@@ -84,7 +83,7 @@ impl CompareKind {
     }
 }
 
-/// A comparison with what the client gave.
+/// A comparison of the stored string with the client's operand.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Comparison<'a> {
     pub kind: CompareKind,
@@ -92,8 +91,8 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Whether a string compares as asked. A digest of a wrong length is refused only here, when
-    /// there is something to compare it with, as in Redis.
+    /// Returns whether the condition holds for a string. As in Redis, a digest of the wrong length
+    /// is rejected only here, when there is a string to compare it with.
     pub fn holds(&self, value: &[u8]) -> Result<bool, Reply> {
         let equal = match self.kind {
             CompareKind::Equal | CompareKind::NotEqual => value == &self.operand[..],
@@ -109,7 +108,7 @@ impl Comparison<'_> {
         Ok(equal == matches!(self.kind, CompareKind::Equal | CompareKind::DigestEqual))
     }
 
-    /// What a key that does not exist compares as: different from everything.
+    /// Returns whether the condition holds for a missing key, which differs from every operand.
     pub fn holds_for_none(&self) -> bool {
         matches!(self.kind, CompareKind::NotEqual | CompareKind::DigestNotEqual)
     }
@@ -142,7 +141,8 @@ fn delifeq(keyspace: &mut Keyspace, (key, value): (&Bytes, &Bytes)) -> Outcome {
 
 struct DelexCall<'a> {
     key: &'a Bytes,
-    /// `None`: delete whatever it is. An option that is none is an error only when the key exists.
+    /// `None` deletes unconditionally. An unknown option (the inner `None`) is an error only if the
+    /// key exists.
     condition: Option<(Option<CompareKind>, &'a Bytes)>,
 }
 

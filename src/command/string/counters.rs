@@ -1,4 +1,4 @@
-//! Strings that are decimal numbers.
+//! INCR, DECR and their variants, which treat a string as a decimal number.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -11,12 +11,12 @@ use crate::command::spec::access::CHANGE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{EventClass, Keyspace};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "incr",
         arity: 2,
-        kind: write_kind!(Step::parse_incr, add),
+        kind: write_kind!(Increment::parse_incr, add),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -30,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "decr",
         arity: 2,
-        kind: write_kind!(Step::parse_decr, add),
+        kind: write_kind!(Increment::parse_decr, add),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -44,7 +44,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "incrby",
         arity: 3,
-        kind: write_kind!(Step::parse_incrby, add),
+        kind: write_kind!(Increment::parse_incrby, add),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -58,7 +58,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "decrby",
         arity: 3,
-        kind: write_kind!(Step::parse_decrby, add),
+        kind: write_kind!(Increment::parse_decrby, add),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -85,38 +85,38 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// What to add to which key.
-struct Step<'a> {
+/// A parsed call of INCR, DECR, INCRBY or DECRBY.
+struct Increment<'a> {
     key: &'a Bytes,
     amount: i64,
 }
 
-impl<'a> Step<'a> {
-    fn new(key: &'a Bytes, amount: i64) -> Result<Step<'a>, Reply> {
+impl<'a> Increment<'a> {
+    fn new(key: &'a Bytes, amount: i64) -> Result<Increment<'a>, Reply> {
         check_pair(key, 20)?;
-        Ok(Step { key, amount })
+        Ok(Increment { key, amount })
     }
 
-    fn parse_incr(args: &'a [Bytes]) -> Result<Step<'a>, Reply> {
-        Step::new(&args[1], 1)
+    fn parse_incr(args: &'a [Bytes]) -> Result<Increment<'a>, Reply> {
+        Increment::new(&args[1], 1)
     }
 
-    fn parse_decr(args: &'a [Bytes]) -> Result<Step<'a>, Reply> {
-        Step::new(&args[1], -1)
+    fn parse_decr(args: &'a [Bytes]) -> Result<Increment<'a>, Reply> {
+        Increment::new(&args[1], -1)
     }
 
-    fn parse_incrby(args: &'a [Bytes]) -> Result<Step<'a>, Reply> {
-        Step::new(&args[1], integer_argument(&args[2])?)
+    fn parse_incrby(args: &'a [Bytes]) -> Result<Increment<'a>, Reply> {
+        Increment::new(&args[1], integer_argument(&args[2])?)
     }
 
-    fn parse_decrby(args: &'a [Bytes]) -> Result<Step<'a>, Reply> {
+    fn parse_decrby(args: &'a [Bytes]) -> Result<Increment<'a>, Reply> {
         let amount = integer_argument(&args[2])?.checked_neg();
         let amount = amount.ok_or_else(|| Reply::error("ERR decrement would overflow"))?;
-        Step::new(&args[1], amount)
+        Increment::new(&args[1], amount)
     }
 }
 
-fn add(keyspace: &mut Keyspace, step: Step) -> Outcome {
+fn add(keyspace: &mut Keyspace, step: Increment) -> Outcome {
     let stored = keyspace.find(step.key)?;
     let old = match &stored {
         Some(stored) => integer(&string_of(stored)?).ok_or(NOT_AN_INTEGER)?,
@@ -131,7 +131,7 @@ fn add(keyspace: &mut Keyspace, step: Step) -> Outcome {
     Ok(Reply::Integer(new))
 }
 
-/// Longer than any sum is printed.
+/// An upper bound on the length of a printed result.
 const FLOAT_BYTES_MAX: usize = 5 * 1024;
 
 fn key_and_amount(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Reply> {
@@ -146,7 +146,7 @@ fn add_float(keyspace: &mut Keyspace, (key, amount): (&Bytes, &Bytes)) -> Outcom
         Some(stored) => LongDouble::parse(&string_of(stored)?).ok_or_else(invalid)?,
         None => LongDouble::ZERO,
     };
-    // Refused only here, because the type of the key comes first.
+    // The increment is validated only here, because a WRONGTYPE error takes precedence.
     let amount = LongDouble::parse(amount).ok_or_else(invalid)?;
     let infinite = || Reply::error("ERR increment would produce NaN or Infinity");
     let text = old.add(&amount).ok_or_else(infinite)?.print();

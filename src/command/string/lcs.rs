@@ -10,7 +10,7 @@ use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, read_kind};
 use crate::keyspace::{ReadError, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "lcs",
     arity: -3,
@@ -26,13 +26,13 @@ pub static COMMANDS: &[Spec] = &[Spec {
     more: More::NONE,
 }];
 
-/// So much of the table is filled in one step of an allowance.
-const TABLE_BYTES_OF_STEP: u64 = 1024;
+/// Filling this many bytes of the table counts as one step of the budget.
+const TABLE_BYTES_PER_STEP: u64 = 1024;
 
 #[derive(Default)]
 struct Options {
     length: bool,
-    places: bool,
+    with_indexes: bool,
     match_length_min: u32,
     with_match_length: bool,
 }
@@ -43,7 +43,7 @@ impl Options {
         let mut options = options.iter();
         while let Some(option) = options.next() {
             match () {
-                () if is(option, "IDX") => parsed.places = true,
+                () if is(option, "IDX") => parsed.with_indexes = true,
                 () if is(option, "LEN") => parsed.length = true,
                 () if is(option, "WITHMATCHLEN") => parsed.with_match_length = true,
                 () if is(option, "MINMATCHLEN") => {
@@ -53,7 +53,7 @@ impl Options {
                 () => return Err(SYNTAX),
             }
         }
-        match parsed.length && parsed.places {
+        match parsed.length && parsed.with_indexes {
             true => Err(Reply::error(
                 "ERR If you want both the length and indexes, please just use IDX.",
             )),
@@ -81,13 +81,13 @@ fn lcs(view: &View, args: &[Bytes]) -> Outcome {
         let text = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len";
         return Err(Reply::error(text).into());
     }
-    view.spend(table_bytes / TABLE_BYTES_OF_STEP)?;
+    view.spend(table_bytes / TABLE_BYTES_PER_STEP)?;
     let table = Table::new(&a, &b, view)?;
     if options.length {
         return Ok(Reply::Integer(i64::from(table.length())));
     }
     let (common, runs) = table.trace(&a, &b);
-    if !options.places {
+    if !options.with_indexes {
         return Ok(Reply::Bulk(common.into()));
     }
     let long_enough = |run: &&Run| run.length >= options.match_length_min;
@@ -98,14 +98,15 @@ fn lcs(view: &View, args: &[Bytes]) -> Outcome {
     ]))
 }
 
-/// The lengths of the subsequences common to each beginning of one string and each of the other.
+/// The dynamic programming table: the LCS length for each pair of prefixes of the two strings.
 struct Table {
     lengths: Vec<u32>,
     width: usize,
 }
 
 impl Table {
-    /// What it costs is paid already; but its reader may be told to stop meanwhile.
+    /// Fills the table. The caller has already paid for the steps; the view is checked only so that
+    /// the read can be cancelled.
     fn new(a: &[u8], b: &[u8], view: &View) -> Result<Table, ReadError> {
         let width = b.len() + 1;
         let mut lengths = vec![0; (a.len() + 1) * width];
@@ -130,8 +131,8 @@ impl Table {
         self.lengths.last().copied().unwrap_or(0)
     }
 
-    /// The common subsequence and the runs it consists of, the last one first. Where several are
-    /// equally long, the same choice as Redis makes.
+    /// Returns the common subsequence, and its runs from last to first. Ties between equally long
+    /// subsequences are broken as in Redis.
     fn trace(&self, a: &[u8], b: &[u8]) -> (Vec<u8>, Vec<Run>) {
         let mut common = Vec::with_capacity(self.length() as usize);
         let mut runs: Vec<Run> = Vec::new();
@@ -158,11 +159,11 @@ impl Table {
     }
 }
 
-/// Bytes that follow each other in both strings.
+/// A match that is contiguous in both strings.
 struct Run {
-    /// Place of the first in the one string.
+    /// The start offset in the first string.
     a: usize,
-    /// Place of the first in the other.
+    /// The start offset in the second string.
     b: usize,
     length: u32,
 }
@@ -171,7 +172,7 @@ impl Run {
     fn reply(&self, with_length: bool) -> Reply {
         let range = |first: usize| {
             let last = first + self.length as usize - 1;
-            Reply::Array([first, last].map(|place| Reply::Integer(place as i64)).to_vec())
+            Reply::Array([first, last].map(|offset| Reply::Integer(offset as i64)).to_vec())
         };
         let mut parts = vec![range(self.a), range(self.b)];
         if with_length {

@@ -1,28 +1,29 @@
-//! The floating point numbers of INCRBYFLOAT: what the 80-bit format of x86 does, in integers.
+//! A software implementation of the x86 80-bit floating point format, for INCRBYFLOAT and
+//! HINCRBYFLOAT.
 //!
-//! Redis computes with C's `long double` and prints 17 digits behind the point. Both are done here
-//! without a processor's or a library's floating point, so that all nodes store the same bytes,
-//! whatever they run on. A number is `mantissa * 2^exponent` with a mantissa of at most 64 bits;
-//! rounding is to the nearest, ties to even.
+//! Redis computes with C's `long double` and prints 17 decimal places. This module does both with
+//! integer arithmetic, so that all nodes store the same bytes on any processor. A number is
+//! `mantissa * 2^exponent` with a mantissa of at most 64 bits. Rounding is to nearest, ties to
+//! even.
 //!
-//! Left out: hexadecimal notation.
+//! Hexadecimal notation is not supported.
 
 use num_bigint::BigUint;
 
-/// Bits of a mantissa.
+/// The width of the mantissa.
 const MANTISSA_BITS: u64 = 64;
-/// Exponent of the greatest numbers' mantissas.
+/// The exponent of the largest finite numbers.
 const EXPONENT_MAX: i64 = 16_383 - 63;
-/// Exponent of the smallest numbers' mantissas.
+/// The exponent of the smallest nonzero numbers.
 const EXPONENT_MIN: i64 = -16_382 - 63;
-/// Digits printed behind the point, before zeros at the end are taken off.
-const DIGITS_BEHIND_POINT: usize = 17;
-/// Longer texts are no numbers.
+/// The number of decimal places that are printed, before trailing zeros are removed.
+const DECIMAL_PLACES: usize = 17;
+/// A text of this length or more is rejected.
 const TEXT_BYTES_LIMIT: usize = 5 * 1024;
-/// Decimal exponents beyond which every number is infinite, or 0.
+/// A decimal exponent beyond this magnitude always overflows or underflows.
 const DECIMAL_EXPONENT_MAX: i64 = 5_000;
 
-/// A number, possibly infinite, never "not a number".
+/// A finite or infinite number. NaN cannot be represented.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LongDouble {
     negative: bool,
@@ -31,7 +32,7 @@ pub struct LongDouble {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Magnitude {
-    /// `mantissa * 2^exponent`; 0 has exponent 0.
+    /// `mantissa * 2^exponent`. Zero has the exponent 0.
     Finite(u64, i64),
     Infinite,
 }
@@ -40,13 +41,13 @@ impl LongDouble {
     /// Zero.
     pub const ZERO: LongDouble = LongDouble { negative: false, magnitude: Magnitude::Finite(0, 0) };
 
-    /// Whether it is more than any other number, or less.
+    /// Returns whether the number is positive or negative infinity.
     pub fn is_infinite(&self) -> bool {
         self.magnitude == Magnitude::Infinite
     }
 
-    /// Reads decimal notation, also with an exponent, or infinity. What is too large or too small
-    /// to be anything but infinite or 0 is no number, as for `strtold`.
+    /// Parses decimal notation with an optional exponent, or infinity. Returns `None` for a number
+    /// that overflows or underflows to zero, which `strtold` reports as a range error.
     pub fn parse(text: &[u8]) -> Option<LongDouble> {
         if text.len() >= TEXT_BYTES_LIMIT {
             return None;
@@ -80,7 +81,7 @@ impl LongDouble {
         }
     }
 
-    /// The sum; `None`: it is not finite.
+    /// Returns the sum, or `None` if it is not finite.
     pub fn add(&self, other: &LongDouble) -> Option<LongDouble> {
         let (Magnitude::Finite(a, a_exponent), Magnitude::Finite(b, b_exponent)) =
             (&self.magnitude, &other.magnitude)
@@ -103,18 +104,18 @@ impl LongDouble {
         (magnitude != Magnitude::Infinite).then_some(LongDouble { negative, magnitude })
     }
 
-    /// As Redis prints it: 17 digits behind the point, without zeros at the end, never `-0`.
+    /// Formats the number as Redis does: 17 decimal places without trailing zeros, and never `-0`.
     pub fn print(&self) -> String {
         let Magnitude::Finite(mantissa, exponent) = self.magnitude else {
             return if self.negative { "-inf" } else { "inf" }.to_owned();
         };
-        let scaled = BigUint::from(mantissa) * BigUint::from(10u8).pow(DIGITS_BEHIND_POINT as u32);
+        let scaled = BigUint::from(mantissa) * BigUint::from(10u8).pow(DECIMAL_PLACES as u32);
         let digits = match exponent >= 0 {
             true => scaled << exponent as u64,
             false => divided(&scaled, &(BigUint::from(1u8) << exponent.unsigned_abs())),
         };
-        let digits = format!("{digits:0>width$}", width = DIGITS_BEHIND_POINT + 1);
-        let (whole, fraction) = digits.split_at(digits.len() - DIGITS_BEHIND_POINT);
+        let digits = format!("{digits:0>width$}", width = DECIMAL_PLACES + 1);
+        let (whole, fraction) = digits.split_at(digits.len() - DECIMAL_PLACES);
         let fraction = fraction.trim_end_matches('0');
         let text = match fraction.is_empty() {
             true => whole.to_owned(),
@@ -124,7 +125,7 @@ impl LongDouble {
     }
 }
 
-/// The digits of a decimal number, with the power of ten that they are multiplied by.
+/// Splits a decimal number into its digits and the power of ten that they are multiplied by.
 fn decimal(text: &[u8]) -> Option<(Vec<u8>, i64)> {
     let mark = text.iter().position(|byte| byte.eq_ignore_ascii_case(&b'e'));
     let (number, exponent) = match mark {
@@ -149,19 +150,19 @@ fn decimal_exponent(text: &[u8]) -> Option<i64> {
     if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }
-    // Saturates far beyond every exponent that is looked at.
+    // The value saturates far above the largest exponent that matters.
     let exponent = digits
         .iter()
         .fold(0i64, |exponent, digit| (exponent * 10 + i64::from(digit - b'0')).min(1_000_000));
     Some(if negative { -exponent } else { exponent })
 }
 
-/// The nearest mantissa and exponent to a fraction.
+/// Rounds a fraction to the nearest representable magnitude.
 fn rounded(numerator: &BigUint, denominator: &BigUint) -> Magnitude {
     if numerator.bits() == 0 {
         return Magnitude::Finite(0, 0);
     }
-    // One bit too many at most, or one too few; then the exponent is off by one.
+    // This first guess can leave the mantissa one bit too long. The loop then raises the exponent.
     let mut exponent = numerator.bits() as i64 - denominator.bits() as i64 - MANTISSA_BITS as i64;
     exponent = exponent.max(EXPONENT_MIN);
     loop {
@@ -179,7 +180,7 @@ fn rounded(numerator: &BigUint, denominator: &BigUint) -> Magnitude {
     }
 }
 
-/// The nearest whole number to a quotient, the even one of two.
+/// Divides and rounds to the nearest integer, ties to even.
 fn divided(numerator: &BigUint, denominator: &BigUint) -> BigUint {
     let quotient = numerator / denominator;
     let twice = (numerator - &quotient * denominator) << 1u8;
@@ -203,8 +204,8 @@ mod tests {
     }
 
     #[test]
-    fn sums_are_those_of_80_bits() {
-        // As redis-server answers on x86.
+    fn sums_match_80_bit_arithmetic() {
+        // The expected values are the replies of redis-server on x86.
         for (a, b, expected) in [
             ("10.50", "0.1", "10.6"),
             ("5.0e3", "2.0e2", "5200"),
@@ -224,14 +225,14 @@ mod tests {
     #[test]
     fn mantissas_have_64_bits() {
         assert_eq!(sum("18446744073709551615", "0"), "18446744073709551615");
-        // Ties go to the even one.
+        // Ties round to even.
         assert_eq!(sum("18446744073709551616", "1"), "18446744073709551616");
         assert_eq!(sum("18446744073709551616", "3"), "18446744073709551620");
         assert_eq!(sum("36893488147419103232", "2"), "36893488147419103232");
     }
 
     #[test]
-    fn what_is_no_number_is_refused() {
+    fn invalid_numbers_are_rejected() {
         for text in ["", " 1", "1 ", "x", "1x", "1e", "1e+", ".", "-", "nan", "1.2.3", "0x10"] {
             assert_eq!(LongDouble::parse(text.as_bytes()), None, "{text:?}");
         }
@@ -244,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn sums_beyond_the_greatest_number_are_none() {
+    fn sums_that_overflow_are_none() {
         assert_eq!(sum("1e4932", "1e4932"), "none");
         assert_eq!(sum("inf", "1"), "none");
     }

@@ -1,4 +1,4 @@
-//! Strings, also as numbers and as rows of bits.
+//! Commands on strings, including counters, bitmaps and HyperLogLogs.
 
 pub mod bitfield;
 pub mod bits;

@@ -1,4 +1,4 @@
-//! Several keys set at once, all or none.
+//! MSET, MSETNX and MSETEX, which set several keys atomically.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -9,7 +9,7 @@ use crate::command::spec::access::{INSERT, OVERWRITE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
 use crate::keyspace::{EventClass, Keyspace};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "mset",
@@ -97,7 +97,7 @@ fn msetnx(keyspace: &mut Keyspace, pairs: &[Bytes]) -> Outcome {
 
 struct MsetexCall<'a> {
     pairs: &'a [Bytes],
-    /// `Some(true)`: only if all exist; `Some(false)`: only if none does.
+    /// `Some(true)` for XX (all keys must exist), `Some(false)` for NX (none may exist).
     present: Option<bool>,
     keep_deadline: bool,
     time: Option<Time>,

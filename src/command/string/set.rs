@@ -1,4 +1,4 @@
-//! SET and its older relatives.
+//! SET and its deprecated variants SETNX, SETEX, PSETEX and GETSET.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -14,7 +14,7 @@ use crate::command::spec::{
 use crate::keyspace::{Header, Keyspace};
 use crate::store::StoreError;
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "set",
@@ -100,26 +100,27 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// A node of the first level would refuse a comparison, and its keys would differ from the others'.
+/// A comparison needs level 2. A node that knows only level 1 would reject it as a syntax error and
+/// diverge from the others.
 fn level_of_set(args: &[Bytes]) -> u8 {
     let compares = args.iter().skip(3).any(|option| CompareKind::of_option(option).is_some());
     if compares { 2 } else { 1 }
 }
 
-fn answers_old(args: &[Bytes]) -> bool {
+fn returns_old_value(args: &[Bytes]) -> bool {
     args[3..].iter().any(|option| is(option, "GET"))
 }
 
 fn values_of_set(args: &[Bytes]) -> Values {
-    if answers_old(args) { Values::First } else { Values::Nothing }
+    if returns_old_value(args) { Values::First } else { Values::Nothing }
 }
 
 fn access_of_set(args: &[Bytes]) -> KeyFlags {
     let compares = args[3..].iter().any(|option| CompareKind::of_option(option).is_some());
-    if compares || answers_old(args) { CHANGE } else { OVERWRITE }
+    if compares || returns_old_value(args) { CHANGE } else { OVERWRITE }
 }
 
-/// When to set.
+/// The condition under which the key is set.
 #[derive(Clone, Copy)]
 enum Condition<'a> {
     Absent,
@@ -128,7 +129,7 @@ enum Condition<'a> {
 }
 
 impl<'a> Condition<'a> {
-    /// The condition that an option announces, with its argument; `None`: it is another option.
+    /// Parses a condition and its operand. Returns `None` if the option is not a condition.
     fn parse(
         option: &Bytes,
         options: &mut std::slice::Iter<'a, Bytes>,
@@ -144,7 +145,8 @@ impl<'a> Condition<'a> {
         Ok(Some(Condition::If(Comparison { kind, operand })))
     }
 
-    /// Two of one kind may be given, and the last one counts; two kinds contradict each other.
+    /// Identifies the kind of condition. One kind may be repeated, and the last occurrence wins.
+    /// Two different kinds are a syntax error.
     fn kind(&self) -> (u8, Option<CompareKind>) {
         match self {
             Condition::Absent => (0, None),
@@ -154,13 +156,13 @@ impl<'a> Condition<'a> {
     }
 }
 
-/// SET and its older relatives.
+/// A parsed call of SET or one of its variants.
 struct SetCall<'a> {
     name: &'static str,
     key: &'a Bytes,
     value: &'a Bytes,
     condition: Option<Condition<'a>>,
-    /// Answer the old value.
+    /// Whether to return the old value.
     get: bool,
     keep_deadline: bool,
     time: Option<Time>,
@@ -220,15 +222,15 @@ impl<'a> SetCall<'a> {
         Ok(SetCall { get: true, ..SetCall::plain("getset", &args[1], &args[2])? })
     }
 
-    /// Sets the key unless its condition fails; `Some(old)` with the old key if it was set.
+    /// Sets the key if the condition holds.
     fn run(&self, keyspace: &mut Keyspace) -> Result<SetResult, Failure> {
-        // Refused even when the condition would fail.
+        // An invalid expiry time is an error even if the condition fails.
         let deadline_ms = match self.time {
             Some(time) => time.deadline_ms(keyspace.clock(), self.name)?,
             None => 0,
         };
         if !self.get && !matches!(self.condition, Some(Condition::If(_))) {
-            return self.run_unread(keyspace, deadline_ms);
+            return self.run_without_old_value(keyspace, deadline_ms);
         }
         let old = keyspace.find(self.key)?;
         let value = match (&old, self.get) {
@@ -248,8 +250,13 @@ impl<'a> SetCall<'a> {
         Ok(SetResult { done: allowed, old: value })
     }
 
-    /// When nobody asks for the old value.
-    fn run_unread(&self, keyspace: &mut Keyspace, deadline_ms: u64) -> Result<SetResult, Failure> {
+    /// Does the same as `run` without loading the old value, for calls that neither return nor
+    /// compare it.
+    fn run_without_old_value(
+        &self,
+        keyspace: &mut Keyspace,
+        deadline_ms: u64,
+    ) -> Result<SetResult, Failure> {
         let old = keyspace.find_header(self.key)?;
         let done = match self.condition {
             Some(Condition::Absent) => old.is_none(),

@@ -1,5 +1,4 @@
-//! Strings: reading them whole or in part, and changing what is there. `set` has what sets them
-//! whatever they were.
+//! Commands that read a string or modify it in place. The commands that overwrite one are in `set`.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -15,7 +14,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{EventClass, Keyspace, Stored, Type, View, part_of};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "get",
@@ -148,11 +147,11 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// The longest string of Redis as it comes; what is longer has its error text. Ours end earlier, see
-/// [`check_pair`].
+/// Redis' default limit on the length of a string. A longer one gets Redis' error text. Our own
+/// limit is lower; see [`check_pair`].
 pub(super) const STRING_BYTES_MAX: u64 = 512 << 20;
 
-/// The bytes of a key that must be a string.
+/// Returns the value of a string key, or WRONGTYPE.
 pub(in crate::command) fn string_of(stored: &Stored) -> Result<Bytes, Reply> {
     match stored.header.kind {
         Type::String => Ok(stored.content()),
@@ -205,7 +204,7 @@ fn values_of_getex(args: &[Bytes]) -> Values {
 enum Deadline {
     Keep,
     Remove,
-    /// A time that cannot be read is an error only when the key exists, as in Redis.
+    /// As in Redis, an invalid time is an error only if the key exists.
     Set(Result<Time, Reply>),
 }
 
@@ -301,7 +300,8 @@ impl<'a> SetrangeCall<'a> {
         Ok(SetrangeCall { key: &args[1], offset, part: &args[3] })
     }
 
-    /// Bytes of the string, at least, when the part is in it.
+    /// Returns the offset at which the written part ends, or an error if the string would be too
+    /// long.
     fn end(&self) -> Result<usize, Reply> {
         let end = self.offset.saturating_add(self.part.len() as u64);
         if end > STRING_BYTES_MAX {

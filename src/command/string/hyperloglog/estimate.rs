@@ -1,27 +1,27 @@
-//! From elements to registers, and from registers to how many elements there were.
+//! Hashes elements to registers, and estimates the cardinality from the registers.
 //!
-//! Counts are those of Redis to the last digit: the same steps in the same order, of nothing but
-//! what IEEE 754 rounds in one way.
+//! The estimates equal those of Redis exactly. The code performs the same operations in the same
+//! order, and uses only operations whose rounding IEEE 754 defines.
 
 use super::registers::{REGISTERS, Registers};
 
-/// Lower bits of a hash, which choose the register.
+/// The number of low hash bits that select the register.
 const INDEX_BITS: u32 = REGISTERS.trailing_zeros();
-/// The other bits.
+/// The number of remaining hash bits, which determine the rank.
 const RANK_BITS: usize = 64 - INDEX_BITS as usize;
 const SEED: u64 = 0xadc8_3b19;
 /// 1 / (2 ln 2)
 const ALPHA: f64 = 0.721_347_520_444_481_7;
 
-/// An element's register, and its rank: the place of the first bit that is set among those that do
-/// not choose the register, counted from 1.
+/// Returns an element's register and rank. The rank is the position, counted from 1, of the lowest
+/// set bit among the hash bits that do not select the register.
 pub fn locate(element: &[u8]) -> (usize, u8) {
     let hash = murmur_hash_64a(element, SEED);
     let ranked = hash >> INDEX_BITS | 1 << RANK_BITS;
     (hash as usize % REGISTERS, ranked.trailing_zeros() as u8 + 1)
 }
 
-/// MurmurHash2 in its variant of 64 bits for 64-bit processors.
+/// MurmurHash64A, the variant of MurmurHash2 for 64-bit processors.
 fn murmur_hash_64a(bytes: &[u8], seed: u64) -> u64 {
     const FACTOR: u64 = 0xc6a4_a793_5bd1_e995;
     const SHIFT: u32 = 47;
@@ -40,9 +40,9 @@ fn murmur_hash_64a(bytes: &[u8], seed: u64) -> u64 {
     hash ^ hash >> SHIFT
 }
 
-/// About how many elements raised these registers: the estimator of Otmar Ertl, "New cardinality
-/// estimation algorithms for HyperLogLog sketches", arXiv:1702.01284, algorithm 6. The greatest number
-/// stands for all beyond it, which only a forged value can have.
+/// Estimates the number of distinct elements with algorithm 6 of Otmar Ertl, "New cardinality
+/// estimation algorithms for HyperLogLog sketches", arXiv:1702.01284. The result saturates at
+/// `i64::MAX`, which only a forged value can reach.
 pub fn count(registers: &Registers) -> i64 {
     let mut histogram = [0u32; 64];
     registers.iter().for_each(|rank| histogram[usize::from(*rank) % 64] += 1);
@@ -55,7 +55,8 @@ pub fn count(registers: &Registers) -> i64 {
     (ALPHA * all * all / sum).round() as i64
 }
 
-/// What the registers that are still 0 add; `share`: how many of all they are.
+/// Returns the correction for registers that are still 0. `share` is their fraction of all
+/// registers.
 fn sigma(share: f64) -> f64 {
     if share == 1.0 {
         return f64::INFINITY;
@@ -72,7 +73,8 @@ fn sigma(share: f64) -> f64 {
     }
 }
 
-/// What the registers of the highest rank add; `share`: how many of all the others are.
+/// Returns the correction for registers of the highest rank. `share` is the fraction of all other
+/// registers.
 fn tau(share: f64) -> f64 {
     if share == 0.0 || share == 1.0 {
         return 0.0;

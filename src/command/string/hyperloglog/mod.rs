@@ -1,7 +1,7 @@
-//! HyperLogLog: about how many different elements there were, in 12 KiB at most.
+//! HyperLogLog commands, which estimate the number of distinct elements in at most 12 KiB.
 //!
-//! The values are strings, byte for byte those of Redis. Only PFCOUNT leaves its count out of them,
-//! since a read changes nothing.
+//! The values are strings that match those of Redis byte for byte. The one difference is that
+//! PFCOUNT does not cache its result in the value, because it is a read.
 
 mod dense;
 mod estimate;
@@ -26,7 +26,7 @@ use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, wr
 use crate::keyspace::{EventClass, Keyspace, Random, Stored, View};
 use crate::store::StoreError;
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pfadd",
@@ -100,22 +100,22 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// What reading the registers of a value costs its reader.
-const STEPS_OF_VALUE: u64 = 10;
+/// The number of budget steps for decoding the registers of one value.
+const STEPS_PER_VALUE: u64 = 10;
 
 fn sketch_of(stored: &Stored) -> Result<Sketch, Reply> {
     let sketch = Sketch::read(&string_of(stored)?);
     sketch.ok_or_else(|| Reply::error("WRONGTYPE Key is not a valid HyperLogLog string value."))
 }
 
-/// Sets a key to a changed value; its deadline stays.
+/// Stores a modified sketch and keeps the key's expiry time.
 fn put(
     keyspace: &mut Keyspace,
     key: &[u8],
     mut sketch: Sketch,
     old: Option<&Stored>,
 ) -> Result<(), StoreError> {
-    sketch.forget_count();
+    sketch.invalidate_count();
     let header = old.map(|stored| &stored.header);
     let deadline_ms = header.map_or(0, |header| header.deadline_ms);
     keyspace.put_string(key, sketch.bytes(), deadline_ms, header)?;
@@ -123,7 +123,7 @@ fn put(
     Ok(())
 }
 
-/// The key that is changed, and the arguments behind it.
+/// Returns the destination key and the arguments that follow it.
 fn key_and_others(args: &[Bytes]) -> Result<(&Bytes, &[Bytes]), Reply> {
     check_pair(&args[1], dense::BYTES)?;
     Ok((&args[1], &args[2..]))
@@ -145,10 +145,10 @@ fn pfcount(view: &View, args: &[Bytes]) -> Outcome {
     for key in &args[1..] {
         let Some(stored) = view.find(key)? else { continue };
         let sketch = sketch_of(&stored)?;
-        if let (Some(count), 2) = (sketch.known_count(), args.len()) {
+        if let (Some(count), 2) = (sketch.cached_count(), args.len()) {
             return Ok(Reply::Integer(count));
         }
-        view.spend(STEPS_OF_VALUE)?;
+        view.spend(STEPS_PER_VALUE)?;
         let registers = sketch.registers()?;
         union.iter_mut().zip(registers.iter()).for_each(|(all, rank)| *all = *rank.max(all));
     }
@@ -162,7 +162,7 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
     for key in sources {
         let Some(source) = keyspace.find(key)? else { continue };
         let source = sketch_of(&source)?;
-        keyspace.view().spend_from_v2(STEPS_OF_VALUE)?;
+        keyspace.view().spend_from_v2(STEPS_PER_VALUE)?;
         dense |= source.is_dense();
         let registers = source.registers()?;
         union.iter_mut().zip(registers.iter()).for_each(|(all, rank)| *all = *rank.max(all));
@@ -171,7 +171,7 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
         merged.make_dense()?;
     }
     merged.raise(union.iter().copied().enumerate())?;
-    // Also when nothing was raised: whoever watches the key hears of it, as in Redis.
+    // As in Redis, the key is written even if no register changed, so that WATCH sees the merge.
     put(keyspace, destination, merged, stored.as_ref())?;
     Ok(Reply::OK)
 }
@@ -179,7 +179,7 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
 /// `size_of::<Reply>()` in cluster version 1, whose limits depend on it.
 const REPLY_BYTES: usize = 40;
 
-/// About what a list of all registers takes in memory.
+/// Estimates the memory of a reply that lists all registers.
 fn bytes_of_pfdebug(_: &[Bytes]) -> usize {
     REGISTERS * REPLY_BYTES
 }
@@ -199,7 +199,8 @@ fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
             return Err(Reply::error("ERR HLL encoding is not sparse").into());
         }
         () if is(what, "DECODE") => {
-            // Bounds the reply: a damaged value may have millions of runs.
+            // Validating the value bounds the reply, because a corrupt value can have millions of
+            // runs.
             sketch.registers()?;
             return Ok(Reply::bulk(decoded(&sketch)));
         }
@@ -221,7 +222,8 @@ fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(reply)
 }
 
-/// The runs of a sparse value: `z` and `Z` are zeros in one and two bytes, `v` has a rank as well.
+/// Formats the runs of a sparse value. `z` and `Z` are runs of zeros in one and two bytes, and `v`
+/// is a run with a rank.
 fn decoded(sketch: &Sketch) -> String {
     let runs = sparse::runs(sketch.bytes()).map_while(Result::ok);
     let texts: Vec<String> = runs
@@ -235,10 +237,10 @@ fn decoded(sketch: &Sketch) -> String {
 }
 
 /// The self-test takes about a fifth of a second.
-const STEPS_OF_SELFTEST: u64 = 200_000;
+const SELFTEST_STEPS: u64 = 200_000;
 
 fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
-    view.spend(STEPS_OF_SELFTEST)?;
+    view.spend(SELFTEST_STEPS)?;
     let failed = |text: String| Err(Reply::error(format!("ERR TESTFAILED {text}")).into());
     let (mut dense, mut sparse) = (Sketch::new(), Sketch::new());
     dense.make_dense()?;
@@ -253,13 +255,13 @@ fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
     let (standard_error, seed) = (1.04 / (REGISTERS as f64).sqrt(), random.bits());
     let mut added = 0i64;
     for elements in [1i64, 10, 100, 1_000, 10_000, 100_000, 1_000_000] {
-        // The reader may be told to stop meanwhile.
+        // This lets the read be cancelled.
         view.spend(0)?;
         while added < elements {
             added += 1;
-            let place = locate(&(added as u64 ^ seed).to_le_bytes());
-            dense.raise(std::iter::once(place))?;
-            sparse.raise(std::iter::once(place))?;
+            let register_and_rank = locate(&(added as u64 ^ seed).to_le_bytes());
+            dense.raise(std::iter::once(register_and_rank))?;
+            sparse.raise(std::iter::once(register_and_rank))?;
         }
         let counted = count(&*dense.registers()?);
         if sparse.is_dense() && elements <= 1_000 {

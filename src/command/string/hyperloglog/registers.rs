@@ -4,26 +4,26 @@ use resp::Reply;
 
 use crate::command::outcome::Failure;
 
-/// How many registers there are: so many sets that elements are spread over.
+/// The number of registers. Each element hashes to one of them.
 pub const REGISTERS: usize = 1 << 14;
 
-/// Bytes before the registers.
+/// The length of the header that precedes the registers in a stored value.
 pub const HEADER_BYTES: usize = 16;
 
-/// The highest rank of all elements that belong to each register; 0: there was none.
+/// For each register, the highest rank of any element that hashed to it, or 0 if none did.
 pub type Registers = [u8; REGISTERS];
 
-/// No registers but zeros.
+/// Returns registers that are all 0.
 pub fn zeros() -> Box<Registers> {
     Box::new([0; REGISTERS])
 }
 
-/// Sparse registers that are not as many as there must be.
+/// The runs of a sparse value are truncated or do not add up to [`REGISTERS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Damaged;
+pub struct Corrupt;
 
-impl From<Damaged> for Failure {
-    fn from(_: Damaged) -> Failure {
+impl From<Corrupt> for Failure {
+    fn from(_: Corrupt) -> Failure {
         Reply::error("INVALIDOBJ Corrupted HLL object detected").into()
     }
 }

@@ -1,12 +1,12 @@
-//! A HyperLogLog as the string that Redis stores.
+//! A HyperLogLog in the string format of Redis.
 //!
 //! ```text
-//! "HYLL", encoding u8 (0: dense, 1: sparse), three bytes 0,
-//! count u64, little-endian; the highest bit: it is not known,
+//! "HYLL", encoding u8 (0: dense, 1: sparse), three zero bytes,
+//! cached count u64, little-endian; stale if the highest bit is set,
 //! registers: see `dense` and `sparse`
 //! ```
 
-use super::registers::{Damaged, HEADER_BYTES, Registers, zeros};
+use super::registers::{Corrupt, HEADER_BYTES, Registers, zeros};
 use super::{dense, sparse};
 
 const MAGIC: &[u8] = b"HYLL";
@@ -15,11 +15,11 @@ const DENSE: u8 = 0;
 const SPARSE: u8 = 1;
 const COUNT: std::ops::Range<usize> = 8..16;
 
-/// A value with a valid header; the length of a dense one is right, too.
+/// A value with a valid header and, if it is dense, the right length.
 pub struct Sketch(Vec<u8>);
 
 impl Sketch {
-    /// One that no element was added to.
+    /// Returns an empty sketch.
     pub fn new() -> Sketch {
         let mut value = MAGIC.to_vec();
         value.push(SPARSE);
@@ -28,7 +28,7 @@ impl Sketch {
         Sketch(value)
     }
 
-    /// `None`: it is another kind of string.
+    /// Returns `None` if the string is not a HyperLogLog.
     pub fn read(value: &[u8]) -> Option<Sketch> {
         let valid = value.len() >= HEADER_BYTES
             && value.starts_with(MAGIC)
@@ -39,29 +39,29 @@ impl Sketch {
         valid.then(|| Sketch(value.to_vec()))
     }
 
-    /// As it is stored.
+    /// Returns the encoded value.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// Whether each register has its own bits.
+    /// Returns whether the sketch uses the dense encoding.
     pub fn is_dense(&self) -> bool {
         self.0[ENCODING] == DENSE
     }
 
-    /// What was counted since the last change, if anybody did.
-    pub fn known_count(&self) -> Option<i64> {
+    /// Returns the cached count, or `None` if it is stale.
+    pub fn cached_count(&self) -> Option<i64> {
         let count = self.0[COUNT].iter().rev().fold(0, |count, byte| count << 8 | u64::from(*byte));
         i64::try_from(count).ok()
     }
 
-    /// To be said after each change.
-    pub fn forget_count(&mut self) {
+    /// Marks the cached count as stale. Call this after every change.
+    pub fn invalidate_count(&mut self) {
         self.0[COUNT.end - 1] |= 0x80;
     }
 
-    /// All registers.
-    pub fn registers(&self) -> Result<Box<Registers>, Damaged> {
+    /// Decodes all registers.
+    pub fn registers(&self) -> Result<Box<Registers>, Corrupt> {
         let mut registers = zeros();
         match self.is_dense() {
             true => dense::read(&self.0, &mut registers),
@@ -70,8 +70,8 @@ impl Sketch {
         Ok(registers)
     }
 
-    /// Gives each register its own bits.
-    pub fn make_dense(&mut self) -> Result<(), Damaged> {
+    /// Converts the sketch to the dense encoding.
+    pub fn make_dense(&mut self) -> Result<(), Corrupt> {
         if self.is_dense() {
             return Ok(());
         }
@@ -85,14 +85,15 @@ impl Sketch {
         Ok(())
     }
 
-    /// Raises registers to these ranks where they are lower, one after the other. Returns whether any
-    /// was.
-    pub fn raise(&mut self, ranks: impl Iterator<Item = (usize, u8)>) -> Result<bool, Damaged> {
+    /// Raises each given register to the given rank if it is lower, in order. Returns whether any
+    /// register changed.
+    pub fn raise(&mut self, ranks: impl Iterator<Item = (usize, u8)>) -> Result<bool, Corrupt> {
         let (mut ranks, mut changed) = (ranks, false);
         if !self.is_dense() {
-            // To look for a register takes thousands of times as long as to know its rank.
+            // Finding a register among the runs is thousands of times slower than an array lookup,
+            // so the ranks are decoded once.
             let mut known = zeros();
-            // Where a value is damaged matters only to those who look there.
+            // Corruption is reported only if an update reaches the corrupt part.
             let _ = sparse::read(&self.0, &mut known);
             for (register, rank) in ranks.by_ref().filter(|(_, rank)| *rank > 0) {
                 if known[register] >= rank {

@@ -1,41 +1,42 @@
-//! Registers as runs of equal ones, most of them 0.
+//! The sparse encoding: runs of registers with the same rank, most of them 0.
 //!
 //! ```text
 //! 00llllll            l + 1 registers are 0
-//! 01llllll llllllll   the same for longer runs, higher bits first
+//! 01llllll llllllll   the same for longer runs, high bits first
 //! 1rrrrrll            l + 1 registers have rank r + 1
 //! ```
 //!
-//! The same registers can be written as different runs. So that the bytes are those of Redis, runs
-//! are split and joined just as there.
+//! The same registers can be encoded as different runs. Runs are split and merged exactly as in
+//! Redis, so that the bytes match.
 
-use super::registers::{Damaged, HEADER_BYTES, REGISTERS, Registers};
+use super::registers::{Corrupt, HEADER_BYTES, REGISTERS, Registers};
 
-/// A value that would be longer becomes dense: Redis' default for `hll-sparse-max-bytes`.
+/// A value that would grow beyond this length becomes dense. This is Redis' default for
+/// `hll-sparse-max-bytes`.
 const BYTES_MAX: usize = 3000;
 /// The highest rank that a run can have.
 const RANK_MAX: u8 = 32;
-/// The longest run of registers that are not 0.
+/// The longest run of nonzero registers.
 const RANKED_LENGTH_MAX: usize = 4;
-/// The longest run of zeros in one byte.
+/// The longest run of zeros that is encoded in one byte.
 const SHORT_LENGTH_MAX: usize = 64;
-/// Runs that are looked at after a change, to join neighbours.
+/// The number of runs that are examined for merging after a change.
 const JOINED_RUNS: usize = 5;
 
-/// Some registers of one rank.
+/// Consecutive registers with the same rank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Run {
-    /// That of each register.
+    /// The rank of each register.
     pub rank: u8,
-    /// How many registers.
+    /// The number of registers.
     pub length: usize,
-    /// How many bytes say so.
+    /// The length of the run's encoding.
     pub bytes: usize,
 }
 
 impl Run {
-    /// The run that the bytes begin with.
-    fn read(bytes: &[u8]) -> Result<Run, Damaged> {
+    /// Decodes the run at the start of `bytes`.
+    fn read(bytes: &[u8]) -> Result<Run, Corrupt> {
         let low = |byte: u8| usize::from(byte & 0x3f);
         match *bytes {
             [byte, ..] if byte & 0x80 != 0 => {
@@ -46,11 +47,11 @@ impl Run {
             [high, byte, ..] => {
                 Ok(Run { rank: 0, length: (low(high) << 8 | usize::from(byte)) + 1, bytes: 2 })
             }
-            _ => Err(Damaged),
+            _ => Err(Corrupt),
         }
     }
 
-    /// Appends it in its shortest form; an empty run is nothing.
+    /// Appends a run in its shortest encoding. An empty run appends nothing.
     fn write(rank: u8, length: usize, out: &mut Vec<u8>) {
         let Some(last) = length.checked_sub(1) else { return };
         match rank {
@@ -61,8 +62,8 @@ impl Run {
     }
 }
 
-/// All runs of a value, up to where it is damaged.
-pub fn runs(value: &[u8]) -> impl Iterator<Item = Result<Run, Damaged>> {
+/// Iterates over the runs of a value, and stops after the first error.
+pub fn runs(value: &[u8]) -> impl Iterator<Item = Result<Run, Corrupt>> {
     let mut rest = &value[HEADER_BYTES..];
     std::iter::from_fn(move || {
         let run = (!rest.is_empty()).then(|| Run::read(rest))?;
@@ -71,8 +72,9 @@ pub fn runs(value: &[u8]) -> impl Iterator<Item = Result<Run, Damaged>> {
     })
 }
 
-/// Sets registers, all 0, to what the runs say; also those before a place where the value is damaged.
-pub fn read(value: &[u8], registers: &mut Registers) -> Result<(), Damaged> {
+/// Decodes a value into `registers`, which must be all 0. On an error, the registers before the
+/// corrupt part are still filled in.
+pub fn read(value: &[u8], registers: &mut Registers) -> Result<(), Corrupt> {
     let mut first = 0;
     for run in runs(value) {
         let run = run?;
@@ -80,20 +82,20 @@ pub fn read(value: &[u8], registers: &mut Registers) -> Result<(), Damaged> {
         registers[first..end.min(REGISTERS)].fill(run.rank);
         first = end;
         if first > REGISTERS {
-            return Err(Damaged);
+            return Err(Corrupt);
         }
     }
-    if first == REGISTERS { Ok(()) } else { Err(Damaged) }
+    if first == REGISTERS { Ok(()) } else { Err(Corrupt) }
 }
 
-/// Writes no registers but zeros.
+/// Appends the run of an empty sketch.
 pub fn write_zeros(out: &mut Vec<u8>) {
     Run::write(0, REGISTERS, out);
 }
 
-/// Raises a register to a higher rank. Returns false, and has done nothing, if only a dense value can
-/// hold it.
-pub fn raise(value: &mut Vec<u8>, register: usize, rank: u8) -> Result<bool, Damaged> {
+/// Raises a register to a higher rank. Returns false, and changes nothing, if that needs the dense
+/// encoding.
+pub fn raise(value: &mut Vec<u8>, register: usize, rank: u8) -> Result<bool, Corrupt> {
     if rank > RANK_MAX {
         return Ok(false);
     }
@@ -117,7 +119,7 @@ pub fn raise(value: &mut Vec<u8>, register: usize, rank: u8) -> Result<bool, Dam
     Ok(true)
 }
 
-/// Joins equal neighbours where one run can hold them, from the run at `at` on.
+/// Merges adjacent runs of equal rank that fit in one run, starting at byte offset `at`.
 fn join(value: &mut Vec<u8>, mut at: usize) {
     for _ in 0..JOINED_RUNS {
         let Ok(run) = Run::read(&value[at..]) else { return };

@@ -1,19 +1,19 @@
 use proptest::prelude::*;
 
-use super::registers::{Damaged, Registers};
+use super::registers::{Corrupt, Registers};
 use super::*;
 
 fn with_elements(count: u32) -> Sketch {
     let mut sketch = Sketch::new();
     sketch.raise((0..count).map(|n| locate(format!("element:{n}").as_bytes()))).expect("valid");
-    sketch.forget_count();
+    sketch.invalidate_count();
     sketch
 }
 
 #[test]
-fn values_and_counts_are_those_of_redis() {
-    // Length and CRC-32C of what redis-server answers to GET after PFADD of these elements, and what
-    // it counts.
+fn values_and_counts_match_redis() {
+    // Each case has the length and CRC-32C of the value that redis-server stores for these
+    // elements, and its PFCOUNT.
     for (elements, bytes, crc, counted) in [
         (0, 18, 0x9c01_dff1, 0),
         (1, 21, 0xe300_3a3b, 1),
@@ -34,7 +34,7 @@ fn values_and_counts_are_those_of_redis() {
 }
 
 #[test]
-fn counts_of_unlikely_registers_are_those_of_redis() {
+fn counts_of_extreme_registers_match_redis() {
     let uniform = |rank: u8, zeros: usize| {
         let mut registers = zeros_and_ranks(zeros, rank);
         registers.reverse();
@@ -43,7 +43,7 @@ fn counts_of_unlikely_registers_are_those_of_redis() {
     assert_eq!(uniform(1, 0), 23_637);
     assert_eq!(uniform(51, REGISTERS / 2), 13_268);
     assert_eq!(uniform(32, 1), 193_622_694);
-    // Redis answers a negative number.
+    // Redis returns a negative number here.
     assert_eq!(uniform(63, 0), i64::MAX);
 }
 
@@ -54,15 +54,15 @@ fn zeros_and_ranks(zeros: usize, rank: u8) -> Box<Registers> {
 }
 
 #[test]
-fn strings_that_are_no_sketches_are_refused() {
+fn invalid_headers_and_lengths_are_rejected() {
     let (sparse, mut dense) = (with_elements(3), with_elements(3));
     dense.make_dense().expect("valid");
     for valid in [sparse.bytes(), dense.bytes()] {
         assert!(Sketch::read(valid).is_some());
-        for (place, byte) in [(0, b'h'), (3, b'l'), (4, 2)] {
+        for (position, byte) in [(0, b'h'), (3, b'l'), (4, 2)] {
             let mut value = valid.to_vec();
-            value[place] = byte;
-            assert!(Sketch::read(&value).is_none(), "{place}");
+            value[position] = byte;
+            assert!(Sketch::read(&value).is_none(), "{position}");
         }
         assert!(Sketch::read(&valid[..15]).is_none());
     }
@@ -70,7 +70,7 @@ fn strings_that_are_no_sketches_are_refused() {
     assert!(Sketch::read(&dense.bytes()[..dense::BYTES - 1]).is_none());
 }
 
-/// Ranks for registers that are often neighbours.
+/// Generates updates whose registers are often adjacent.
 fn ranks() -> impl Strategy<Value = Vec<(usize, u8)>> {
     let register = prop_oneof![0..40usize, 5000..5200usize, REGISTERS - 9..REGISTERS, 0..REGISTERS];
     let rank = prop_oneof![20 => 1..4u8, 20 => 1..33u8, 1 => 33..52u8];
@@ -93,7 +93,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_value_is_refused_or_has_all_registers(
+    fn a_corrupt_value_is_rejected_or_has_all_registers(
         ranks in ranks(),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
         cut in 0..3usize,
@@ -102,9 +102,9 @@ proptest! {
         let mut sketch = Sketch::new();
         sketch.raise(ranks.into_iter()).expect("valid");
         let mut value = sketch.bytes().to_vec();
-        for (place, byte) in changes {
-            let place = place.index(value.len());
-            value[place] = byte;
+        for (position, byte) in changes {
+            let position = position.index(value.len());
+            value[position] = byte;
         }
         value.truncate(value.len() - cut);
         let Some(mut sketch) = Sketch::read(&value) else { return Ok(()) };
@@ -116,7 +116,7 @@ proptest! {
                 registers[register] = registers[register].max(32);
                 prop_assert!(sketch.registers() == Ok(registers));
             }
-            Err(Damaged) => prop_assert!(sketch.registers() == Err(Damaged)),
+            Err(Corrupt) => prop_assert!(sketch.registers() == Err(Corrupt)),
         }
     }
 }
