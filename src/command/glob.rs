@@ -135,7 +135,7 @@ mod tests {
             matches(format!("{}{end}", "*?".repeat(stars)).as_bytes(), text.as_bytes())
         };
         assert!(matches(STARS_MAX, ""));
-        assert!(matches(STARS_MAX, "**"), "those at the end do not count");
+        assert!(matches(STARS_MAX, "**"), "trailing stars do not count");
         assert!(!matches(STARS_MAX + 1, ""));
         assert!(super::matches("*".repeat(5000).as_bytes(), text.as_bytes()));
     }

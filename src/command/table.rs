@@ -152,7 +152,7 @@ pub fn places() -> usize {
 fn build_index() -> Index {
     let mut slots = vec![None; SLOTS].into_boxed_slice();
     for spec in all() {
-        assert!(spec.name.len() <= NAME_BYTES_MAX, "{} is too long a name", spec.name);
+        assert!(spec.name.len() <= NAME_BYTES_MAX, "the command name {} is too long", spec.name);
         let mut place = hash(spec.name.as_bytes());
         while slots[place % SLOTS].is_some() {
             place += 1;
@@ -186,7 +186,7 @@ mod tests {
     fn finds_every_command_in_any_case_and_nothing_else() {
         let mut names = BTreeSet::new();
         for spec in all_with_subcommands() {
-            assert!(names.insert(spec.name), "{} stands there twice", spec.name);
+            assert!(names.insert(spec.name), "{} is in the table twice", spec.name);
             assert_eq!(spec.name, spec.name.to_ascii_lowercase());
             let found = find_full(spec.name.to_ascii_uppercase().as_bytes());
             assert!(found.is_some_and(|found| std::ptr::eq(found, spec)), "{}", spec.name);
@@ -200,7 +200,8 @@ mod tests {
     fn every_subcommand_has_a_place() {
         let mut seen = BTreeSet::new();
         for container in all() {
-            let (place, _) = find_place(container.name.as_bytes()).expect("it is in the table");
+            let (place, _) =
+                find_place(container.name.as_bytes()).expect("the command is in the table");
             assert!(seen.insert(place));
             for spec in container.more.subcommands {
                 assert_eq!(spec.name, format!("{}|{}", container.name, spec.own_name()));
@@ -254,7 +255,7 @@ mod tests {
             ("msetex x a 1", &[]),
         ] {
             let args = call(line);
-            let spec = find_call(&args).expect("it is in the table");
+            let spec = find_call(&args).expect("the command is in the table");
             assert_eq!(spec.keys_of(&args).collect::<Vec<_>>(), keys, "{line}");
         }
     }

@@ -345,7 +345,7 @@ fn reads_in_the_log_are_bounded_and_are_not_run_where_nobody_waits() {
     };
     assert_eq!(replies[0], Reply::OK);
     assert!(is_error(&replies[1], "ERR the reply is too large"), "{:?}", replies[1]);
-    assert_eq!(replies[2], Reply::Bulk(large), "there is room left for it");
+    assert_eq!(replies[2], Reply::Bulk(large), "the reply fits in the remaining budget");
     assert!(is_error(&replies[3], "ERR Insufficient memory"), "{:?}", replies[3]);
     assert!(is_error(&replies[4], "ERR the reply is too large"), "{:?}", replies[4]);
 

@@ -26,8 +26,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Arakoon,
         since: "0.1.0",
         syntax: "first last [REV] [LIMIT count] [WITHVALUES]",
-        summary: "Answers the keys from one to another, in order, with their values if asked.",
-        complexity: "O(N), N: the keys answered",
+        summary: "Returns the keys between two bounds in byte order, optionally with their values.",
+        complexity: "O(N) for N returned keys",
         more: More { behaviours: &[Behaviour::Scans], ..More::NONE },
     },
     Spec {
@@ -40,8 +40,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Arakoon,
         since: "0.1.0",
         syntax: "prefix [REV] [LIMIT count] [WITHVALUES]",
-        summary: "Answers the keys that begin with these bytes, in order, with their values if asked.",
-        complexity: "O(N), N: the keys answered",
+        summary: "Returns the keys with a given prefix in byte order, optionally with their values.",
+        complexity: "O(N) for N returned keys",
         more: More { behaviours: &[Behaviour::Scans], ..More::NONE },
     },
     Spec {
@@ -54,8 +54,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Arakoon,
         since: "0.1.0",
         syntax: "first last",
-        summary: "Deletes the keys from one to another, all at one moment, and answers how many.",
-        complexity: "O(N), N: the keys; others are not held up",
+        summary: "Atomically deletes the keys between two bounds, and returns their number.",
+        complexity: "O(N) for N keys, without blocking other clients",
         more: More {
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::AnswersLater],
             categories: &[Category::Keyspace, Category::Dangerous],
@@ -72,8 +72,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Arakoon,
         since: "0.1.0",
         syntax: "prefix",
-        summary: "Deletes the keys that begin with these bytes, all at one moment; answers how many.",
-        complexity: "O(N), N: the keys; others are not held up",
+        summary: "Atomically deletes the keys with a given prefix, and returns their number.",
+        complexity: "O(N) for N keys, without blocking other clients",
         more: More {
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::AnswersLater],
             categories: &[Category::Keyspace, Category::Dangerous],

@@ -63,7 +63,7 @@ impl Wanted {
 }
 
 #[test]
-fn all_places_are_equally_likely() {
+fn all_ranks_are_equally_likely() {
     let mut random = Random::new(1);
     for (wanted, drawn) in [(3, 3), (-3, 3), (10, 10), (11, 10), (-20, 20), (0, 0)] {
         let mut times = [0; 10];

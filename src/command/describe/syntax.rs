@@ -125,7 +125,7 @@ fn alternatives(words: &[&str], at: &mut usize) -> Vec<Vec<Argument>> {
 }
 
 fn last_of(all: &mut [Vec<Argument>]) -> &mut Vec<Argument> {
-    all.last_mut().expect("there is one from the start")
+    all.last_mut().expect("the list starts with one alternative")
 }
 
 fn argument(name: String, form: Form) -> Argument {

@@ -28,8 +28,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "2.6.0",
         syntax: "key",
-        summary: "Answers a value in the form in which Redis writes it to its files.",
-        complexity: "O(N), N: bytes of the value",
+        summary: "Serializes the value at a key in Redis' RDB encoding.",
+        complexity: "O(N) for a value of N bytes",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
     Spec {
@@ -42,8 +42,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "2.6.0",
         syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ count]",
-        summary: "Sets a key to what DUMP answered, here or in Redis.",
-        complexity: "O(N), N: bytes of the value",
+        summary: "Creates a key from the output of DUMP on Arakoon or Redis.",
+        complexity: "O(N) for a value of N bytes",
         more: More { categories: &[Category::Keyspace, Category::Dangerous], ..More::NONE },
     },
 ];
@@ -226,7 +226,7 @@ fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
 
 fn put_collection(keyspace: &mut Keyspace, key: &Bytes, value: &Value) -> Result<(), Failure> {
     match value {
-        Value::String(_) => unreachable!("a string is no collection"),
+        Value::String(_) => unreachable!("the caller handles strings"),
         Value::List(elements) => {
             check_elements(elements)?;
             let mut list = keyspace.replacement(key, Type::List)?;
@@ -286,7 +286,7 @@ mod tests {
         for version in [13, 14, 80] {
             let dump = sealed(b"\x00\x03abc", version);
             assert_eq!(load(&dump, |_| true), Ok(Value::String("abc".into())));
-            assert!(load(&dump, |_| false).is_err(), "as nodes of the version before");
+            assert!(load(&dump, |_| false).is_err(), "cluster version 0 rejects it");
         }
         let mut zeroed = sealed(b"\x00\x03abc", 9).to_vec();
         zeroed[7..].fill(0);

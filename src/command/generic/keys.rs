@@ -23,8 +23,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "key ...",
-        summary: "Deletes keys, all or none, and answers how many there were.",
-        complexity: "O(N), N: the keys",
+        summary: "Deletes keys atomically, and returns how many existed.",
+        complexity: "O(N) for N keys",
         more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
     },
     Spec {
@@ -37,8 +37,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "4.0.0",
         syntax: "key ...",
-        summary: "Deletes keys, as DEL does.",
-        complexity: "O(N), N: the keys",
+        summary: "Deletes keys in the same way as DEL.",
+        complexity: "O(N) for N keys",
         more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
     },
     Spec {
@@ -51,8 +51,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "key ...",
-        summary: "Answers how many of the keys exist; one named twice counts twice.",
-        complexity: "O(N), N: the keys",
+        summary: "Counts the given keys that exist; a key that is given twice counts twice.",
+        complexity: "O(N) for N keys",
         more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
     },
     Spec {
@@ -65,8 +65,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "3.2.1",
         syntax: "key ...",
-        summary: "Answers how many of the keys exist; no time of last use is kept.",
-        complexity: "O(N), N: the keys",
+        summary: "Counts the given keys that exist; access times are not tracked.",
+        complexity: "O(N) for N keys",
         more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
     },
     Spec {
@@ -79,7 +79,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "key",
-        summary: "Answers the type of the value at a key.",
+        summary: "Returns the data type of a key.",
         complexity: "O(1)",
         more: More::NONE,
     },
@@ -93,7 +93,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "",
-        summary: "Answers some key; in large databases not all are equally likely.",
+        summary: "Returns a random key; in a large database the choice is not uniform.",
         complexity: "O(1)",
         more: More {
             behaviours: &[Behaviour::Scans],
@@ -111,7 +111,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Server,
         since: "1.0.0",
         syntax: "",
-        summary: "Answers the number of keys in the selected database.",
+        summary: "Returns how many keys the selected database has.",
         complexity: "O(1)",
         more: More {
             categories: &[Category::Keyspace],
@@ -129,7 +129,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Server,
         since: "1.0.0",
         syntax: "[ASYNC | SYNC]",
-        summary: "Deletes all keys of the selected database.",
+        summary: "Deletes every key in the selected database.",
         complexity: "O(1)",
         more: More {
             behaviours: &[Behaviour::Deletes],
@@ -148,7 +148,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Server,
         since: "1.0.0",
         syntax: "[ASYNC | SYNC]",
-        summary: "Deletes all keys of all databases.",
+        summary: "Deletes every key in every database.",
         complexity: "O(1)",
         more: More {
             behaviours: &[Behaviour::Deletes],

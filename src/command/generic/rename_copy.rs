@@ -23,8 +23,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "key newkey:key",
-        summary: "Gives a key another name; what had it is gone.",
-        complexity: "O(N), N: bytes of the value",
+        summary: "Renames a key, overwriting any key that has the new name.",
+        complexity: "O(N) for a value of N bytes",
         more: More::NONE,
     },
     Spec {
@@ -37,8 +37,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "key newkey:key",
-        summary: "Gives a key another name that no key has yet.",
-        complexity: "O(N), N: bytes of the value",
+        summary: "Renames a key if no key has the new name.",
+        complexity: "O(N) for a value of N bytes",
         more: More::NONE,
     },
     Spec {
@@ -51,8 +51,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "6.2.0",
         syntax: "source:key destination:key [DB db] [REPLACE]",
-        summary: "Copies a value and its deadline to another key or database.",
-        complexity: "O(N), N: bytes of the value",
+        summary: "Copies a value and its expiry time to another key or database.",
+        complexity: "O(N) for a value of N bytes",
         more: More { behaviours: &[Behaviour::ChangesDatabase], ..More::NONE },
     },
     Spec {
@@ -65,8 +65,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "key db",
-        summary: "Moves a key to another database that does not have it.",
-        complexity: "O(N), N: bytes of the value",
+        summary: "Moves a key to another database, unless it already exists there.",
+        complexity: "O(N) for a value of N bytes",
         more: More { behaviours: &[Behaviour::ChangesDatabase], ..More::NONE },
     },
     Spec {
@@ -79,7 +79,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Server,
         since: "4.0.0",
         syntax: "index1 index2",
-        summary: "Lets two databases change places.",
+        summary: "Exchanges the contents of two databases.",
         complexity: "O(1)",
         more: More {
             behaviours: &[Behaviour::ChangesDatabase],

@@ -42,8 +42,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "2.8.0",
         syntax: "cursor:integer [MATCH pattern] [COUNT count] [TYPE type]",
-        summary: "Answers some keys, in order, and a cursor to go on from.",
-        complexity: "O(N), N: the keys looked at, at most COUNT",
+        summary: "Returns one page of keys in byte order, and the cursor of the next page.",
+        complexity: "O(N) for N examined keys, at most COUNT",
         more: More {
             behaviours: &[Behaviour::Scans, Behaviour::HasCursor],
             tips: &[Tip::NondeterministicOutput, Tip::RequestSpecial, Tip::ResponseSpecial],
@@ -60,8 +60,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "1.0.0",
         syntax: "pattern",
-        summary: "Answers all keys that match a pattern, in order.",
-        complexity: "O(N), N: the keys that begin as the pattern does",
+        summary: "Returns all keys that match a glob pattern, in byte order.",
+        complexity: "O(N) for N keys with the pattern's literal prefix",
         more: More {
             behaviours: &[Behaviour::Scans],
             categories: &[Category::Keyspace, Category::Dangerous],

@@ -37,7 +37,7 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom],
         since: "1.0.0",
         syntax: "key [BY by-pattern:pattern] [LIMIT offset count] [GET get-pattern:pattern ...] [ASC | DESC] [ALPHA] [STORE destination:key]",
-        summary: "Answers the elements of a list, set or sorted set in order, or puts them into a list.",
+        summary: "Sorts the elements of a list, set or sorted set, and returns or stores them.",
         more: More {
             other_row: Some(reading),
             behaviours: &[Behaviour::IsNewInGroup],
@@ -58,8 +58,8 @@ const SORT_RO: Spec = Spec {
     group: Group::Generic,
     since: "7.0.0",
     syntax: "key [BY by-pattern:pattern] [LIMIT offset count] [GET get-pattern:pattern ...] [ASC | DESC] [ALPHA]",
-    summary: "Answers the elements of a list, set or sorted set in order.",
-    complexity: "O(N + M log M), N: the elements, M: those answered",
+    summary: "Sorts the elements of a list, set or sorted set, and returns them.",
+    complexity: "O(N + M log M) for N elements, of which M are returned",
     more: More {
         categories: &[Category::Set, Category::SortedSet, Category::List, Category::Dangerous],
         behaviours: &[Behaviour::IsNewInGroup],

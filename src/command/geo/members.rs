@@ -26,8 +26,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Geo,
         since: "3.2.0",
         syntax: "key [NX | XX] [CH] (longitude:double latitude:double member) ...",
-        summary: "Puts members at places and answers how many are new.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Stores the coordinates of members, and returns how many members are new.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
     Spec {
@@ -40,8 +40,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Geo,
         since: "3.2.0",
         syntax: "key member1 member2 [M | KM | FT | MI]",
-        summary: "Answers how far two members are from each other.",
-        complexity: "O(log N), N: the members",
+        summary: "Returns the distance between the positions of two members.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -54,8 +54,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Geo,
         since: "3.2.0",
         syntax: "key [member ...]",
-        summary: "Answers the geohashes of members.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Returns the positions of members as geohash strings.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
     Spec {
@@ -68,8 +68,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Geo,
         since: "3.2.0",
         syntax: "key [member ...]",
-        summary: "Answers the longitudes and latitudes of members.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Returns the positions of members as longitude and latitude.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
 ];

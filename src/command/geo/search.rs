@@ -26,7 +26,7 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom],
         since: "3.2.0",
         syntax: "key longitude:double latitude:double radius:double (M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC] [STORE storekey:key | STOREDIST storedistkey:key]",
-        summary: "Answers the members that are near a place, or puts them into a sorted set.",
+        summary: "Returns or stores the members within a radius of the given coordinates.",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -46,7 +46,7 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom],
         since: "3.2.0",
         syntax: "key member radius:double (M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC] [STORE storekey:key | STOREDIST storedistkey:key]",
-        summary: "Answers the members that are near one of them, or puts them into a sorted set.",
+        summary: "Returns or stores the members within a radius of a given member.",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -70,7 +70,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Geo,
         since: "6.2.0",
         syntax: "key (FROMMEMBER member | FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M | KM | FT | MI) | BYBOX width:double height:double (M | KM | FT | MI)) [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
-        summary: "Answers the members that are in a circle or a rectangle.",
+        summary: "Returns the members inside a circle or a rectangle.",
         complexity: COMPLEXITY,
         more: More::NONE,
     },
@@ -84,13 +84,13 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Geo,
         since: "6.2.0",
         syntax: "destination:key source:key (FROMMEMBER member | FROMLONLAT longitude:double latitude:double) (BYRADIUS radius:double (M | KM | FT | MI) | BYBOX width:double height:double (M | KM | FT | MI)) [ASC | DESC] [COUNT count [ANY]] [STOREDIST]",
-        summary: "Puts the members that are in a circle or a rectangle into a sorted set.",
+        summary: "Stores the members inside a circle or a rectangle as a sorted set.",
         complexity: COMPLEXITY,
         more: More::NONE,
     },
 ];
 
-const COMPLEXITY: &str = "O(N + log M), N: the members in and around the area, M: all";
+const COMPLEXITY: &str = "O(N + log M) for N members in or near the area, in a set of M";
 
 const GEORADIUS_RO: Spec = Spec {
     name: "georadius_ro",
@@ -102,7 +102,7 @@ const GEORADIUS_RO: Spec = Spec {
     group: Group::Geo,
     since: "3.2.10",
     syntax: "key longitude:double latitude:double radius:double (M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC]",
-    summary: "Answers the members that are near a place.",
+    summary: "Returns the members within a radius of the given coordinates.",
     complexity: COMPLEXITY,
     more: More {
         deprecated: Some(Deprecated {
@@ -118,7 +118,7 @@ const GEORADIUSBYMEMBER_RO: Spec = Spec {
     arity: -5,
     kind: read_kind!(georadiusbymember_ro),
     syntax: "key member radius:double (M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC]",
-    summary: "Answers the members that are near one of them.",
+    summary: "Returns the members within a radius of a given member.",
     more: More {
         deprecated: Some(Deprecated {
             since: "6.2.0",
@@ -346,7 +346,7 @@ impl<'a> Search<'a> {
     }
 
     fn area(&self, set: &Elements) -> Result<Area, Failure> {
-        let centre = match self.centre.as_ref().expect("it is parsed") {
+        let centre = match self.centre.as_ref().expect("the parser sets this field") {
             Centre::Point(point) => *point,
             Centre::Member(member) => {
                 let score = set.score(member)?;
@@ -354,7 +354,7 @@ impl<'a> Search<'a> {
                 Point::of_score(score.ok_or_else(no_member)?)
             }
         };
-        Ok(Area { centre, shape: self.shape.expect("it is parsed") })
+        Ok(Area { centre, shape: self.shape.expect("the parser sets this field") })
     }
 
     fn run(&self, view: &View) -> Result<Vec<Match>, Failure> {
@@ -474,7 +474,7 @@ fn geosearch(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn search_and_store(keyspace: &mut Keyspace, call: Search) -> Outcome {
-    let destination = call.destination.expect("it is parsed");
+    let destination = call.destination.expect("the parser sets this field");
     let found = call.run(&source_view(keyspace))?.into_iter();
     // A NaN score crashed every node of cluster version 1, so replacing it there changes no stored result.
     let distance = |it: &Match| super::geohash::defined(it.metres) / call.unit;

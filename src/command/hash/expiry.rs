@@ -23,8 +23,8 @@ const HEXPIRE: Spec = Spec {
     group: Group::Hash,
     since: "7.4.0",
     syntax: "key seconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
-    summary: "Sets the lifetime of fields in seconds; 2 is answered for a field that is deleted at once.",
-    complexity: "O(N log M), N: the fields given, M: those there",
+    summary: "Gives hash fields a TTL in seconds.",
+    complexity: "O(N log M) for N given fields in a hash of M",
     more: More::NONE,
 };
 
@@ -39,8 +39,8 @@ const HTTL: Spec = Spec {
     group: Group::Hash,
     since: "7.4.0",
     syntax: "key FIELDS numfields:integer field ...",
-    summary: "Answers the remaining seconds of fields; -1: no deadline, -2: no such field.",
-    complexity: "O(N log M), N: the fields given, M: those there",
+    summary: "Returns the TTL of hash fields in seconds: -1 without expiry, -2 if missing.",
+    complexity: "O(N log M) for N given fields in a hash of M",
     more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
 };
 
@@ -51,21 +51,21 @@ pub static COMMANDS: &[Spec] = &[
         name: "hpexpire",
         kind: write_kind!(ExpireCall::parse_hpexpire, expire),
         syntax: "key milliseconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
-        summary: "Sets the lifetime of fields in milliseconds.",
+        summary: "Gives hash fields a TTL in milliseconds.",
         ..HEXPIRE
     },
     Spec {
         name: "hexpireat",
         kind: write_kind!(ExpireCall::parse_hexpireat, expire),
         syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
-        summary: "Sets the deadline of fields, in seconds since the epoch.",
+        summary: "Makes hash fields expire at a Unix time in seconds.",
         ..HEXPIRE
     },
     Spec {
         name: "hpexpireat",
         kind: write_kind!(ExpireCall::parse_hpexpireat, expire),
         syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
-        summary: "Sets the deadline of fields, in milliseconds since the epoch.",
+        summary: "Makes hash fields expire at a Unix time in milliseconds.",
         ..HEXPIRE
     },
     Spec {
@@ -74,27 +74,27 @@ pub static COMMANDS: &[Spec] = &[
         kind: write_kind!(key_and_fields, persist),
         flags: &[Flag::Fast],
         syntax: "key FIELDS numfields:integer field ...",
-        summary: "Removes the deadline of fields.",
+        summary: "Removes the expiry time of hash fields.",
         ..HEXPIRE
     },
     HTTL,
     Spec {
         name: "hpttl",
         kind: read_kind!(hpttl),
-        summary: "Answers the remaining milliseconds of fields; -1: no deadline, -2: no such field.",
+        summary: "Returns the TTL of hash fields in milliseconds: -1 without expiry, -2 if missing.",
         ..HTTL
     },
     Spec {
         name: "hexpiretime",
         kind: read_kind!(hexpiretime),
-        summary: "Answers the deadline of fields in seconds since the epoch; -1: none, -2: no such field.",
+        summary: "Returns when hash fields expire, in Unix seconds: -1 without expiry, -2 if missing.",
         more: More::NONE,
         ..HTTL
     },
     Spec {
         name: "hpexpiretime",
         kind: read_kind!(hpexpiretime),
-        summary: "Answers the deadline of fields in ms since the epoch; -1: none, -2: no such field.",
+        summary: "Returns when hash fields expire, in Unix milliseconds: -1 without expiry, -2 if missing.",
         more: More::NONE,
         ..HTTL
     },

@@ -24,8 +24,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Hash,
         since: "8.0.0",
         syntax: "key FIELDS numfields:integer field ...",
-        summary: "Deletes fields and answers what their values were.",
-        complexity: "O(N log M), N: the fields given, M: those there",
+        summary: "Deletes fields from a hash, and returns their values.",
+        complexity: "O(N log M) for N given fields in a hash of M",
         more: More { idle: Some(takes_nothing), ..More::NONE },
     },
     Spec {
@@ -38,8 +38,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Hash,
         since: "8.0.0",
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] FIELDS numfields:integer field ...",
-        summary: "Answers the values of fields and changes their deadline.",
-        complexity: "O(N log M), N: the fields given, M: those there",
+        summary: "Returns the values of hash fields, and optionally changes their expiry time.",
+        complexity: "O(N log M) for N given fields in a hash of M",
         more: More { idle: Some(only_reads), ..More::NONE },
     },
     Spec {
@@ -52,8 +52,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Hash,
         since: "8.0.0",
         syntax: "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] FIELDS numfields:integer (field value) ...",
-        summary: "Sets fields with a deadline; 0 is answered if FNX or FXX kept it from that.",
-        complexity: "O(N log M), N: the fields given, M: those there",
+        summary: "Sets hash fields with an optional expiry time; returns 0 if FNX or FXX prevents it.",
+        complexity: "O(N log M) for N given fields in a hash of M",
         more: More::NONE,
     },
 ];

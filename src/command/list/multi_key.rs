@@ -31,8 +31,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "6.2.0",
         syntax: "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT)",
-        summary: "Takes an element from one end of a list and puts it at one of another.",
-        complexity: "O(log N), N: the elements of both",
+        summary: "Moves one element from an end of a list to an end of another, and returns it.",
+        complexity: "O(log N) for N elements in both lists",
         more: More { idle: Some(moves_nothing), ..More::NONE },
     },
     Spec {
@@ -45,8 +45,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "1.2.0",
         syntax: "source:key destination:key",
-        summary: "Takes the last element of a list and puts it before another.",
-        complexity: "O(log N), N: the elements of both",
+        summary: "Moves the last element of a list to the head of another, and returns it.",
+        complexity: "O(log N) for N elements in both lists",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -66,8 +66,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "7.0.0",
         syntax: "numkeys key ... (LEFT | RIGHT) [COUNT count]",
-        summary: "Takes elements from the first of several lists that has any.",
-        complexity: "O(N log M), N: the elements answered, M: those there",
+        summary: "Pops elements from the first non-empty list among the given keys.",
+        complexity: "O(N log M) for N returned elements in a list of M",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::List)),
             ..More::NONE
@@ -83,8 +83,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "2.0.0",
         syntax: "key ... timeout:double",
-        summary: "Takes the first element of the first of several lists that has any, or waits for one.",
-        complexity: "O(N log M), N: the keys, M: the elements there",
+        summary: "Pops from the head of the first non-empty list, blocking while all are empty.",
+        complexity: "O(N log M) for N keys and a list of M elements",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
             waits: Some(keys_and_timeout),
@@ -101,8 +101,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "2.0.0",
         syntax: "key ... timeout:double",
-        summary: "Takes the last element of the first of several lists that has any, or waits for one.",
-        complexity: "O(N log M), N: the keys, M: the elements there",
+        summary: "Pops from the tail of the first non-empty list, blocking while all are empty.",
+        complexity: "O(N log M) for N keys and a list of M elements",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
             waits: Some(keys_and_timeout),
@@ -119,8 +119,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "6.2.0",
         syntax: "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) timeout:double",
-        summary: "Does what LMOVE does, or waits for an element.",
-        complexity: "O(log N), N: the elements of both",
+        summary: "Works like LMOVE, but blocks while the source list is empty.",
+        complexity: "O(log N) for N elements in both lists",
         more: More { idle: Some(moves_nothing), waits: Some(source_and_timeout), ..More::NONE },
     },
     Spec {
@@ -133,8 +133,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "2.2.0",
         syntax: "source:key destination:key timeout:double",
-        summary: "Does what RPOPLPUSH does, or waits for an element.",
-        complexity: "O(log N), N: the elements of both",
+        summary: "Works like RPOPLPUSH, but blocks while the source list is empty.",
+        complexity: "O(log N) for N elements in both lists",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -155,8 +155,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::List,
         since: "7.0.0",
         syntax: "timeout:double numkeys key ... (LEFT | RIGHT) [COUNT count]",
-        summary: "Does what LMPOP does, or waits for elements.",
-        complexity: "O(N log M), N: the elements answered, M: those there",
+        summary: "Works like LMPOP, but blocks while all the lists are empty.",
+        complexity: "O(N log M) for N returned elements in a list of M",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::List)),
             waits: Some(timeout_and_keys),
@@ -258,7 +258,7 @@ impl<'a> MultiPop<'a> {
     }
 
     fn parse_waiting(args: &'a [Bytes], end: End) -> Result<MultiPop<'a>, Reply> {
-        let (timeout, keys) = args[1..].split_last().expect("its arity was checked");
+        let (timeout, keys) = args[1..].split_last().expect("the arity was checked");
         check_timeout(timeout)?;
         Ok(MultiPop { keys, end, count: 1 })
     }

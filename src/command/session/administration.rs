@@ -33,112 +33,157 @@ static ACL_PARTS: &[Spec] = &[
         -2,
         "6.0.0",
         "[category]",
-        "Names the categories of commands, or the commands of one.",
+        "Lists the command categories, or the commands in one category.",
     )
     .flags(PLAIN),
-    ACL.part("acl|deluser", -3, "6.0.0", "username ...", "Fails: the only user stays.")
-        .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
+    ACL.part(
+        "acl|deluser",
+        -3,
+        "6.0.0",
+        "username ...",
+        "Returns an error, because the only user cannot be deleted.",
+    )
+    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     ACL.part(
         "acl|dryrun",
         -4,
         "7.0.0",
         "username command [arg ...]",
-        "Answers whether a user may run a command.",
+        "Checks whether a user may run a command, without running it.",
     ),
-    ACL.part("acl|genpass", -2, "6.0.0", "[bits]", "Answers random hexadecimal digits.")
+    ACL.part("acl|genpass", -2, "6.0.0", "[bits]", "Returns a random password in hexadecimal.")
         .flags(PLAIN),
-    ACL.part("acl|getuser", 3, "6.0.0", "username", "Describes a user."),
+    ACL.part("acl|getuser", 3, "6.0.0", "username", "Returns the access rules of a user."),
     ACL.help("acl|help", "6.0.0"),
     Spec {
         complexity: LISTING,
-        ..ACL.part("acl|list", 2, "6.0.0", "", "Describes all users, one a line.")
+        ..ACL.part(
+            "acl|list",
+            2,
+            "6.0.0",
+            "",
+            "Returns the access rules of all users, one line for each.",
+        )
     },
-    ACL.part("acl|load", 2, "6.0.0", "", "Fails: there is no file of users."),
-    ACL.part("acl|log", -2, "6.0.0", "[count | RESET]", "Answers who was refused by AUTH."),
-    ACL.part("acl|save", 2, "6.0.0", "", "Fails: there is no file of users.")
+    ACL.part("acl|load", 2, "6.0.0", "", "Returns an error, because there is no ACL file."),
+    ACL.part(
+        "acl|log",
+        -2,
+        "6.0.0",
+        "[count | RESET]",
+        "Returns or clears the log of failed AUTH attempts.",
+    ),
+    ACL.part("acl|save", 2, "6.0.0", "", "Returns an error, because there is no ACL file.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
-    ACL.part("acl|setuser", -3, "6.0.0", "username [rule ...]", "Fails: there is only one user.")
-        .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
-    ACL.part("acl|users", 2, "6.0.0", "", "Names all users."),
-    ACL.part("acl|whoami", 2, "6.0.0", "", "Names this connection's user.").flags(PLAIN),
+    ACL.part(
+        "acl|setuser",
+        -3,
+        "6.0.0",
+        "username [rule ...]",
+        "Returns an error, because users cannot be added or changed.",
+    )
+    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
+    ACL.part("acl|users", 2, "6.0.0", "", "Lists the names of all users."),
+    ACL.part("acl|whoami", 2, "6.0.0", "", "Returns the name of this connection's user.")
+        .flags(PLAIN),
 ];
 
 const LATENCY: Container = Container(Connection::Server(Server::Latency), Group::Server, ADMIN);
 
-static LATENCY_PARTS: &[Spec] =
-    &[
-        LATENCY
-            .part("latency|doctor", 2, "2.8.13", "", "Says what there is to say about slow events.")
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
-        LATENCY
-            .part("latency|graph", 3, "2.8.13", "event", "Draws the samples of an event.")
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
-        LATENCY.help("latency|help", "2.8.13"),
-        LATENCY
-            .part(
-                "latency|histogram",
-                -2,
-                "7.0.0",
-                "[command ...]",
-                "Answers how many calls took less than which time.",
-            )
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
-        LATENCY
-            .part("latency|history", 3, "2.8.13", "event", "Answers the samples of an event.")
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
-        LATENCY
-            .part("latency|latest", 2, "2.8.13", "", "Answers the last sample of each event.")
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
-        LATENCY
-            .part("latency|reset", -2, "2.8.13", "[event ...]", "Forgets events.")
-            .tips(&[Tip::RequestAllNodes, Tip::ResponseAggSum]),
-    ];
+static LATENCY_PARTS: &[Spec] = &[
+    LATENCY
+        .part(
+            "latency|doctor",
+            2,
+            "2.8.13",
+            "",
+            "Returns a readable report on the recorded latency events.",
+        )
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
+    LATENCY
+        .part(
+            "latency|graph",
+            3,
+            "2.8.13",
+            "event",
+            "Draws a text graph of an event's latency samples.",
+        )
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
+    LATENCY.help("latency|help", "2.8.13"),
+    LATENCY
+        .part(
+            "latency|histogram",
+            -2,
+            "7.0.0",
+            "[command ...]",
+            "Returns a cumulative latency histogram for each command.",
+        )
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
+    LATENCY
+        .part("latency|history", 3, "2.8.13", "event", "Returns the latency samples of one event.")
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
+    LATENCY
+        .part(
+            "latency|latest",
+            2,
+            "2.8.13",
+            "",
+            "Returns the most recent latency sample of each event.",
+        )
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
+    LATENCY
+        .part(
+            "latency|reset",
+            -2,
+            "2.8.13",
+            "[event ...]",
+            "Discards the latency samples of the given events, or of all.",
+        )
+        .tips(&[Tip::RequestAllNodes, Tip::ResponseAggSum]),
+];
 
 const MEMORY: Container = Container(Connection::Server(Server::Memory), Group::Server, &[]);
 
-static MEMORY_PARTS: &[Spec] =
-    &[
-        MEMORY
-            .part("memory|doctor", 2, "4.0.0", "", "Says whether there is memory enough.")
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
-        MEMORY.help("memory|help", "4.0.0"),
-        MEMORY
+static MEMORY_PARTS: &[Spec] = &[
+    MEMORY
+        .part("memory|doctor", 2, "4.0.0", "", "Returns a readable report on memory use.")
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
+    MEMORY.help("memory|help", "4.0.0"),
+    MEMORY
+        .part(
+            "memory|malloc-stats",
+            2,
+            "4.0.0",
+            "",
+            "Reports that the allocator keeps no statistics.",
+        )
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
+    MEMORY
+        .part(
+            "memory|purge",
+            2,
+            "4.0.0",
+            "",
+            "Does nothing, because the allocator releases memory automatically.",
+        )
+        .tips(&[Tip::RequestAllShards, Tip::ResponseAllSucceeded]),
+    MEMORY
+        .part("memory|stats", 2, "4.0.0", "", "Returns a breakdown of this node's memory use.")
+        .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
+    Spec {
+        kind: read_kind!(memory_usage),
+        keys: &[KeySpec::at(2, LOOK)],
+        ..MEMORY
             .part(
-                "memory|malloc-stats",
-                2,
+                "memory|usage",
+                -3,
                 "4.0.0",
-                "",
-                "Answers that the allocator keeps no statistics.",
+                "key [SAMPLES count]",
+                "Returns the size of a key and its value in bytes.",
             )
-            .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
-        MEMORY
-            .part(
-                "memory|purge",
-                2,
-                "4.0.0",
-                "",
-                "Does nothing: the allocator gives memory back by itself.",
-            )
-            .tips(&[Tip::RequestAllShards, Tip::ResponseAllSucceeded]),
-        MEMORY.part("memory|stats", 2, "4.0.0", "", "Answers what uses memory.").tips(&[
-            Tip::NondeterministicOutput,
-            Tip::RequestAllShards,
-            Tip::ResponseSpecial,
-        ]),
-        Spec {
-            kind: read_kind!(memory_usage),
-            keys: &[KeySpec::at(2, LOOK)],
-            ..MEMORY
-                .part(
-                    "memory|usage",
-                    -3,
-                    "4.0.0",
-                    "key [SAMPLES count]",
-                    "Answers the bytes of a key with its value.",
-                )
-                .flags(&[])
-        },
-    ];
+            .flags(&[])
+    },
+];
 
 const MODULE: Container = Container(Connection::Server(Server::Module), Group::Server, LOADS);
 
@@ -147,33 +192,57 @@ static MODULE_PARTS: &[Spec] = &[
     Spec {
         complexity: LISTING,
         ..MODULE
-            .part("module|list", 2, "4.0.0", "", "Answers that there are no modules.")
+            .part(
+                "module|list",
+                2,
+                "4.0.0",
+                "",
+                "Returns an empty list, because modules are not supported.",
+            )
             .flags(&[Admin, NoScript])
             .tips(&[Tip::NondeterministicOutputOrder])
     },
-    MODULE.part("module|load", -3, "4.0.0", "path [arg ...]", "Fails: modules cannot be loaded."),
+    MODULE.part(
+        "module|load",
+        -3,
+        "4.0.0",
+        "path [arg ...]",
+        "Returns an error, because modules are not supported.",
+    ),
     MODULE.part(
         "module|loadex",
         -3,
         "7.0.0",
         "path [CONFIG name value] [ARGS arg ...]",
-        "Fails: modules cannot be loaded.",
+        "Returns an error, because modules are not supported.",
     ),
-    MODULE.part("module|unload", 3, "4.0.0", "name", "Fails: there are no modules."),
+    MODULE.part(
+        "module|unload",
+        3,
+        "4.0.0",
+        "name",
+        "Returns an error, because modules are not supported.",
+    ),
 ];
 
 const SLOWLOG: Container = Container(Connection::Server(Server::Slowlog), Group::Server, LOGS);
 
 static SLOWLOG_PARTS: &[Spec] = &[
     SLOWLOG
-        .part("slowlog|get", -2, "2.2.12", "[count]", "Answers the newest slow commands.")
+        .part(
+            "slowlog|get",
+            -2,
+            "2.2.12",
+            "[count]",
+            "Returns the most recent entries of the slow log.",
+        )
         .tips(&[Tip::RequestAllNodes, Tip::NondeterministicOutput]),
     SLOWLOG.help("slowlog|help", "2.2.12"),
     SLOWLOG
-        .part("slowlog|len", 2, "2.2.12", "", "Answers how many slow commands are kept.")
+        .part("slowlog|len", 2, "2.2.12", "", "Returns how many entries the slow log has.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAggSum, Tip::NondeterministicOutput]),
     SLOWLOG
-        .part("slowlog|reset", 2, "2.2.12", "", "Forgets the slow commands.")
+        .part("slowlog|reset", 2, "2.2.12", "", "Empties the slow log.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
 ];
 
@@ -186,7 +255,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         "6.0.0",
         "",
-        "Describes the only user, `default`, who may do everything.",
+        "Groups the subcommands that describe the only user, `default`, which has full access.",
     )
     .containing(ACL_PARTS),
     row(
@@ -196,7 +265,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Admin, NoScript, NoAsyncLoading],
         "1.0.0",
         "",
-        "Asks for a head, after which the log before it can be dropped.",
+        "Requests a snapshot, after which the log can be compacted.",
     ),
     row(
         "bgsave",
@@ -205,7 +274,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Admin, NoScript, NoAsyncLoading],
         "1.0.0",
         "[SCHEDULE]",
-        "Asks for a head: each node writes the whole state to a file.",
+        "Requests a snapshot, which each node writes to a file in the background.",
     ),
     row(
         "debug",
@@ -214,7 +283,7 @@ pub static COMMANDS: &[Spec] = &[
         ADMIN,
         "1.0.0",
         "subcommand [arg ...]",
-        "What test suites need; only where the config file enables it.",
+        "Provides hooks for test suites; the config file must enable it.",
     ),
     row(
         "lastsave",
@@ -223,7 +292,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         "1.0.0",
         "",
-        "Answers the time of this node's newest head, in seconds since the epoch.",
+        "Returns the time of this node's newest snapshot, in Unix seconds.",
     )
     .in_categories(&[Category::Admin, Category::Dangerous])
     .tips(&[Tip::NondeterministicOutput]),
@@ -234,7 +303,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         "2.8.13",
         "",
-        "Answers how long commands took: events above a threshold, and histograms.",
+        "Groups the subcommands that report latency spikes and histograms.",
     )
     .containing(LATENCY_PARTS),
     row(
@@ -244,12 +313,28 @@ pub static COMMANDS: &[Spec] = &[
         &[ReadOnly, Fast],
         "5.0.0",
         "[VERSION version]",
-        "Draws something, and answers the version.",
+        "Returns a text drawing and the server version.",
     ),
-    row("memory", -2, Server::Memory, &[], "4.0.0", "", "Answers what uses memory.")
-        .containing(MEMORY_PARTS),
-    row("module", -2, Server::Module, &[], "4.0.0", "", "Answers that there are no modules.")
-        .containing(MODULE_PARTS),
+    row(
+        "memory",
+        -2,
+        Server::Memory,
+        &[],
+        "4.0.0",
+        "",
+        "Groups the subcommands that report memory use.",
+    )
+    .containing(MEMORY_PARTS),
+    row(
+        "module",
+        -2,
+        Server::Module,
+        &[],
+        "4.0.0",
+        "",
+        "Groups the module subcommands; modules are not supported.",
+    )
+    .containing(MODULE_PARTS),
     row(
         "monitor",
         1,
@@ -257,7 +342,7 @@ pub static COMMANDS: &[Spec] = &[
         ADMIN,
         "1.0.0",
         "",
-        "Sends a line for each command that this node's clients run, from now on.",
+        "Streams every command that this node's clients run.",
     ),
     row(
         "save",
@@ -266,7 +351,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Admin, NoScript, NoAsyncLoading, NoMulti],
         "1.0.0",
         "",
-        "Asks for a head and waits until this node has it.",
+        "Requests a snapshot, and waits until this node has written it.",
     ),
     row(
         "shutdown",
@@ -275,8 +360,16 @@ pub static COMMANDS: &[Spec] = &[
         &[Admin, NoScript, Loading, Stale, NoMulti, AllowBusy],
         "1.0.0",
         "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-        "Stops this node in order; a master hands its lease back first.",
+        "Stops this node gracefully; a master first gives up its lease.",
     ),
-    row("slowlog", -2, Server::Slowlog, &[], "2.2.12", "", "Answers the commands that took long.")
-        .containing(SLOWLOG_PARTS),
+    row(
+        "slowlog",
+        -2,
+        Server::Slowlog,
+        &[],
+        "2.2.12",
+        "",
+        "Groups the subcommands that read and clear the log of slow commands.",
+    )
+    .containing(SLOWLOG_PARTS),
 ];

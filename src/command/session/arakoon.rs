@@ -15,7 +15,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Fast],
         (Group::Arakoon, "0.1.0"),
         "",
-        "Answers the index in the log of a state that has all this connection has seen.",
+        "Returns a log index that covers everything this connection has read or written.",
     )
     .in_categories(CONNECTION),
     Spec::of_session(
@@ -25,7 +25,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Fast],
         (Group::Arakoon, "0.1.0"),
         "index",
-        "From now on this connection reads only states of at least this index; 0: any.",
+        "Restricts this connection's reads to states at or after a log index; 0 lifts the limit.",
     )
     .in_categories(CONNECTION),
     Spec::of_session(
@@ -35,7 +35,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Arakoon, "0.1.0"),
         "",
-        "Answers the name and address of the master, or null when none is known.",
+        "Returns the name and address of the master, or null if none is known.",
     )
     .in_categories(CONNECTION),
     Spec::of_session(
@@ -45,7 +45,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Arakoon, "0.1.0"),
         "",
-        "Answers whether this node is master and reaches a quorum now: 1 or 0.",
+        "Returns 1 if this node is the master and can reach a quorum, and 0 otherwise.",
     )
     .in_categories(CONNECTION),
     Spec::of_session(
@@ -55,7 +55,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale],
         (Group::Arakoon, "0.1.0"),
         "",
-        "Answers numbers about this node and its log, as names and values.",
+        "Returns statistics about this node and its log, as name-value pairs.",
     )
     .in_categories(CONNECTION),
     // The session raises the cluster version for any command that needs a higher one, so this has nothing else to do.
@@ -68,7 +68,7 @@ pub static COMMANDS: &[Spec] = &[
             &[Admin, NoScript, NoMulti],
             (Group::Arakoon, "0.2.0"),
             "",
-            "Raises the cluster version to this node's highest and returns it; no rollback is possible afterwards.",
+            "Raises the cluster version to the highest that this node supports, and returns it; this cannot be undone.",
         )
     },
 ];

@@ -59,7 +59,7 @@ static SETS_FOR_ALL: Spec = Spec {
     group: Group::Server,
     since: "2.0.0",
     syntax: "(parameter value) ...",
-    summary: "Changes a setting of all nodes.",
+    summary: "Changes a cluster-wide setting.",
     complexity: "O(1)",
     more: More { behaviours: &[Behaviour::IsNewInGroup], ..More::NONE },
 };
@@ -72,7 +72,11 @@ pub(super) fn sets_for_all(args: &[Bytes]) -> Option<&'static Spec> {
 
 fn change(args: &[Bytes]) -> Result<Change, Reply> {
     let find = |name: &Bytes| SETTINGS.iter().find(|(known, _)| is(name, known));
-    let (name, parse) = args[2..].iter().step_by(2).find_map(find).expect("the row was chosen so");
+    let (name, parse) = args[2..]
+        .iter()
+        .step_by(2)
+        .find_map(find)
+        .expect("this spec is chosen only for a cluster-wide setting");
     let changed = match &args[2..] {
         [_, value] => parse(value),
         _ => {

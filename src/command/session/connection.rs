@@ -13,7 +13,7 @@ static CLIENT_PARTS: &[Spec] = &[
         3,
         "6.0.0",
         "(YES | NO)",
-        "Says whether the next command's keys are tracked.",
+        "Chooses whether the keys of the next command are tracked.",
     ),
     CLIENT
         .part(
@@ -21,21 +21,21 @@ static CLIENT_PARTS: &[Spec] = &[
             -3,
             "2.4.0",
             "capability ...",
-            "Says what this client can do: REDIRECT, to be told REDIRECT instead of MOVED.",
+            "Declares client capabilities; REDIRECT asks for REDIRECT errors instead of MOVED.",
         )
         .flags(&[]),
-    CLIENT.part("client|getname", 2, "2.6.9", "", "Answers this connection's name."),
+    CLIENT.part("client|getname", 2, "2.6.9", "", "Returns this connection's name."),
     CLIENT.part(
         "client|getredir",
         2,
         "6.0.0",
         "",
-        "Answers which connection gets the messages of CLIENT TRACKING.",
+        "Returns the id of the connection that receives this one's invalidation messages.",
     ),
     CLIENT.help("client|help", "2.4.0"),
-    CLIENT.part("client|id", 2, "5.0.0", "", "Answers this connection's number."),
+    CLIENT.part("client|id", 2, "5.0.0", "", "Returns this connection's id."),
     CLIENT
-        .part("client|info", 2, "6.2.0", "", "Describes this connection.")
+        .part("client|info", 2, "6.2.0", "", "Returns this connection's line of CLIENT LIST.")
         .tips(&[Tip::NondeterministicOutput]),
     CLIENT
         .part(
@@ -45,7 +45,7 @@ static CLIENT_PARTS: &[Spec] = &[
             "(ip:port | [ID clientid | TYPE (NORMAL | MASTER | SLAVE | REPLICA | PUBSUB) | \
             USER username | ADDR ip:port | LADDR ip:port | SKIPME (YES | NO) | MAXAGE \
             maxage] ...)",
-            "Closes connections.",
+            "Closes the connections that match the given filters.",
         )
         .flags(ADMIN),
     Spec {
@@ -56,7 +56,7 @@ static CLIENT_PARTS: &[Spec] = &[
                 -2,
                 "2.4.0",
                 "[TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [ID clientid ...]",
-                "Describes connections, one a line.",
+                "Describes this node's connections, one line for each.",
             )
             .flags(ADMIN)
             .tips(&[Tip::NondeterministicOutput])
@@ -67,7 +67,7 @@ static CLIENT_PARTS: &[Spec] = &[
             3,
             "7.0.0",
             "(ON | OFF)",
-            "Sets what LIST shows; no connection is evicted.",
+            "Sets a flag that CLIENT LIST shows; it has no other effect.",
         )
         .flags(ADMIN),
     CLIENT.part(
@@ -75,7 +75,7 @@ static CLIENT_PARTS: &[Spec] = &[
         3,
         "7.2.0",
         "(ON | OFF)",
-        "Sets what LIST shows; no read leaves a trace.",
+        "Sets a flag that CLIENT LIST shows; it has no other effect.",
     ),
     CLIENT
         .part(
@@ -83,7 +83,7 @@ static CLIENT_PARTS: &[Spec] = &[
             -3,
             "3.0.0",
             "timeout [WRITE | ALL]",
-            "Holds commands back for a while.",
+            "Delays all commands, or all writes, for a given time.",
         )
         .flags(ADMIN),
     CLIENT.part(
@@ -91,7 +91,7 @@ static CLIENT_PARTS: &[Spec] = &[
         3,
         "3.2.0",
         "(ON | OFF | SKIP)",
-        "Chooses whether this connection is answered.",
+        "Turns replies to this connection on or off, or skips the next one.",
     ),
     CLIENT
         .part(
@@ -99,30 +99,36 @@ static CLIENT_PARTS: &[Spec] = &[
             4,
             "7.2.0",
             "(LIB-NAME libname | LIB-VER libver)",
-            "Names the client's library.",
+            "Records the name or version of the client library.",
         )
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     CLIENT
-        .part("client|setname", 3, "2.6.9", "name", "Names this connection.")
+        .part("client|setname", 3, "2.6.9", "name", "Gives this connection a name.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     CLIENT.part(
         "client|tracking",
         -3,
         "6.0.0",
         "(ON | OFF) [REDIRECT client-id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-        "Has this connection told when keys change that it has read.",
+        "Turns invalidation messages for client-side caching on or off.",
     ),
-    CLIENT.part("client|trackinginfo", 2, "6.2.0", "", "Answers what CLIENT TRACKING has set."),
+    CLIENT.part(
+        "client|trackinginfo",
+        2,
+        "6.2.0",
+        "",
+        "Returns this connection's tracking settings.",
+    ),
     CLIENT
         .part(
             "client|unblock",
             -3,
             "5.0.0",
             "clientid [TIMEOUT | ERROR]",
-            "Ends the waiting of a connection.",
+            "Wakes a connection that is waiting in a blocking command.",
         )
         .flags(ADMIN),
-    CLIENT.part("client|unpause", 2, "6.2.0", "", "Ends CLIENT PAUSE.").flags(ADMIN),
+    CLIENT.part("client|unpause", 2, "6.2.0", "", "Ends a CLIENT PAUSE early.").flags(ADMIN),
 ];
 
 /// The rows of this file.
@@ -134,7 +140,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Fast],
         (Group::Connection, "1.0.0"),
         "[message]",
-        "Answers PONG, or its argument.",
+        "Returns PONG, or the given message.",
     )
     .tips(&[Tip::RequestAllShards, Tip::ResponseAllSucceeded]),
     Spec::of_session(
@@ -144,7 +150,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Connection, "1.0.0"),
         "message",
-        "Answers its argument.",
+        "Returns the given message.",
     ),
     Spec::of_session(
         "hello",
@@ -153,7 +159,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, NoAuth, AllowBusy],
         (Group::Connection, "6.0.0"),
         "[protover [AUTH username password] [SETNAME clientname]]",
-        "Chooses the version of the protocol and describes this node.",
+        "Selects the protocol version, and returns information about this node.",
     ),
     Spec::of_session(
         "auth",
@@ -162,7 +168,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, NoAuth, AllowBusy],
         (Group::Connection, "1.0.0"),
         "[username] password",
-        "Fails: no password is configured.",
+        "Returns an error, because no password is configured.",
     ),
     Spec {
         more: More { behaviours: &[Behaviour::ChangesDatabase], ..More::NONE },
@@ -173,7 +179,7 @@ pub static COMMANDS: &[Spec] = &[
             &[Loading, Stale, Fast],
             (Group::Connection, "1.0.0"),
             "index",
-            "Selects the connection's database, 0 to 15.",
+            "Switches this connection to another database, from 0 to 15.",
         )
     },
     Spec {
@@ -188,7 +194,7 @@ pub static COMMANDS: &[Spec] = &[
             &[NoScript, Loading, Stale, Fast, NoAuth, AllowBusy],
             (Group::Connection, "1.0.0"),
             "",
-            "Closes the connection.",
+            "Closes this connection after the reply.",
         )
     },
     Spec::of_session(
@@ -198,7 +204,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, NoAuth, AllowBusy],
         (Group::Connection, "6.2.0"),
         "",
-        "Sets the connection back to what it was at its start.",
+        "Returns this connection to its initial state.",
     ),
     Spec::of_session(
         "client",
@@ -207,7 +213,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         (Group::Connection, "2.4.0"),
         "",
-        "Names, lists, ends and pauses connections; CLIENT HELP lists how.",
+        "Groups the subcommands that inspect and control connections.",
     )
     .containing(CLIENT_PARTS),
     Spec::of_session(
@@ -217,7 +223,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Cluster, "3.0.0"),
         "",
-        "Lets this connection read this node's own state, which may be old.",
+        "Lets this connection read this node's local state, which may be stale.",
     )
     .in_categories(CONNECTION),
     Spec::of_session(
@@ -227,7 +233,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Cluster, "3.0.0"),
         "",
-        "Ends READONLY.",
+        "Ends READONLY, so that only the master serves this connection's reads.",
     )
     .in_categories(CONNECTION),
 ];

@@ -14,7 +14,7 @@ static CLUSTER_PARTS: &[Spec] = &[
             3,
             "3.0.0",
             "node-id",
-            "Answers 0: nodes do not report each other.",
+            "Returns 0, because nodes do not send failure reports.",
         )
         .flags(&[Admin, Stale]),
     CLUSTER.part(
@@ -22,7 +22,7 @@ static CLUSTER_PARTS: &[Spec] = &[
         3,
         "3.0.0",
         "slot:integer",
-        "Answers the number of keys in a slot.",
+        "Counts the keys in a hash slot.",
     ),
     CLUSTER
         .part(
@@ -30,7 +30,7 @@ static CLUSTER_PARTS: &[Spec] = &[
             -2,
             "3.0.0",
             "[FORCE | TAKEOVER]",
-            "Asks the master to hand over to this replica.",
+            "Asks the master to transfer leadership to this replica.",
         )
         .flags(&[Admin, Stale, NoAsyncLoading]),
     CLUSTER.part(
@@ -38,23 +38,47 @@ static CLUSTER_PARTS: &[Spec] = &[
         4,
         "3.0.0",
         "slot:integer count",
-        "Answers keys in a slot.",
+        "Returns keys that belong to a hash slot.",
     ),
     CLUSTER.help("cluster|help", "3.0.0"),
-    CLUSTER.part("cluster|info", 2, "3.0.0", "", "Describes the cluster."),
-    CLUSTER.part("cluster|keyslot", 3, "3.0.0", "key:string", "Answers the slot of a key."),
-    CLUSTER.part("cluster|links", 2, "3.0.0", "", "Answers no links: there is no cluster bus."),
-    CLUSTER.part("cluster|myid", 2, "3.0.0", "", "Answers this node's id."),
-    CLUSTER.part("cluster|myshardid", 2, "3.0.0", "", "Answers the id of the only shard."),
-    CLUSTER.part("cluster|nodes", 2, "3.0.0", "", "Describes the nodes, one a line."),
+    CLUSTER.part(
+        "cluster|info",
+        2,
+        "3.0.0",
+        "",
+        "Returns the state of the cluster in Redis Cluster's format.",
+    ),
+    CLUSTER.part("cluster|keyslot", 3, "3.0.0", "key:string", "Computes the hash slot of a key."),
+    CLUSTER.part(
+        "cluster|links",
+        2,
+        "3.0.0",
+        "",
+        "Returns an empty list, because there is no cluster bus.",
+    ),
+    CLUSTER.part("cluster|myid", 2, "3.0.0", "", "Returns this node's id."),
+    CLUSTER.part("cluster|myshardid", 2, "3.0.0", "", "Returns the id of the only shard."),
+    CLUSTER.part("cluster|nodes", 2, "3.0.0", "", "Describes the nodes, one line for each."),
     CLUSTER
         .part("cluster|replicas", 3, "3.0.0", "node-id", "Describes the replicas of a master.")
         .flags(&[Admin, Stale]),
-    CLUSTER.part("cluster|shards", 2, "3.0.0", "", "Describes slots and nodes."),
+    CLUSTER.part(
+        "cluster|shards",
+        2,
+        "3.0.0",
+        "",
+        "Describes the only shard, with its slots and nodes.",
+    ),
     CLUSTER
         .part("cluster|slaves", 3, "3.0.0", "node-id", "Describes the replicas of a master.")
         .flags(&[Admin, Stale]),
-    CLUSTER.part("cluster|slots", 2, "3.0.0", "", "Answers which nodes have which slots."),
+    CLUSTER.part(
+        "cluster|slots",
+        2,
+        "3.0.0",
+        "",
+        "Returns the only slot range, with the nodes that serve it.",
+    ),
 ];
 
 const SENTINEL: Container = Container(Connection::Sentinel, Group::Sentinel, ADMIN);
@@ -65,21 +89,21 @@ static SENTINEL_PARTS: &[Spec] = &[
         3,
         "2.8.4",
         "master-name",
-        "Answers whether a majority of the nodes can be reached from here.",
+        "Checks whether this node can reach a majority of the nodes.",
     ),
     SENTINEL.part(
         "sentinel|failover",
         3,
         "2.8.4",
         "master-name",
-        "Hands the mastership over, in order and without loss.",
+        "Transfers leadership gracefully to another node, without losing writes.",
     ),
     SENTINEL.part(
         "sentinel|get-master-addr-by-name",
         3,
         "2.8.4",
         "master-name",
-        "Answers host and port of the master, or of the last one.",
+        "Returns the host and port of the current or last known master.",
     ),
     SENTINEL.help("sentinel|help", "2.8.4"),
     SENTINEL.part(
@@ -87,7 +111,7 @@ static SENTINEL_PARTS: &[Spec] = &[
         6,
         "2.8.4",
         "ip port current-epoch:integer runid",
-        "Answers whether the master at an address is lost.",
+        "Returns whether the master at an address is considered down.",
     ),
     SENTINEL.part("sentinel|master", 3, "2.8.4", "master-name", "Describes the master."),
     SENTINEL.part(
@@ -95,18 +119,24 @@ static SENTINEL_PARTS: &[Spec] = &[
         2,
         "2.8.4",
         "",
-        "Describes the master under each of its names.",
+        "Describes the master once under each of its names.",
     ),
-    SENTINEL.part("sentinel|myid", 2, "2.8.4", "", "Answers this node's id."),
+    SENTINEL.part("sentinel|myid", 2, "2.8.4", "", "Returns this node's id."),
     SENTINEL.part("sentinel|replicas", 3, "2.8.4", "master-name", "Describes the replicas."),
     SENTINEL.part(
         "sentinel|reset",
         3,
         "2.8.4",
         "pattern",
-        "Answers how many names match; there is nothing to reset.",
+        "Returns how many master names match a pattern; it resets nothing.",
     ),
-    SENTINEL.part("sentinel|sentinels", 3, "2.8.4", "master-name", "Describes the other nodes."),
+    SENTINEL.part(
+        "sentinel|sentinels",
+        3,
+        "2.8.4",
+        "master-name",
+        "Describes the other nodes as Sentinels.",
+    ),
     SENTINEL.part("sentinel|slaves", 3, "2.8.4", "master-name", "Describes the replicas."),
 ];
 
@@ -119,8 +149,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         (Group::Cluster, "3.0.0"),
         "",
-        "Describes the nodes to cluster clients: all slots belong to the master; \
-            CLUSTER HELP lists how.",
+        "Groups the subcommands that present the nodes as a Redis Cluster whose master owns all slots.",
     )
     .containing(CLUSTER_PARTS),
     Spec::of_session(
@@ -130,7 +159,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Fast],
         (Group::Cluster, "3.0.0"),
         "",
-        "Does nothing: no slot ever migrates.",
+        "Does nothing, because slots never migrate.",
     )
     .in_categories(CONNECTION),
     Spec::of_session(
@@ -140,8 +169,7 @@ pub static COMMANDS: &[Spec] = &[
         ADMIN,
         (Group::Sentinel, "2.8.4"),
         "",
-        "Names the master to Sentinel clients, as the cluster's id and as mymaster; \
-            SENTINEL HELP lists how.",
+        "Groups the subcommands that let Sentinel clients find the master, as `mymaster` or by cluster id.",
     )
     .containing(SENTINEL_PARTS),
     Spec::of_session(
@@ -151,6 +179,6 @@ pub static COMMANDS: &[Spec] = &[
         &[Admin, NoScript, Stale],
         (Group::Server, "6.2.0"),
         "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
-        "Hands the mastership over to another node, in order and without loss.",
+        "Transfers leadership gracefully to another node, without losing writes.",
     ),
 ];

@@ -19,7 +19,7 @@ const PLAIN: &[Flag] = &[Flag::NoScript, Flag::Loading, Flag::Stale];
 const CONNECTION: &[Category] = &[Category::Connection];
 
 /// The complexity of what answers a list.
-const LISTING: &str = "O(N), N: what is listed";
+const LISTING: &str = "O(N) for N listed items";
 
 /// What the subcommands of one command have in common: who answers them, their group and, mostly, their
 /// flags.

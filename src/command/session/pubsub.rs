@@ -18,7 +18,7 @@ static PUBSUB_PARTS: &[Spec] = &[
         -2,
         "2.8.0",
         "[pattern]",
-        "Answers the channels that have subscribers on this node.",
+        "Lists the channels that have subscribers on this node.",
     ),
     PUBSUB.help("pubsub|help", "2.8.0"),
     PUBSUB.part(
@@ -26,28 +26,28 @@ static PUBSUB_PARTS: &[Spec] = &[
         2,
         "2.8.0",
         "",
-        "Answers how many patterns this node's clients have subscribed to.",
+        "Counts the patterns that have subscribers on this node.",
     ),
     PUBSUB.part(
         "pubsub|numsub",
         -2,
         "2.8.0",
         "[channel ...]",
-        "Answers how many subscribers each channel has on this node.",
+        "Counts this node's subscribers to each given channel.",
     ),
     PUBSUB.part(
         "pubsub|shardchannels",
         -2,
         "7.0.0",
         "[pattern]",
-        "Answers the shard channels that have subscribers on this node.",
+        "Lists the shard channels that have subscribers on this node.",
     ),
     PUBSUB.part(
         "pubsub|shardnumsub",
         -2,
         "7.0.0",
         "[shardchannel ...]",
-        "Answers how many subscribers each shard channel has on this node.",
+        "Counts this node's subscribers to each given shard channel.",
     ),
 ];
 
@@ -60,9 +60,9 @@ pub static COMMANDS: &[Spec] = &[
         SUBSCRIBES,
         (Group::PubSub, "2.0.0"),
         "channel ...",
-        "Subscribes to channels.",
+        "Subscribes this connection to channels.",
     )
-    .complexity("O(N), N: the channels"),
+    .complexity("O(N) for N channels"),
     Spec::of_session(
         "psubscribe",
         -2,
@@ -70,9 +70,9 @@ pub static COMMANDS: &[Spec] = &[
         SUBSCRIBES,
         (Group::PubSub, "2.0.0"),
         "pattern ...",
-        "Subscribes to all channels whose names match a pattern.",
+        "Subscribes this connection to all channels that match the given patterns.",
     )
-    .complexity("O(N), N: the patterns"),
+    .complexity("O(N) for N patterns"),
     Spec::of_session(
         "unsubscribe",
         -1,
@@ -80,9 +80,9 @@ pub static COMMANDS: &[Spec] = &[
         SUBSCRIBES,
         (Group::PubSub, "2.0.0"),
         "[channel ...]",
-        "Ends SUBSCRIBE, for all channels or those given.",
+        "Unsubscribes this connection from the given channels, or from all.",
     )
-    .complexity("O(N), N: the channels"),
+    .complexity("O(N) for N channels"),
     Spec::of_session(
         "punsubscribe",
         -1,
@@ -90,9 +90,9 @@ pub static COMMANDS: &[Spec] = &[
         SUBSCRIBES,
         (Group::PubSub, "2.0.0"),
         "[pattern ...]",
-        "Ends PSUBSCRIBE, for all patterns or those given.",
+        "Unsubscribes this connection from the given patterns, or from all.",
     )
-    .complexity("O(N), N: the patterns"),
+    .complexity("O(N) for N patterns"),
     Spec {
         keys: &[KeySpec::range(1, -1, SHARD_CHANNEL)],
         ..Spec::of_session(
@@ -102,9 +102,9 @@ pub static COMMANDS: &[Spec] = &[
             SUBSCRIBES,
             (Group::PubSub, "7.0.0"),
             "shardchannel ...",
-            "Subscribes to shard channels.",
+            "Subscribes this connection to shard channels.",
         )
-        .complexity("O(N), N: the channels")
+        .complexity("O(N) for N channels")
     },
     Spec {
         keys: &[KeySpec::range(1, -1, SHARD_CHANNEL)],
@@ -115,9 +115,9 @@ pub static COMMANDS: &[Spec] = &[
             SUBSCRIBES,
             (Group::PubSub, "7.0.0"),
             "[shardchannel ...]",
-            "Ends SSUBSCRIBE, for all shard channels or those given.",
+            "Unsubscribes this connection from the given shard channels, or from all.",
         )
-        .complexity("O(N), N: the channels")
+        .complexity("O(N) for N channels")
     },
     Spec {
         more: More { behaviours: &[Behaviour::IsNewInGroup], ..More::NONE },
@@ -128,9 +128,9 @@ pub static COMMANDS: &[Spec] = &[
             PUBLISHES,
             (Group::PubSub, "2.0.0"),
             "channel message",
-            "Sends a message to the subscribers of a channel, on all nodes.",
+            "Sends a message to a channel's subscribers on all nodes.",
         )
-        .complexity("O(N+M), N: the channel's subscribers, M: all patterns")
+        .complexity("O(N + M) for N subscribers of the channel and M patterns")
     },
     Spec {
         keys: &[KeySpec::at(1, SHARD_CHANNEL)],
@@ -142,9 +142,9 @@ pub static COMMANDS: &[Spec] = &[
             PUBLISHES,
             (Group::PubSub, "7.0.0"),
             "shardchannel message",
-            "Sends a message to the subscribers of a shard channel, on all nodes.",
+            "Sends a message to a shard channel's subscribers on all nodes.",
         )
-        .complexity("O(N), N: the channel's subscribers")
+        .complexity("O(N) for N subscribers of the channel")
     },
     Spec::of_session(
         "pubsub",
@@ -153,7 +153,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         (Group::PubSub, "2.8.0"),
         "",
-        "Answers what this node's clients have subscribed to; PUBSUB HELP lists how.",
+        "Groups the subcommands that inspect the subscriptions on this node.",
     )
     .containing(PUBSUB_PARTS),
 ];

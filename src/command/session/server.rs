@@ -10,10 +10,16 @@ const COMMAND: Container = Container(Connection::Command, Group::Server, ALWAYS)
 
 static COMMAND_PARTS: &[Spec] = &[
     COMMAND
-        .part("command|count", 2, "2.8.13", "", "Answers how many commands there are.")
+        .part("command|count", 2, "2.8.13", "", "Returns how many commands the server supports.")
         .in_categories(CONNECTION),
     COMMAND
-        .part("command|docs", -2, "7.0.0", "[command-name ...]", "Explains commands.")
+        .part(
+            "command|docs",
+            -2,
+            "7.0.0",
+            "[command-name ...]",
+            "Returns the documentation of the given commands, or of all.",
+        )
         .in_categories(CONNECTION)
         .tips(&[Tip::NondeterministicOutputOrder]),
     COMMAND
@@ -22,7 +28,7 @@ static COMMAND_PARTS: &[Spec] = &[
             -3,
             "2.8.13",
             "command [arg ...]",
-            "Answers which arguments of a call are keys.",
+            "Returns the arguments of a command line that are keys.",
         )
         .in_categories(CONNECTION),
     COMMAND
@@ -31,12 +37,18 @@ static COMMAND_PARTS: &[Spec] = &[
             -3,
             "7.0.0",
             "command [arg ...]",
-            "Answers which arguments of a call are keys, and what becomes of each.",
+            "Returns the keys of a command line, and how each is accessed.",
         )
         .in_categories(CONNECTION),
     COMMAND.help("command|help", "2.8.13").in_categories(CONNECTION),
     COMMAND
-        .part("command|info", -2, "2.8.13", "[command-name ...]", "Describes commands.")
+        .part(
+            "command|info",
+            -2,
+            "2.8.13",
+            "[command-name ...]",
+            "Returns the arity, flags and key positions of the given commands, or of all.",
+        )
         .in_categories(CONNECTION)
         .tips(&[Tip::NondeterministicOutputOrder]),
     Spec {
@@ -47,7 +59,7 @@ static COMMAND_PARTS: &[Spec] = &[
                 -2,
                 "7.0.0",
                 "[FILTERBY (MODULE name | ACLCAT category | PATTERN pattern)]",
-                "Names commands.",
+                "Lists the names of the commands, optionally filtered.",
             )
             .in_categories(CONNECTION)
             .tips(&[Tip::NondeterministicOutputOrder])
@@ -57,10 +69,10 @@ static COMMAND_PARTS: &[Spec] = &[
 const CONFIG: Container = Container(Connection::Config, Group::Server, ADMIN);
 
 static CONFIG_PARTS: &[Spec] = &[
-    CONFIG.part("config|get", -3, "2.0.0", "parameter ...", "Answers settings whose names match."),
+    CONFIG.part("config|get", -3, "2.0.0", "parameter ...", "Returns the settings whose names match the given patterns."),
     CONFIG.help("config|help", "2.0.0"),
     CONFIG
-        .part("config|resetstat", 2, "2.0.0", "", "Begins the numbers of INFO anew.")
+        .part("config|resetstat", 2, "2.0.0", "", "Resets the counters that INFO reports.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     CONFIG
         .part(
@@ -68,7 +80,7 @@ static CONFIG_PARTS: &[Spec] = &[
             2,
             "2.8.0",
             "",
-            "Fails: nobody but its owner writes the config file.",
+            "Returns an error, because the server never writes its config file.",
         )
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     Spec {
@@ -82,7 +94,7 @@ static CONFIG_PARTS: &[Spec] = &[
             -4,
             "2.0.0",
             "(parameter value) ...",
-            "Changes settings until the node stops: all, or none.",
+            "Atomically changes settings of this node until it restarts, or one cluster-wide setting.",
         )
     },
 ];
@@ -96,7 +108,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale],
         (Group::Server, "2.8.13"),
         "",
-        "Describes the commands; bare: all of them.",
+        "Describes all commands; its subcommands count, list and document them.",
     )
     .containing(COMMAND_PARTS)
     .in_categories(CONNECTION)
@@ -108,7 +120,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         (Group::Server, "2.0.0"),
         "",
-        "Answers and changes settings under the names Redis has for them.",
+        "Groups the subcommands that read and change settings under their Redis names.",
     )
     .containing(CONFIG_PARTS),
     Spec::of_session(
@@ -118,7 +130,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale],
         (Group::Server, "1.0.0"),
         "[section ...]",
-        "Describes this node and the cluster as text.",
+        "Returns the status and statistics of this node and the cluster as text.",
     )
     .in_categories(&[Category::Dangerous])
     .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
@@ -129,7 +141,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast],
         (Group::Server, "2.8.12"),
         "",
-        "Answers this node's role and its peers.",
+        "Returns whether this node is the master or a replica, with its peers.",
     )
     .in_categories(&[Category::Admin, Category::Dangerous]),
     Spec::of_session(
@@ -139,7 +151,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Server, "2.6.0"),
         "",
-        "Answers the log's time in seconds and microseconds.",
+        "Returns the log clock's time in seconds and microseconds.",
     )
     .tips(&[Tip::NondeterministicOutput]),
     Spec::of_session(
@@ -149,7 +161,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         (Group::Generic, "3.0.0"),
         "numreplicas timeout",
-        "Waits until more nodes than this one have all updates so far on disk; answers how many.",
+        "Waits until enough other nodes have all earlier writes on disk, and returns their number.",
     )
     .in_categories(CONNECTION)
     .tips(&[Tip::RequestAllShards, Tip::ResponseAggMin]),
@@ -160,7 +172,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript],
         (Group::Generic, "7.2.0"),
         "numlocal:integer numreplicas timeout",
-        "As WAIT; answers whether this node and how many others have all updates on disk.",
+        "Works like WAIT, and also reports whether this node has all earlier writes on disk.",
     )
     .in_categories(CONNECTION)
     .tips(&[Tip::RequestAllShards, Tip::ResponseAggMin]),

@@ -14,7 +14,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, AllowBusy],
         (Group::Transactions, "1.2.0"),
         "",
-        "Begins a transaction: what follows is queued.",
+        "Starts a transaction; later commands are queued until EXEC.",
     ),
     Spec::of_session(
         "exec",
@@ -23,7 +23,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, SkipSlowlog],
         (Group::Transactions, "1.2.0"),
         "",
-        "Runs what was queued, at one place in the order of all operations.",
+        "Runs the queued commands atomically.",
     ),
     Spec::of_session(
         "discard",
@@ -32,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, AllowBusy],
         (Group::Transactions, "2.0.0"),
         "",
-        "Forgets what was queued.",
+        "Abandons a transaction and its queued commands.",
     ),
     Spec {
         keys: &[KeySpec::range(1, -1, LOOK)],
@@ -43,7 +43,7 @@ pub static COMMANDS: &[Spec] = &[
             &[NoScript, Loading, Stale, Fast, AllowBusy],
             (Group::Transactions, "2.2.0"),
             "key ...",
-            "Makes the next transaction fail if one of the keys changes before it.",
+            "Makes the next transaction abort if one of the given keys changes first.",
         )
     },
     Spec::of_session(
@@ -53,6 +53,6 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, AllowBusy],
         (Group::Transactions, "2.2.0"),
         "",
-        "Forgets the watched keys.",
+        "Stops watching all keys.",
     ),
 ];

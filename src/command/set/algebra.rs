@@ -26,8 +26,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key ...",
-        summary: "Answers what all of several sets have.",
-        complexity: "O(N log M), N: the members looked at, M: those of one set",
+        summary: "Returns the intersection of the given sets.",
+        complexity: "O(N log M) for N examined members and sets of M members",
         more: RANDOM_ORDER,
     },
     Spec {
@@ -40,8 +40,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "destination:key key ...",
-        summary: "Puts what all of several sets have into a set.",
-        complexity: "O(N log M), N: the members looked at, M: those of one set",
+        summary: "Stores the intersection of the given sets at a destination key.",
+        complexity: "O(N log M) for N examined members and sets of M members",
         more: More::NONE,
     },
     Spec {
@@ -54,8 +54,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key ...",
-        summary: "Answers what any of several sets has.",
-        complexity: "O(N log M), N: the members looked at, M: those of one set",
+        summary: "Returns the union of the given sets.",
+        complexity: "O(N log M) for N examined members and sets of M members",
         more: RANDOM_ORDER,
     },
     Spec {
@@ -68,8 +68,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "destination:key key ...",
-        summary: "Puts what any of several sets has into a set.",
-        complexity: "O(N log M), N: the members looked at, M: those of one set",
+        summary: "Stores the union of the given sets at a destination key.",
+        complexity: "O(N log M) for N examined members and sets of M members",
         more: More::NONE,
     },
     Spec {
@@ -82,8 +82,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key ...",
-        summary: "Answers what the first of several sets has and no other one.",
-        complexity: "O(N log M), N: the members looked at, M: those of one set",
+        summary: "Returns the members of the first set that are in none of the others.",
+        complexity: "O(N log M) for N examined members and sets of M members",
         more: RANDOM_ORDER,
     },
     Spec {
@@ -96,8 +96,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "destination:key key ...",
-        summary: "Puts what the first of several sets has and no other one into a set.",
-        complexity: "O(N log M), N: the members looked at, M: those of one set",
+        summary: "Stores the members of the first set that are in none of the others.",
+        complexity: "O(N log M) for N examined members and sets of M members",
         more: More::NONE,
     },
     Spec {
@@ -110,8 +110,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "7.0.0",
         syntax: "numkeys key ... [LIMIT limit:integer]",
-        summary: "Answers how many members all of several sets have.",
-        complexity: "O(N log M), N: the members of the smallest, M: those of another",
+        summary: "Returns the size of the intersection of the given sets.",
+        complexity: "O(N log M) for N members in the smallest set and M in the others",
         more: More::NONE,
     },
 ];
@@ -133,7 +133,7 @@ fn intersection(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), 
     // A missing key is an empty set, so the intersection is empty.
     let Some(mut sets) = sets else { return Ok(()) };
     sets.sort_by_key(Elements::count);
-    let (first, others) = sets.split_first().expect("there is a key");
+    let (first, others) = sets.split_first().expect("the call has at least one key");
     first.scan(0, false, &mut |found| {
         for other in others {
             if other.get(&found.name)?.is_none() {
@@ -163,7 +163,7 @@ fn union(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure
 
 fn difference(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {
     let mut sets = sets(view, keys)?.into_iter();
-    let first = sets.next().expect("there is a key");
+    let first = sets.next().expect("the call has at least one key");
     let Some(first) = first else { return Ok(()) };
     let others = Excluded::new(sets.flatten(), first.count())?;
     first.scan(0, false, &mut |found| {

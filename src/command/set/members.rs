@@ -25,8 +25,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key member ...",
-        summary: "Adds members to a set and answers how many are new.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Adds members to a set, and returns how many of them are new.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
     Spec {
@@ -39,8 +39,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key member ...",
-        summary: "Deletes members and answers how many there were.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Removes members from a set, and returns how many were in it.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More { idle: Some(removes_nothing), ..More::NONE },
     },
     Spec {
@@ -53,8 +53,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key",
-        summary: "Answers all members.",
-        complexity: "O(N), N: the members",
+        summary: "Returns every member of a set.",
+        complexity: "O(N) for N members",
         more: RANDOM_ORDER,
     },
     Spec {
@@ -67,8 +67,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key member",
-        summary: "Answers whether a set has a member.",
-        complexity: "O(log N), N: the members",
+        summary: "Returns whether a set contains a given member.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -81,8 +81,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "6.2.0",
         syntax: "key member ...",
-        summary: "Answers of each whether the set has it.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Returns for each given member whether a set contains it.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
     Spec {
@@ -95,7 +95,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key",
-        summary: "Answers how many members there are.",
+        summary: "Returns how many members a set has.",
         complexity: "O(1)",
         more: More::NONE,
     },
@@ -109,8 +109,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key [count]",
-        summary: "Takes random members out of a set.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Removes and returns random members of a set.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More { tips: &[Tip::NondeterministicOutput], idle: Some(pops_nothing), ..More::NONE },
     },
     Spec {
@@ -123,8 +123,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "key [count]",
-        summary: "Answers random members, and for a negative count maybe the same again.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Returns random members of a set; a negative count allows repetitions.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
     Spec {
@@ -137,8 +137,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "1.0.0",
         syntax: "source:key destination:key member",
-        summary: "Moves a member from one set to another.",
-        complexity: "O(log N), N: the members of both",
+        summary: "Removes a member from one set and adds it to another.",
+        complexity: "O(log N) for N members in both sets",
         more: More { idle: Some(removes_nothing), ..More::NONE },
     },
     Spec {
@@ -151,8 +151,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Set,
         since: "2.8.0",
         syntax: "key cursor:integer [MATCH pattern] [COUNT count]",
-        summary: "Answers some members, and a cursor to go on from.",
-        complexity: "O(N), N: the members answered",
+        summary: "Returns one page of a set's members, and the cursor of the next page.",
+        complexity: "O(N) for N returned members",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
 ];
@@ -285,7 +285,7 @@ fn srandmember(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn smove(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
-    let [_, from, to, member] = args else { unreachable!("arity is checked") };
+    let [_, from, to, member] = args else { unreachable!("the arity was checked") };
     let to_kind = keyspace.find_header(to)?.map(|header| header.kind);
     let source = collection(keyspace, from, Type::Set)?;
     if source.count() == 0 {

@@ -30,8 +30,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)] [WITHSCORES]",
-        summary: "Answers the members that all of several sorted sets have.",
-        complexity: "O(N log N), N: the members looked at",
+        summary: "Returns the intersection of the given sorted sets.",
+        complexity: "O(N log N) for N examined members",
         more: More::NONE,
     },
     Spec {
@@ -44,8 +44,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.0.0",
         syntax: "destination:key numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)]",
-        summary: "Puts the members that all of several sorted sets have into a sorted set.",
-        complexity: "O(N log N), N: the members looked at",
+        summary: "Stores the intersection of the given sorted sets at a destination key.",
+        complexity: "O(N log N) for N examined members",
         more: More::NONE,
     },
     Spec {
@@ -58,8 +58,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)] [WITHSCORES]",
-        summary: "Answers the members of several sorted sets.",
-        complexity: "O(N log N), N: the members looked at",
+        summary: "Returns the union of the given sorted sets.",
+        complexity: "O(N log N) for N examined members",
         more: More::NONE,
     },
     Spec {
@@ -72,8 +72,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.0.0",
         syntax: "destination:key numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)]",
-        summary: "Puts the members of several sorted sets into a sorted set.",
-        complexity: "O(N log N), N: the members looked at",
+        summary: "Stores the union of the given sorted sets at a destination key.",
+        complexity: "O(N log N) for N examined members",
         more: More::NONE,
     },
     Spec {
@@ -86,8 +86,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "numkeys key ... [WITHSCORES]",
-        summary: "Answers the members that only the first of several sorted sets has.",
-        complexity: "O(N log N), N: the members looked at",
+        summary: "Returns the members of the first sorted set that are in none of the others.",
+        complexity: "O(N log N) for N examined members",
         more: More::NONE,
     },
     Spec {
@@ -100,8 +100,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "destination:key numkeys key ...",
-        summary: "Puts the members that only the first of several sorted sets has into a sorted set.",
-        complexity: "O(N log N), N: the members looked at",
+        summary: "Stores the members of the first sorted set that are in none of the others.",
+        complexity: "O(N log N) for N examined members",
         more: More::NONE,
     },
     Spec {
@@ -114,8 +114,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "7.0.0",
         syntax: "numkeys key ... [LIMIT limit:integer]",
-        summary: "Answers how many members all of several sorted sets have.",
-        complexity: "O(N log M), N: the members of the smallest, M: those of another",
+        summary: "Returns the size of the intersection of the given sorted sets.",
+        complexity: "O(N log M) for N members in the smallest set and M in the others",
         more: More::NONE,
     },
 ];
@@ -333,7 +333,7 @@ fn intersect(
 ) -> Result<(), ReadError> {
     let Some(inputs) = inputs.into_iter().collect::<Option<Vec<_>>>() else { return Ok(()) };
     let smallest = (0..inputs.len()).min_by_key(|at| inputs[*at].elements.count());
-    let smallest = smallest.expect("there is a key");
+    let smallest = smallest.expect("the call has at least one key");
     let mut scores = vec![0.0; inputs.len()];
     inputs[smallest].scan(&mut |member, score| {
         for (at, input) in inputs.iter().enumerate() {

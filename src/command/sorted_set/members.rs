@@ -26,8 +26,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key [NX | XX] [GT | LT] [CH] [INCR] (score:double member) ...",
-        summary: "Gives members scores and answers how many are new.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Sets the scores of sorted set members, and returns how many members are new.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
     Spec {
@@ -40,8 +40,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key increment:integer member",
-        summary: "Adds to the score of a member.",
-        complexity: "O(log N), N: the members",
+        summary: "Adds an amount to the score of a sorted set member.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -54,8 +54,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key member ...",
-        summary: "Deletes members and answers how many there were.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Removes members from a sorted set, and returns how many were in it.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More { idle: Some(removes_nothing), ..More::NONE },
     },
     Spec {
@@ -68,7 +68,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key",
-        summary: "Answers how many members there are.",
+        summary: "Returns how many members a sorted set has.",
         complexity: "O(1)",
         more: More::NONE,
     },
@@ -82,8 +82,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key member",
-        summary: "Answers the score of a member.",
-        complexity: "O(log N), N: the members",
+        summary: "Returns the score of one sorted set member.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -96,8 +96,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "key member ...",
-        summary: "Answers the scores of several members.",
-        complexity: "O(N log M), N: the members given, M: those there",
+        summary: "Returns the scores of several sorted set members.",
+        complexity: "O(N log M) for N given members in a set of M",
         more: More::NONE,
     },
     Spec {
@@ -110,8 +110,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.0.0",
         syntax: "key member [WITHSCORE]",
-        summary: "Answers how many members have lower scores.",
-        complexity: "O(log N), N: the members",
+        summary: "Returns a member's rank, counted from the lowest score.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -124,8 +124,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.0.0",
         syntax: "key member [WITHSCORE]",
-        summary: "Answers how many members have higher scores.",
-        complexity: "O(log N), N: the members",
+        summary: "Returns a member's rank, counted from the highest score.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -138,8 +138,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "key [count [WITHSCORES]]",
-        summary: "Answers random members, and for a negative count maybe the same again.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Returns random members of a sorted set; a negative count allows repetitions.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
     Spec {
@@ -152,8 +152,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.8.0",
         syntax: "key cursor:integer [MATCH pattern] [COUNT count]",
-        summary: "Answers some members with their scores, and a cursor to go on from.",
-        complexity: "O(N), N: the members answered",
+        summary: "Returns one page of members with their scores, and the cursor of the next page.",
+        complexity: "O(N) for N returned members",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
 ];
@@ -242,7 +242,7 @@ impl<'a> Add<'a> {
 }
 
 pub(in crate::command) fn zadd(keyspace: &mut Keyspace, call: Add) -> Outcome {
-    let key = call.key.expect("it is parsed");
+    let key = call.key.expect("the parser sets this field");
     let mut set = collection(keyspace, key, Type::SortedSet)?;
     let (mut added, mut changed, mut sum) = (0, 0, None);
     for (given, member) in &call.pairs {

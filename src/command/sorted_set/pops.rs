@@ -31,8 +31,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "5.0.0",
         syntax: "key [count]",
-        summary: "Takes the members with the lowest scores.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Removes and returns the members with the lowest scores.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More { idle: Some(pops_nothing), ..More::NONE },
     },
     Spec {
@@ -45,8 +45,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "5.0.0",
         syntax: "key [count]",
-        summary: "Takes the members with the highest scores.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Removes and returns the members with the highest scores.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More { idle: Some(pops_nothing), ..More::NONE },
     },
     Spec {
@@ -59,8 +59,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "7.0.0",
         syntax: "numkeys key ... (MIN | MAX) [COUNT count]",
-        summary: "Takes members from the first of several sorted sets that has any.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Pops members from the first non-empty sorted set among the given keys.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::SortedSet)),
             ..More::NONE
@@ -76,8 +76,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "5.0.0",
         syntax: "key ... timeout:double",
-        summary: "Does what ZPOPMIN does on the first key that has members, or waits for one.",
-        complexity: "O(N log M), N: the keys, M: the members there",
+        summary: "Pops the lowest member of the first non-empty sorted set, blocking while all are empty.",
+        complexity: "O(N log M) for N keys and a set of M members",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
             waits: Some(keys_and_timeout),
@@ -94,8 +94,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "5.0.0",
         syntax: "key ... timeout:double",
-        summary: "Does what ZPOPMAX does on the first key that has members, or waits for one.",
-        complexity: "O(N log M), N: the keys, M: the members there",
+        summary: "Pops the highest member of the first non-empty sorted set, blocking while all are empty.",
+        complexity: "O(N log M) for N keys and a set of M members",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
             waits: Some(keys_and_timeout),
@@ -112,8 +112,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "7.0.0",
         syntax: "timeout:double numkeys key ... (MIN | MAX) [COUNT count]",
-        summary: "Does what ZMPOP does, or waits for members.",
-        complexity: "O(N log M), N: the members answered, M: those there",
+        summary: "Works like ZMPOP, but blocks while all the sorted sets are empty.",
+        complexity: "O(N log M) for N returned members in a set of M",
         more: More {
             idle: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::SortedSet)),
             waits: Some(timeout_and_keys),
@@ -241,7 +241,7 @@ impl<'a> Take<'a> {
     }
 
     fn parse_waiting(args: &'a [Bytes], highest: bool) -> Result<Take<'a>, Reply> {
-        let (timeout, keys) = args[1..].split_last().expect("its arity was checked");
+        let (timeout, keys) = args[1..].split_last().expect("the arity was checked");
         check_timeout(timeout)?;
         Ok(Take { keys, highest, count: 1 })
     }

@@ -32,8 +32,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key start:string stop:string [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
-        summary: "Answers the members of a range.",
-        complexity: "O(log N + M), N: the members, M: those answered",
+        summary: "Returns the members in a range of ranks, scores or names.",
+        complexity: "O(log N + M) for N members, of which M are returned",
         more: More::NONE,
     },
     Spec {
@@ -46,8 +46,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key start stop:integer [WITHSCORES]",
-        summary: "Answers members from the highest score down.",
-        complexity: "O(log N + M), N: the members, M: those answered",
+        summary: "Returns the members in a range of ranks, highest score first.",
+        complexity: "O(log N + M) for N members, of which M are returned",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -66,8 +66,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.0.5",
         syntax: "key min:double max:double [WITHSCORES] [LIMIT offset count]",
-        summary: "Answers the members whose scores are in a range.",
-        complexity: "O(log N + M), N: the members, M: those answered",
+        summary: "Returns the members in a range of scores, lowest first.",
+        complexity: "O(log N + M) for N members, of which M are returned",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -86,8 +86,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.2.0",
         syntax: "key max:double min:double [WITHSCORES] [LIMIT offset count]",
-        summary: "Answers the members whose scores are in a range, the highest first.",
-        complexity: "O(log N + M), N: the members, M: those answered",
+        summary: "Returns the members in a range of scores, highest first.",
+        complexity: "O(log N + M) for N members, of which M are returned",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -106,8 +106,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.8.9",
         syntax: "key min:string max:string [LIMIT offset count]",
-        summary: "Answers the members of one score from one to another.",
-        complexity: "O(log N + M), N: the members, M: those answered",
+        summary: "Returns the members in a lexicographic range; all scores should be equal.",
+        complexity: "O(log N + M) for N members, of which M are returned",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -126,8 +126,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.8.9",
         syntax: "key max:string min:string [LIMIT offset count]",
-        summary: "Answers the members of one score from one back to another.",
-        complexity: "O(log N + M), N: the members, M: those answered",
+        summary: "Returns the members in a lexicographic range in reverse; all scores should be equal.",
+        complexity: "O(log N + M) for N members, of which M are returned",
         more: More {
             deprecated: Some(Deprecated {
                 since: "6.2.0",
@@ -146,8 +146,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.0.0",
         syntax: "key min:double max:double",
-        summary: "Answers how many members have scores in a range.",
-        complexity: "O(log N), N: the members",
+        summary: "Counts the members in a range of scores.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -160,8 +160,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.8.9",
         syntax: "key min:string max:string",
-        summary: "Answers how many members of one score are between two.",
-        complexity: "O(log N), N: the members",
+        summary: "Counts the members in a lexicographic range; all scores should be equal.",
+        complexity: "O(log N) for a set of N members",
         more: More::NONE,
     },
     Spec {
@@ -174,8 +174,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "6.2.0",
         syntax: "dst:key src:key min:string max:string [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
-        summary: "Puts the members of a range into another sorted set.",
-        complexity: "O(log N + M log M), N: the members, M: those of the range",
+        summary: "Stores a range of a sorted set at a destination key.",
+        complexity: "O(log N + M log M) for N members, of which M are in the range",
         more: More::NONE,
     },
     Spec {
@@ -188,8 +188,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.0.0",
         syntax: "key start stop:integer",
-        summary: "Deletes the members from one place to another.",
-        complexity: "O(M log N), N: the members, M: those deleted",
+        summary: "Removes the members in a range of ranks.",
+        complexity: "O(M log N) for N members, of which M are removed",
         more: More { idle: Some(removes_nothing), ..More::NONE },
     },
     Spec {
@@ -202,8 +202,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "1.2.0",
         syntax: "key min:double max:double",
-        summary: "Deletes the members whose scores are in a range.",
-        complexity: "O(M log N), N: the members, M: those deleted",
+        summary: "Removes the members in a range of scores.",
+        complexity: "O(M log N) for N members, of which M are removed",
         more: More { idle: Some(removes_nothing), ..More::NONE },
     },
     Spec {
@@ -216,8 +216,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::SortedSet,
         since: "2.8.9",
         syntax: "key min:string max:string",
-        summary: "Deletes the members of one score from one to another.",
-        complexity: "O(M log N), N: the members, M: those deleted",
+        summary: "Removes the members in a lexicographic range; all scores should be equal.",
+        complexity: "O(M log N) for N members, of which M are removed",
         more: More { idle: Some(removes_nothing), ..More::NONE },
     },
 ];

@@ -27,8 +27,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "key group consumer min-idle-time id ... [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
-        summary: "Gives entries that another consumer has not acknowledged to this one.",
-        complexity: "O(N log M), N: the ids, M: the entries that are not acknowledged",
+        summary: "Transfers the given pending entries to another consumer of the group.",
+        complexity: "O(N log M) for N ids and M pending entries",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
     Spec {
@@ -41,8 +41,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "6.2.0",
         syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
-        summary: "Gives entries to this consumer that others have not acknowledged for some time.",
-        complexity: "O(N log M), N: those looked at, M: the entries that are not acknowledged",
+        summary: "Transfers pending entries that have been idle long enough to another consumer.",
+        complexity: "O(N log M) for N examined entries among M pending ones",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
 ];
@@ -138,7 +138,8 @@ fn claimed_reply(
 
 fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
     let now_ms = now_ms(keyspace);
-    let (key, [group_name, consumer]) = (call.key.expect("it was parsed"), call.names) else {
+    let (key, [group_name, consumer]) = (call.key.expect("the parser sets this field"), call.names)
+    else {
         unreachable!("two names were parsed")
     };
     let mut delivery = Delivery::new(keyspace);

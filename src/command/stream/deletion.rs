@@ -25,8 +25,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "key id ...",
-        summary: "Deletes entries and answers how many there were.",
-        complexity: "O(N log M), N: the ids, M: the entries",
+        summary: "Deletes stream entries by id, and returns how many existed.",
+        complexity: "O(N log M) for N ids in a stream of M entries",
         more: More::NONE,
     },
     Spec {
@@ -39,8 +39,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "8.2.0",
         syntax: "key [KEEPREF | DELREF | ACKED] IDS numids id ...",
-        summary: "Deletes entries, and answers for each whether it was there and could go.",
-        complexity: "O(N G log M), N: the ids, G: the groups, M: the entries",
+        summary: "Deletes stream entries, with a choice of how to treat those that groups still need.",
+        complexity: "O(N G log M) for N ids, G groups and M entries",
         more: More::NONE,
     },
     Spec {
@@ -53,8 +53,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "8.2.0",
         syntax: "key group [KEEPREF | DELREF | ACKED] IDS numids id ...",
-        summary: "Says that entries were processed, and deletes them.",
-        complexity: "O(N G log M), N: the ids, G: the groups, M: the entries",
+        summary: "Acknowledges pending entries for a group, and deletes them from the stream.",
+        complexity: "O(N G log M) for N ids, G groups and M entries",
         more: More::NONE,
     },
 ];

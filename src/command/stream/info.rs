@@ -26,8 +26,8 @@ pub static COMMANDS: &[Spec] = &[Spec {
     group: Group::Stream,
     since: "5.0.0",
     syntax: "",
-    summary: "Tells about a stream, its groups and their consumers.",
-    complexity: "O(1)",
+    summary: "Groups the subcommands that describe a stream, its groups and their consumers.",
+    complexity: "Depends on the subcommand",
     more: More { subcommands: SUBCOMMANDS, ..More::NONE },
 }];
 
@@ -44,8 +44,8 @@ static SUBCOMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "key group",
-        summary: "Lists the consumers of a group.",
-        complexity: "O(N), N: the consumers",
+        summary: "Describes each consumer of a group.",
+        complexity: "O(N) for N consumers",
         more: UNSTABLE,
     },
     Spec {
@@ -58,8 +58,8 @@ static SUBCOMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "key",
-        summary: "Lists the groups of a stream.",
-        complexity: "O(N), N: the groups",
+        summary: "Describes each consumer group of a stream.",
+        complexity: "O(N) for N groups",
         more: More::NONE,
     },
     Spec {
@@ -86,8 +86,8 @@ static SUBCOMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "key [FULL [COUNT count]]",
-        summary: "Tells about a stream; FULL: also about its groups.",
-        complexity: "O(log N), N: the entries",
+        summary: "Describes a stream; FULL adds its entries, groups and consumers.",
+        complexity: "O(log N) for a stream of N entries",
         more: More::NONE,
     },
 ];
@@ -95,11 +95,11 @@ static SUBCOMMANDS: &[Spec] = &[
 const HELP: &[&str] = &[
     "XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "CONSUMERS <key> <groupname>",
-    "    List the consumers of a group.",
+    "    Describe each consumer of the group.",
     "GROUPS <key>",
-    "    List the groups of a stream.",
-    "STREAM <key> [FULL [COUNT <count>]",
-    "    Tell about a stream.",
+    "    Describe each consumer group of the stream.",
+    "STREAM <key> [FULL [COUNT <count>]]",
+    "    Describe the stream. FULL adds its entries, groups and consumers.",
     "HELP",
     "    Print this help.",
 ];
@@ -188,7 +188,7 @@ fn stream(view: &View, args: &[Bytes]) -> Outcome {
         ("entries-added", number(state.added)),
         ("recorded-first-entry-id", id_reply(first_id)),
     ]) else {
-        unreachable!("it is a map")
+        unreachable!("map returns a map reply")
     };
     let Reply::Map(more) = (match count {
         None => map([
@@ -201,7 +201,7 @@ fn stream(view: &View, args: &[Bytes]) -> Outcome {
             ("groups", all_of_groups(view, &stream, &state, count)?),
         ]),
     }) else {
-        unreachable!("it is a map")
+        unreachable!("map returns a map reply")
     };
     about.extend(more);
     Ok(Reply::Map(about))

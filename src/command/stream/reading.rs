@@ -33,8 +33,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key ... id ...",
-        summary: "Answers what came into streams after an id each, or waits for it.",
-        complexity: "O(N log M + K), N: the streams, M: their entries, K: the entries answered",
+        summary: "Returns the entries after a given id in each stream, optionally blocking for new ones.",
+        complexity: "O(N log M + K) for N streams of M entries, and K returned entries",
         more: More { waits: Some(waits), ..More::NONE },
     },
     Spec {
@@ -47,8 +47,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Stream,
         since: "5.0.0",
         syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key ... id ...",
-        summary: "Gives a consumer entries that no other one of its group has, or waits for them.",
-        complexity: "O(N log M), N: the entries answered, M: those there",
+        summary: "Delivers new or pending entries to a consumer of a group, optionally blocking.",
+        complexity: "O(N log M) for N returned entries in a stream of M",
         more: More { idle: Some(nothing_new), waits: Some(waits), ..More::NONE },
     },
 ];
@@ -261,7 +261,9 @@ fn all_of(replies: Vec<(Reply, Reply)>) -> Reply {
 }
 
 fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
-    let Reply::Error(text) = no_group(key, group) else { unreachable!("it is an error") };
+    let Reply::Error(text) = no_group(key, group) else {
+        unreachable!("no_group returns an error reply")
+    };
     Reply::error(format!("{text} in XREADGROUP with GROUP option"))
 }
 
@@ -269,7 +271,7 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
 /// call then need not enter the log.
 fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse_for_group(args)?;
-    let (group_name, consumer) = call.group.expect("it was parsed for a group");
+    let (group_name, consumer) = call.group.expect("the parser requires GROUP");
     for (key, from) in call.keys.iter().zip(&call.from) {
         let stream: Option<Elements> = elements(view, key, Type::Stream)?;
         let stream = stream.ok_or_else(|| no_group_to_read(key, group_name))?;
@@ -290,7 +292,7 @@ fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
 }
 
 fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
-    let (group_name, _) = call.group.expect("it was parsed for a group");
+    let (group_name, _) = call.group.expect("the parser requires GROUP");
     // Validate all streams before anything is changed.
     for key in call.keys {
         let has_group = match keyspace.find(key)? {
@@ -308,7 +310,7 @@ fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
             break;
         }
         let mut stream = collection(keyspace, key, Type::Stream)?;
-        let group = stream.group(group_name)?.expect("it was there just now");
+        let group = stream.group(group_name)?.expect("the group was checked above");
         let mut reader = Reader { stream: &mut stream, group, call: &call, now_ms };
         let found = match from {
             Start::Id(after) => Some(reader.history(*after, &mut delivery)?),
@@ -333,7 +335,7 @@ impl Reader<'_, '_, '_, '_> {
     /// Creates the consumer if needed, and sets its seen time. If `active` is true, this also sets
     /// its active time.
     fn mark_seen(&mut self, active: bool) -> Result<(), Failure> {
-        let (_, name) = self.call.group.expect("it was parsed for a group");
+        let (_, name) = self.call.group.expect("the parser requires GROUP");
         let before = self.stream.consumer(self.group, name)?;
         let active_ms = before.and_then(|consumer| consumer.active_ms);
         let active_ms = if active { Some(self.now_ms) } else { active_ms };
@@ -343,7 +345,7 @@ impl Reader<'_, '_, '_, '_> {
 
     /// Delivers the consumer's pending entries after an id again.
     fn history(&mut self, after: StreamId, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
-        let (_, name) = self.call.group.expect("it was parsed for a group");
+        let (_, name) = self.call.group.expect("the parser requires GROUP");
         self.mark_seen(false)?;
         let batch_max = if self.stream.is_at_least(V2) { HISTORY_BATCH } else { usize::MAX };
         let (mut next, mut replies) = (after.next(), Vec::new());
@@ -392,7 +394,7 @@ impl Reader<'_, '_, '_, '_> {
 
     /// Delivers the entries that the group has not received yet.
     fn new_entries(&mut self, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
-        let (group_name, consumer) = self.call.group.expect("it was parsed for a group");
+        let (group_name, consumer) = self.call.group.expect("the parser requires GROUP");
         let (mut entries, mut refused) = (Vec::new(), Ok(()));
         if let Some(first) = self.group.last.next() {
             self.stream.range(first..=StreamId::MAX, false, &mut |entry| {

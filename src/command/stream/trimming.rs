@@ -23,8 +23,8 @@ pub static COMMANDS: &[Spec] = &[Spec {
     group: Group::Stream,
     since: "5.0.0",
     syntax: "key (MAXLEN | MINID) [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
-    summary: "Deletes the oldest entries and answers how many.",
-    complexity: "O(log N), N: the entries; with DELREF or ACKED also O(M log N), M: those not acknowledged among the oldest",
+    summary: "Deletes the oldest entries of a stream, and returns their number.",
+    complexity: "O(log N) for N entries; DELREF and ACKED add O(M log N) for M pending entries in the trimmed range",
     more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
 }];
 

@@ -25,8 +25,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Bitmap,
         since: "3.2.0",
         syntax: "key [GET encoding offset | [OVERFLOW (WRAP | SAT | FAIL)] (SET encoding offset value:integer | INCRBY encoding offset increment)] ...",
-        summary: "Reads, sets and adds to numbers of any width in a string (GET, SET, INCRBY).",
-        complexity: "O(N), N: bytes of the string",
+        summary: "Reads, writes and increments integers of any width inside a string.",
+        complexity: "O(N) for a string of N bytes",
         more: More::NONE,
     },
     Spec {
@@ -39,8 +39,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Bitmap,
         since: "6.0.0",
         syntax: "key [GET encoding offset ...]",
-        summary: "Reads numbers of any width in a string (GET).",
-        complexity: "O(N), N: the numbers",
+        summary: "Reads integers of any width from a string.",
+        complexity: "O(N) for N integers",
         more: More::NONE,
     },
 ];

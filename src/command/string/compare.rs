@@ -25,8 +25,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "9.0.0",
         syntax: "key value",
-        summary: "Deletes a key if its string is this one.",
-        complexity: "O(N), N: bytes of the string",
+        summary: "Deletes a key if it holds the given string.",
+        complexity: "O(N) for a string of N bytes",
         more: More::NONE,
     },
     Spec {
@@ -39,8 +39,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "8.4.0",
         syntax: "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
-        summary: "Deletes a key if its string or the string's digest compares as asked.",
-        complexity: "O(N), N: bytes of the string",
+        summary: "Deletes a key, optionally only if its value or digest does or does not match.",
+        complexity: "O(N) for a string of N bytes",
         more: More::NONE,
     },
     Spec {
@@ -53,8 +53,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "8.4.0",
         syntax: "key",
-        summary: "Answers the XXH3 digest of a string, as 16 hexadecimal digits.",
-        complexity: "O(N), N: bytes of the string",
+        summary: "Returns the XXH3 hash of a string as 16 hexadecimal digits.",
+        complexity: "O(N) for a string of N bytes",
         more: More::NONE,
     },
 ];

@@ -21,8 +21,8 @@ pub static COMMANDS: &[Spec] = &[Spec {
     group: Group::String,
     since: "7.0.0",
     syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
-    summary: "Answers the longest common subsequence of two strings, its length or its places.",
-    complexity: "O(N*M), N and M: bytes of the strings",
+    summary: "Returns the longest common subsequence of two strings, its length, or its offsets.",
+    complexity: "O(N*M) for strings of N and M bytes",
     more: More::NONE,
 }];
 

@@ -21,8 +21,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "1.0.1",
         syntax: "(key value) ...",
-        summary: "Sets several keys, all or none.",
-        complexity: "O(N), N: the keys",
+        summary: "Sets several string keys atomically.",
+        complexity: "O(N) for N keys",
         more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAllSucceeded], ..More::NONE },
     },
     Spec {
@@ -35,8 +35,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "1.0.1",
         syntax: "(key value) ...",
-        summary: "Sets several keys if none of them exists.",
-        complexity: "O(N), N: the keys",
+        summary: "Sets several string keys atomically, but only if none of them exists.",
+        complexity: "O(N) for N keys",
         more: More::NONE,
     },
     Spec {
@@ -49,8 +49,8 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "8.4.0",
         syntax: "numkeys (key value) ... [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-        summary: "Sets several keys with one deadline, if all or none of them exist when asked.",
-        complexity: "O(N), N: the keys",
+        summary: "Sets several string keys with one expiry time, optionally only if all or none exist.",
+        complexity: "O(N) for N keys",
         more: More::NONE,
     },
 ];

@@ -26,7 +26,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "1.0.0",
         syntax: "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-        summary: "Sets a key to a string, on conditions and with a deadline if asked.",
+        summary: "Sets a key to a string, with an optional condition and expiry time.",
         complexity: "O(1)",
         more: More { level: level_of_set, ..More::NONE },
     },
@@ -40,7 +40,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "1.0.0",
         syntax: "key value",
-        summary: "Sets a key that does not exist yet.",
+        summary: "Sets a key to a string if the key does not exist.",
         complexity: "O(1)",
         more: More {
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `NX`" }),
@@ -57,7 +57,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "2.0.0",
         syntax: "key seconds value",
-        summary: "Sets a key and its lifetime in seconds.",
+        summary: "Sets a key to a string with a TTL in seconds.",
         complexity: "O(1)",
         more: More {
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `EX`" }),
@@ -74,7 +74,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "2.6.0",
         syntax: "key milliseconds value",
-        summary: "Sets a key and its lifetime in milliseconds.",
+        summary: "Sets a key to a string with a TTL in milliseconds.",
         complexity: "O(1)",
         more: More {
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `PX`" }),
@@ -91,7 +91,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::String,
         since: "1.0.0",
         syntax: "key value",
-        summary: "Sets a key and answers what it was.",
+        summary: "Sets a key to a string, and returns the previous value.",
         complexity: "O(1)",
         more: More {
             deprecated: Some(Deprecated { since: "6.2.0", instead: "`SET` with `GET`" }),

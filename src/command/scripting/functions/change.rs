@@ -17,7 +17,7 @@ pub(super) struct Load {
 
 impl Load {
     pub fn parse(args: &[Bytes]) -> Result<Load, Reply> {
-        let (code, options) = args[2..].split_last().expect("the arity says so");
+        let (code, options) = args[2..].split_last().expect("the arity was checked");
         if let Some(unknown) = options.iter().find(|option| !is(option, "REPLACE")) {
             return Err(Reply::error(format!("ERR Unknown option given: {}", shown(unknown))));
         }
