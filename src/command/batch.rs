@@ -1,30 +1,31 @@
-//! The encoding of batches: what one entry of the log holds.
+//! The encoding of a batch, which is the payload of one log entry.
 //!
 //! ```text
 //! batch:       version u8 = 1, stamp_ms u64, seed u64, count u32, then `count` items
 //! item:        kind u8, then
-//!   1 command:     db u8, arguments
-//!   2 transaction: number of watches, each {db u8, key string, version index u64, place u32};
-//!                  number of commands, each {db u8, arguments}
-//!   3 clock:       nothing
-//!   4 head:        nothing
-//!   5 level:       level u8, then an item of one of the other kinds
-//!   6 short clock: expired_keys_max u16
-//!   7 cluster:     string, a `ClusterRecord`
-//!   8 real time:   by how much the log's clock is ahead of it, in ms: i64
-//!   9 seed:        u64 for its scripts, then an item of kind 1 or 2; behind the level, if there is one
+//!   1 command:       db u8, arguments
+//!   2 transaction:   number of watches, each {db u8, key string, version index u64, position u32};
+//!                    number of commands, each {db u8, arguments}
+//!   3 clock:         nothing
+//!   4 snapshot:      nothing
+//!   5 level:         level u8, then an item of another kind
+//!   6 short clock:   expired_keys_max u16
+//!   7 cluster:       string, a `ClusterRecord`
+//!   8 real time:     i64, the milliseconds by which the log clock is ahead of real time
+//!   9 seed:          u64 for scripts, then an item of kind 1 or 2; follows the level, if any
 //!  10 confirm skips: digest u64; from cluster version 2 on
-//! arguments:   number, then as many strings; the first is the command's name
+//! arguments:   number, then that many strings; the first is the command name
 //! string:      number of bytes, then the bytes
 //! ```
 //!
-//! Numbers without a width are LEB128, at most five bytes; those with one are big-endian. A node
-//! that meets a version or kind it does not know must stop: to skip it would make its store differ
-//! from the others'. So must one that meets a level above its own: the item holds a command that it
-//! knows under that name, but with another meaning. Items without a level have level 1. Items are encoded one after the other without the header, so that sessions
-//! write them and the master only puts the header in front.
+//! A number without a stated width is LEB128 of at most five bytes. The others are big-endian.
 //!
-//! Decoding copies nothing: every key and argument is a slice of the batch.
+//! A node must stop at an unknown version or kind, because skipping it would make its store
+//! diverge. It must also stop at a level above its own, which marks a known command that has gained
+//! a new meaning. An item without a level has level 1.
+//!
+//! Items are encoded independently of the header. Sessions encode them, and the master only
+//! prepends the header. Decoding copies nothing: every key and argument is a slice of the batch.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -44,103 +45,110 @@ const REAL_TIME: u8 = 8;
 const SEED: u8 = 9;
 const CONFIRM_SKIPS: u8 = 10;
 
-/// Expired keys that a clock item deletes, unless it says fewer.
+/// The maximum number of expired keys that one clock item deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 
-/// The highest level of items that this version applies. 2: SET with IFEQ, IFNE, IFDEQ, IFDNE. 3:
-/// see [`LEVEL_BOUNDED`].
+/// The highest item level that this release can apply. Level 2 adds SET with IFEQ, IFNE, IFDEQ or
+/// IFDNE. Level 3 is [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
-/// From this level on results are bounded (`apply/version_1.rs`), large removals as well
-/// (`keyspace::removals`), each call of a transaction has a place of its own among
-/// versions, and any error of an assertion undoes its transaction.
+/// From this level on, results are bounded (`apply/version_1.rs`), large range removals run in steps,
+/// each command of a transaction writes its own key version, and any error of an assertion rolls back
+/// its transaction.
 pub const LEVEL_BOUNDED: u8 = 3;
 
 /// A key and the version it must still have when the transaction is applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
-    /// Logical database.
+    /// The database number.
     pub db: u8,
-    /// The key.
+    /// The watched key.
     pub key: Bytes,
-    /// What WATCH saw.
+    /// The version that WATCH saw.
     pub version: Version,
 }
 
 /// One command as it was sent, and the database its connection had selected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Logical database.
+    /// The database number.
     pub db: u8,
-    /// Name and arguments; never empty.
+    /// The command name and its arguments; never empty.
     pub args: Vec<Bytes>,
 }
 
-/// What is applied as a whole and has one reply.
+/// A part of a batch that is applied atomically and has one reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
     /// One command.
     Command(Call),
     /// MULTI/EXEC.
     Transaction {
-        /// All of these must hold, or nothing is done.
+        /// The transaction runs only if all of these keys are unchanged.
         watches: Vec<Watch>,
-        /// Run in order, nothing in between.
+        /// The commands, which run in order without interleaving.
         calls: Vec<Call>,
     },
-    /// Advance the log's clock to the stamp and delete expired keys.
+    /// Advances the log clock to the batch's timestamp, and deletes expired keys.
     Clock {
-        /// At most so many.
+        /// The maximum number of keys to delete.
         expired_keys_max: u16,
     },
-    /// Freeze the state after this entry and export it as a head.
+    /// Requests a snapshot of the state after this entry.
     Head,
-    /// Who belongs to the cluster, and what all of its nodes understand from here on.
+    /// Sets the cluster's identity, members and version.
     Cluster(ClusterRecord),
-    /// From here on the log's clock counts as so far ahead of real time.
+    /// Records the offset between the log clock and real time.
     RealTime {
-        /// In ms; negative: behind.
+        /// The milliseconds by which the log clock is ahead; negative if it is behind.
         ahead_ms: i64,
     },
-    /// The commands that a majority skipped after a panic stay skipped. It also requests a snapshot, so that later
-    /// replays do not meet them again.
+    /// Confirms the commands that a majority skipped after a panic. It also requests a snapshot, so
+    /// that later replays do not run them again.
     ConfirmSkips {
         /// See [`crate::keyspace::Skipped::digest`].
         digest: u64,
     },
 }
 
-/// Bytes that are not a batch of a version this node knows. Ends the node: an entry of the log
-/// must be applied, or everything after it would differ from the other nodes.
+/// A batch is corrupt or too new for this node. This stops the node, because it would diverge from
+/// the others if it skipped an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// Written by a newer version.
-    #[error("batch of version {0}; this node knows version {VERSION}: upgrade it")]
+    /// A newer release wrote this batch format.
+    #[error(
+        "the log entry has format version {0}, but this node supports only {VERSION}; upgrade this node"
+    )]
     UnknownVersion(u8),
-    /// Written by a newer version.
-    #[error("batch item of unknown kind {0}: upgrade this node")]
+    /// A newer release wrote this kind of item.
+    #[error("the log entry has an item of unknown kind {0}; upgrade this node")]
     UnknownKind(u8),
-    /// Written by a newer version.
-    #[error("batch item of level {0}; this node knows level {LEVEL_MAX}: upgrade it")]
+    /// A newer release wrote an item of this level.
+    #[error(
+        "the log entry has an item of level {0}, but this node supports only {LEVEL_MAX}; upgrade this node"
+    )]
     UnknownLevel(u8),
-    /// All other nodes are newer.
-    #[error("the cluster is of version {0}; this node knows {CLUSTER_VERSION}: upgrade it")]
+    /// The other nodes have raised the cluster version above what this node supports.
+    #[error(
+        "the cluster version is {0}, but this node supports only {CLUSTER_VERSION}; upgrade this node"
+    )]
     UnknownClusterVersion(u16),
-    /// Not what `seal` and the encoders write.
-    #[error("damaged batch: {0}")]
+    /// The bytes are not a valid batch.
+    #[error("the log entry is corrupt: {0}")]
     Damaged(&'static str),
 }
 
-/// Appends the level of the item that follows, unless it is the first.
+/// Appends the level of the next item. Level 1 is the default and appends nothing.
 pub fn encode_level(out: &mut BytesMut, level: u8) {
-    assert!(level <= LEVEL_MAX, "level {level} of {LEVEL_MAX}");
+    assert!(level <= LEVEL_MAX, "level {level} is above {LEVEL_MAX}");
     if level > 1 {
         out.put_u8(LEVEL);
         out.put_u8(level);
     }
 }
 
-/// Appends the seed with which the scripts of the item that follows were tried on a view. Were the log to draw anew, a
-/// write with a chance of p would have p squared.
+/// Appends the random seed with which the next item's scripts were tried on a view. With a new
+/// seed, a script that writes with probability p would write with probability p squared, because
+/// both runs would have to decide so.
 pub fn encode_seed(out: &mut BytesMut, seed: u64) {
     out.put_u8(SEED);
     out.put_u64(seed);
@@ -170,11 +178,11 @@ pub fn encode_transaction<'a>(
     calls.for_each(|(db, args)| put_call(out, db, args));
 }
 
-/// Appends a clock item that deletes so many expired keys at most, and no more than
+/// Appends a clock item that deletes at most `expired_keys_max` expired keys, capped at
 /// [`EXPIRED_PER_CLOCK_MAX`].
 pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
     if expired_keys_max >= EXPIRED_PER_CLOCK_MAX {
-        // What the first version knows.
+        // Cluster version 0 knows only this form.
         out.put_u8(CLOCK);
     } else {
         out.put_u8(SHORT_CLOCK);
@@ -182,18 +190,18 @@ pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
     }
 }
 
-/// Appends a head item.
+/// Appends a snapshot request.
 pub fn encode_head(out: &mut BytesMut) {
     out.put_u8(HEAD);
 }
 
-/// Appends who belongs to the cluster.
+/// Appends a cluster record.
 pub fn encode_cluster(out: &mut BytesMut, record: &ClusterRecord) {
     out.put_u8(CLUSTER);
     put_string(out, &record.encode());
 }
 
-/// Appends by how much the log's clock is ahead of real time.
+/// Appends an [`Item::RealTime`].
 pub fn encode_real_time(out: &mut BytesMut, ahead_ms: i64) {
     out.put_u8(REAL_TIME);
     out.put_i64(ahead_ms);
@@ -205,8 +213,8 @@ pub fn encode_confirm_skips(out: &mut BytesMut, digest: u64) {
     out.put_u64(digest);
 }
 
-/// Makes a batch of `count` items, encoded in `items` one after the other. `stamp_ms` is the
-/// master's time, `seed` what anything random in the batch is derived from.
+/// Builds a batch from `count` items, whose encodings are concatenated in `items`. `stamp_ms` is
+/// the master's time, and `seed` is the source of all randomness in the batch.
 pub fn seal<B: AsRef<[u8]>>(stamp_ms: u64, seed: u64, count: u32, items: &[B]) -> Bytes {
     let size: usize = items.iter().map(|items| items.as_ref().len()).sum();
     let mut batch = BytesMut::with_capacity(HEADER_BYTES + size);
@@ -232,7 +240,7 @@ fn put_string(out: &mut BytesMut, string: &[u8]) {
 }
 
 fn put_number(out: &mut BytesMut, number: usize) {
-    assert!(u32::try_from(number).is_ok(), "{number} is over the limit of any request");
+    assert!(u32::try_from(number).is_ok(), "{number} is larger than any request can be");
     let mut rest = number;
     while rest >= 0x80 {
         out.put_u8(rest as u8 | 0x80);
@@ -241,52 +249,52 @@ fn put_number(out: &mut BytesMut, number: usize) {
     out.put_u8(rest as u8);
 }
 
-/// A batch being read.
+/// A decoder for a batch.
 #[derive(Debug)]
 pub struct Batch {
-    /// The master's time when it was proposed, in ms since the epoch.
+    /// The master's time when it proposed the batch, as Unix time in milliseconds.
     pub stamp_ms: u64,
-    /// What anything random is derived from.
+    /// The source of all randomness in the batch.
     pub seed: u64,
-    /// Items it holds.
+    /// The number of items.
     pub count: u32,
     items: Items,
 }
 
 impl Batch {
-    /// Reads the header; the items follow through [`Batch::next_item`].
+    /// Decodes the header. [`Batch::next_item`] then returns the items.
     pub fn open(batch: &Bytes) -> Result<Batch, BatchError> {
         let mut header = &batch[..];
         match header.first() {
             Some(&VERSION) if header.len() >= HEADER_BYTES => header.advance(1),
-            Some(&VERSION) | None => return Err(BatchError::Damaged("cut short in its header")),
+            Some(&VERSION) | None => return Err(BatchError::Damaged("truncated header")),
             Some(&other) => return Err(BatchError::UnknownVersion(other)),
         }
         let (stamp_ms, seed, count) = (header.get_u64(), header.get_u64(), header.get_u32());
         if header.len() < count as usize {
-            return Err(BatchError::Damaged("more items than bytes"));
+            return Err(BatchError::Damaged("the item count exceeds its length"));
         }
         let items = Items::new(batch.slice(HEADER_BYTES..), count);
         Ok(Batch { stamp_ms, seed, count, items })
     }
 
-    /// The next item; `None` after the last.
+    /// Decodes the next item, or returns `None` after the last.
     pub fn next_item(&mut self) -> Result<Option<Item>, BatchError> {
         self.items.next_item()
     }
 
-    /// The level of the item that was read last.
+    /// Returns the level of the most recently decoded item.
     pub fn level(&self) -> u8 {
         self.items.level
     }
 
-    /// Of the item that was read last, see [`encode_seed`].
+    /// Returns the script seed of the most recently decoded item; see [`encode_seed`].
     pub fn script_seed(&self) -> Option<u64> {
         self.items.script_seed
     }
 }
 
-/// Encoded items being read, as a session wrote them.
+/// A decoder for items without a batch header, as a session encodes them.
 #[derive(Debug)]
 pub struct Items {
     rest: Bytes,
@@ -296,17 +304,17 @@ pub struct Items {
 }
 
 impl Items {
-    /// Reads `count` items without a batch's header.
+    /// Starts decoding `count` items.
     pub fn new(items: Bytes, count: u32) -> Items {
         Items { rest: items, left: count, level: 1, script_seed: None }
     }
 
-    /// The next item; `None` after the last.
+    /// Decodes the next item, or returns `None` after the last.
     pub fn next_item(&mut self) -> Result<Option<Item>, BatchError> {
         if self.left == 0 {
             return match self.rest.is_empty() {
                 true => Ok(None),
-                false => Err(BatchError::Damaged("bytes behind the last item")),
+                false => Err(BatchError::Damaged("trailing bytes after the last item")),
             };
         }
         self.left -= 1;
@@ -322,7 +330,7 @@ impl Items {
         self.script_seed = None;
         if kind == SEED {
             let seed = self.rest.try_get_u64();
-            self.script_seed = Some(seed.map_err(|_| BatchError::Damaged("cut short in a seed"))?);
+            self.script_seed = Some(seed.map_err(|_| BatchError::Damaged("truncated seed"))?);
             kind = self.u8()?;
         }
         let item = match kind {
@@ -334,13 +342,13 @@ impl Items {
             }
             CLOCK => Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX },
             SHORT_CLOCK => {
-                let said = u16::from_be_bytes([self.u8()?, self.u8()?]);
-                Item::Clock { expired_keys_max: said.min(EXPIRED_PER_CLOCK_MAX) }
+                let limit = u16::from_be_bytes([self.u8()?, self.u8()?]);
+                Item::Clock { expired_keys_max: limit.min(EXPIRED_PER_CLOCK_MAX) }
             }
             HEAD => Item::Head,
             CLUSTER => {
                 let record = ClusterRecord::decode(&self.string()?)
-                    .ok_or(BatchError::Damaged("no record of a cluster"))?;
+                    .ok_or(BatchError::Damaged("invalid cluster record"))?;
                 if record.version > CLUSTER_VERSION {
                     return Err(BatchError::UnknownClusterVersion(record.version));
                 }
@@ -348,11 +356,11 @@ impl Items {
             }
             REAL_TIME => {
                 let ahead_ms = self.rest.try_get_i64();
-                let cut = BatchError::Damaged("cut short in a span");
+                let cut = BatchError::Damaged("truncated clock offset");
                 Item::RealTime { ahead_ms: ahead_ms.map_err(|_| cut)? }
             }
             CONFIRM_SKIPS => {
-                let cut = |_| BatchError::Damaged("cut short in a digest");
+                let cut = |_| BatchError::Damaged("truncated digest");
                 Item::ConfirmSkips { digest: self.rest.try_get_u64().map_err(cut)? }
             }
             other => return Err(BatchError::UnknownKind(other)),
@@ -371,7 +379,7 @@ impl Items {
     fn watch(&mut self) -> Result<Watch, BatchError> {
         let (db, key) = (self.db()?, self.string()?);
         if self.rest.len() < 12 {
-            return Err(BatchError::Damaged("cut short in a version"));
+            return Err(BatchError::Damaged("truncated key version"));
         }
         let version = Version { index: self.rest.get_u64(), place: self.rest.get_u32() };
         Ok(Watch { db, key, version })
@@ -386,16 +394,16 @@ impl Items {
         }
     }
 
-    /// A number, then as many of something that takes at least a byte each.
+    /// Decodes a count, and then that many values of at least one byte each.
     fn many<T>(
         &mut self,
         read: impl Fn(&mut Items) -> Result<T, BatchError>,
     ) -> Result<Vec<T>, BatchError> {
         let count = self.number()?;
         if count > self.rest.len() {
-            return Err(BatchError::Damaged("more of something than bytes"));
+            return Err(BatchError::Damaged("a count exceeds the remaining bytes"));
         }
-        // A length that damage made up must not reserve more than a few times the batch.
+        // A corrupt count must not cause an allocation much larger than the batch.
         let mut all = Vec::with_capacity(count.min(1024));
         for _ in 0..count {
             all.push(read(self)?);
@@ -406,14 +414,14 @@ impl Items {
     fn db(&mut self) -> Result<u8, BatchError> {
         match self.u8()? {
             db if usize::from(db) < DATABASES => Ok(db),
-            _ => Err(BatchError::Damaged("no such database")),
+            _ => Err(BatchError::Damaged("invalid database number")),
         }
     }
 
     fn string(&mut self) -> Result<Bytes, BatchError> {
         let length = self.number()?;
         if length > self.rest.len() {
-            return Err(BatchError::Damaged("cut short in a string"));
+            return Err(BatchError::Damaged("truncated string"));
         }
         Ok(self.rest.split_to(length))
     }
@@ -433,7 +441,7 @@ impl Items {
 
     fn u8(&mut self) -> Result<u8, BatchError> {
         match self.rest.is_empty() {
-            true => Err(BatchError::Damaged("cut short")),
+            true => Err(BatchError::Damaged("truncated item")),
             false => Ok(self.rest.get_u8()),
         }
     }
@@ -538,13 +546,13 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_version_or_kind_is_named() {
+    fn an_unknown_version_or_kind_is_reported() {
         assert_eq!(read(&Bytes::from_static(&[9])), Err(BatchError::UnknownVersion(9)));
         assert_eq!(read(&seal(0, 0, 1, &[[77]])), Err(BatchError::UnknownKind(77)));
     }
 
     #[test]
-    fn a_level_is_read_over_and_one_too_high_is_named() {
+    fn a_known_level_is_accepted_and_a_higher_one_is_reported() {
         let item = |level: u8| {
             let mut out = BytesMut::new();
             out.put_slice(&[LEVEL, level]);
@@ -558,7 +566,7 @@ mod tests {
     }
 
     #[test]
-    fn a_made_up_length_is_refused_before_anything_is_reserved() {
+    fn a_corrupt_length_is_rejected_before_allocating() {
         let huge = [COMMAND, 0, 0xff, 0xff, 0xff, 0xff, 0x0f];
         assert!(matches!(read(&seal(0, 0, 1, &[huge])), Err(BatchError::Damaged(_))));
         assert!(matches!(read(&seal(0, 0, u32::MAX, &[huge])), Err(BatchError::Damaged(_))));

@@ -1,12 +1,12 @@
-//! Which commands the connection's session answers; their rows are in `session`.
+//! Identifies the commands that the session handles itself. Their specs are in [`super::session`].
 
 use bytes::Bytes;
 
 use crate::keyspace::ChannelMessage;
 
-/// A command of a session.
+/// A command that the session handles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is the command of its name")]
+#[expect(missing_docs, reason = "each variant is named after its command")]
 pub enum Connection {
     Ping,
     Echo,
@@ -55,7 +55,8 @@ pub enum Connection {
 }
 
 impl Connection {
-    /// What a call publishes, if it is one of PUBLISH or SPUBLISH. Its arity must be right.
+    /// Returns the message of a PUBLISH or SPUBLISH call, and `None` for other commands. The arity
+    /// must be valid.
     pub fn message(self, args: &[Bytes]) -> Option<ChannelMessage> {
         let sharded = match self {
             Connection::Publish => false,
@@ -66,9 +67,9 @@ impl Connection {
     }
 }
 
-/// A command about the server itself.
+/// A server administration command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is the command of its name")]
+#[expect(missing_docs, reason = "each variant is named after its command")]
 pub enum Server {
     Acl,
     BgRewriteAof,

@@ -1,4 +1,5 @@
-//! Which writes only delete data. A nearly full disk still accepts them, because they are the way to free it.
+//! Recognizes writes that only delete data. A node with a nearly full disk still accepts them,
+//! because they free space.
 
 use bytes::Bytes;
 
@@ -6,7 +7,7 @@ use super::batch::{Call, Item, Items};
 use super::spec::{Behaviour, Flag, KeyFlag, KeySpec, Spec};
 use super::table;
 
-/// Whether a command adds no data: it is no write, or it deletes from each of its keys and nothing else.
+/// Returns whether a command adds no data: it is not a write, or it only deletes.
 pub fn adds_nothing(spec: &Spec) -> bool {
     let deletes = |keys: &KeySpec| keys.flags.contains(&KeyFlag::Delete);
     let deletes_from_keys = !spec.keys.is_empty() && spec.keys.iter().all(deletes);
@@ -15,7 +16,7 @@ pub fn adds_nothing(spec: &Spec) -> bool {
         || (deletes_from_keys && !spec.has(Flag::DenyOom) && !spec.runs_lua())
 }
 
-/// Whether all of these encoded items add no data.
+/// Returns whether none of the encoded items adds data.
 pub fn only_deletes(items: Bytes, count: u32) -> bool {
     let passes = |call: &Call| table::find_call(&call.args).is_some_and(adds_nothing);
     let mut items = Items::new(items, count);

@@ -1,18 +1,18 @@
-//! Floating point numbers as Redis 7.2 reads and prints them: scores, distances and coordinates.
+//! Parses and formats scores, distances and coordinates as Redis 7.2 does.
 //!
-//! Reading rounds to the nearest number, ties to even, and printing is exact, so that all nodes
-//! store and answer the same.
+//! Parsing rounds to nearest, ties to even, and formatting is exact, so all nodes store and return
+//! the same values.
 
-/// Bits of a mantissa, the implied first one included.
+/// The width of the mantissa, including the implicit leading bit.
 const MANTISSA_BITS: i64 = 53;
-/// Binary exponent of the smallest number that has all of them.
+/// The binary exponent of the smallest normal number.
 const NORMAL_EXPONENT_MIN: i64 = -1022;
-/// Beyond it every number is infinite, and below its negative every one is 0, however many digits a
-/// command has room for.
+/// An exponent beyond this magnitude always overflows or underflows, however many digits a command
+/// contains.
 const EXPONENT_LIMIT: i64 = 1 << 40;
 
-/// Reads decimal or hexadecimal notation or infinity, as C's `strtod` does, without anything before
-/// or behind it. What is too large or too small to be anything but infinite or 0 is no number.
+/// Parses decimal notation, hexadecimal notation or infinity, as C's `strtod` does. Returns `None`
+/// for leading or trailing characters, and for a number that overflows or underflows to zero.
 pub fn parse(text: &[u8]) -> Option<f64> {
     let (negative, unsigned) = match text {
         [b'-', rest @ ..] => (true, rest),
@@ -28,22 +28,22 @@ pub fn parse(text: &[u8]) -> Option<f64> {
     Some(if negative { -magnitude } else { magnitude })
 }
 
-/// As a score: the shortest digits that read back the same. Whole numbers up to 2^62 have no
-/// exponent.
+/// Formats a score with the fewest digits that parse back to the same value. Integers up to 2^62
+/// have no exponent.
 pub fn print(value: f64) -> String {
     resp::format_double(value)
 }
 
-/// As a distance: four digits behind the point.
+/// Formats a distance with four decimal places.
 pub fn print_distance(value: f64) -> String {
-    // Whole ten-thousandths, as many as an i64 holds.
+    // Round to ten-thousandths, saturating at the range of an i64.
     let scaled = (value * 10_000.0).round_ties_even() as i64;
     let sign = if scaled < 0 { "-" } else { "" };
     let scaled = scaled.unsigned_abs();
     format!("{sign}{}.{:04}", scaled / 10_000, scaled % 10_000)
 }
 
-/// As a coordinate: up to 17 digits behind the point, without zeros at the end.
+/// Formats a coordinate with up to 17 decimal places, without trailing zeros.
 pub fn print_coordinate(value: f64) -> String {
     let digits = format!("{value:.17}");
     match digits.trim_end_matches('0').trim_end_matches('.') {
@@ -52,7 +52,7 @@ pub fn print_coordinate(value: f64) -> String {
     }
 }
 
-/// Digits with a point and an exponent, each of which may be missing.
+/// Parses decimal digits with an optional point and exponent.
 fn decimal(text: &[u8]) -> Option<f64> {
     let value: f64 = std::str::from_utf8(text).ok()?.parse().ok()?;
     let mut digits = text.iter().take_while(|byte| !byte.eq_ignore_ascii_case(&b'e'));
@@ -60,29 +60,29 @@ fn decimal(text: &[u8]) -> Option<f64> {
     in_range(value, is_zero)
 }
 
-/// The same to the base of 16, with a power of two behind `p`.
+/// Parses hexadecimal digits with an optional point and a binary exponent after `p`.
 fn hexadecimal(text: &[u8]) -> Option<f64> {
     let mark = text.iter().position(|byte| byte.eq_ignore_ascii_case(&b'p'));
     let (number, mut exponent) = match mark {
         Some(mark) => (&text[..mark], binary_exponent(&text[mark + 1..])?),
         None => (text, 0),
     };
-    // The number is `mantissa * 2^exponent`, and a little more if bits were lost.
+    // The number is `mantissa * 2^exponent`. `lost` records whether nonzero low bits were dropped.
     let (mut mantissa, mut lost) = (0u64, false);
-    let (mut digits, mut behind_point) = (0, false);
+    let (mut digits, mut after_point) = (0, false);
     for byte in number {
-        if *byte == b'.' && !behind_point {
-            behind_point = true;
+        if *byte == b'.' && !after_point {
+            after_point = true;
             continue;
         }
         let digit = char::from(*byte).to_digit(16)?;
         digits += 1;
         if mantissa >> 60 == 0 {
             mantissa = mantissa << 4 | u64::from(digit);
-            exponent -= if behind_point { 4 } else { 0 };
+            exponent -= if after_point { 4 } else { 0 };
         } else {
             lost |= digit != 0;
-            exponent += if behind_point { 0 } else { 4 };
+            exponent += if after_point { 0 } else { 4 };
         }
     }
     if digits == 0 {
@@ -105,28 +105,30 @@ fn binary_exponent(text: &[u8]) -> Option<i64> {
     Some(if negative { -exponent } else { exponent })
 }
 
-/// The nearest number to `mantissa * 2^exponent`, the even one of two; `lost`: it is a little more.
+/// Rounds `mantissa * 2^exponent` to the nearest `f64`, ties to even. `lost` means that the true
+/// value is slightly larger.
 fn rounded(mantissa: u64, lost: bool, exponent: i64) -> f64 {
     if mantissa == 0 {
         return 0.0;
     }
     let zeros = mantissa.leading_zeros();
-    // Exponent of the first bit.
+    // The exponent of the highest set bit.
     let first = exponent + 63 - i64::from(zeros);
     if first > 1023 {
         return f64::INFINITY;
     }
-    // Numbers below the normal ones have fewer bits.
+    // Subnormal numbers have fewer mantissa bits.
     let bits = MANTISSA_BITS.min(MANTISSA_BITS + first - NORMAL_EXPONENT_MIN);
     if bits < 0 {
         return 0.0;
     }
-    // What is kept is above the lower 64 bits, what is rounded in them.
+    // The high 64 bits are kept, and the low 64 bits decide the rounding.
     let wide = u128::from(mantissa << zeros | u64::from(lost)) << bits;
     let (kept, rest) = ((wide >> 64) as u64, wide as u64);
     let half = 1 << 63;
     let up = rest > half || rest == half && kept & 1 == 1;
-    // The first bit is implied where the exponent is not 0: it adds one to it. So does a carry.
+    // In a normal number, the leading mantissa bit adds 1 to the exponent field, and so does a
+    // carry from rounding.
     let biased = (first - NORMAL_EXPONENT_MIN).max(0) as u64;
     f64::from_bits((biased << (MANTISSA_BITS - 1)) + kept + u64::from(up))
 }
@@ -140,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_read_as_strtod_reads_them() {
+    fn parsing_matches_strtod() {
         for (text, value) in [
             ("0", 0.0),
             ("-0", -0.0),
@@ -164,7 +166,7 @@ mod tests {
             ("0x1p-1074", f64::from_bits(1)),
             ("0x1.8p-1075", f64::from_bits(1)),
             ("0x1.fffffffffffffp1023", f64::MAX),
-            // Halfway between two numbers, and a little more.
+            // These are at or just above the midpoint between two numbers.
             ("0x1.00000000000008", 1.0),
             ("0x1.00000000000018", 1.0 + 2.0 * f64::EPSILON),
             ("0x1.000000000000080000001", 1.0 + f64::EPSILON),
@@ -177,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_refused() {
+    fn invalid_numbers_are_rejected() {
         for text in [
             "", " 1", "1 ", "+", "-", ".", "+-1", "--1", "x", "1x", "1e", "1e+", "e1", "1.2.3",
             "1_0", "1\0", "nan", "-nan", "nan(1)", "infinit", "in", "0x", "0x.", "0xg", "0x1p",
@@ -193,7 +195,7 @@ mod tests {
 
     #[test]
     fn scores_are_printed_as_by_redis() {
-        // As `d2string` of Redis 7.2 prints them.
+        // The expected texts are those of `d2string` in Redis 7.2.
         for (value, text) in [
             (0.0, "0"),
             (-0.0, "-0"),

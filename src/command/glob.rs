@@ -1,22 +1,22 @@
-//! The patterns of KEYS, SCAN and CONFIG GET: `*`, `?`, `[a-c]`, `[^a]`, and `\` before a byte to
-//! mean just it. Bytes, not characters.
+//! The glob patterns of KEYS, SCAN and CONFIG GET: `*`, `?`, `[a-c]`, `[^a]`, and `\` to escape a
+//! byte. Patterns match bytes, not characters.
 
-/// A pattern with more stars than this, adjacent ones counted once and those at its end not at all,
-/// matches nothing; so it is in Redis, which would call itself too deeply.
+/// A pattern with more stars than this matches nothing, as in Redis, which limits its recursion
+/// depth. Adjacent stars count once, and trailing ones do not count.
 const STARS_MAX: usize = 1000;
 
-/// Returns the steps of a budget that [`matches()`] takes at most.
+/// Returns an upper bound on the budget steps that [`matches()`] takes.
 pub fn steps(pattern: &[u8], text: &[u8]) -> u64 {
-    const COMPARISONS_OF_STEP: u64 = 1024;
-    (pattern.len() as u64).saturating_mul(text.len() as u64) / COMPARISONS_OF_STEP
+    const COMPARISONS_PER_STEP: u64 = 1024;
+    (pattern.len() as u64).saturating_mul(text.len() as u64) / COMPARISONS_PER_STEP
 }
 
-/// Whether the whole of `text` matches.
+/// Returns whether the pattern matches all of `text`.
 ///
-/// Only the last `*` met is ever tried again, so the time is at most pattern times text.
+/// Only the most recent `*` is backtracked, so the time is O(pattern length * text length).
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut pattern_at, mut text_at) = (0, 0);
-    // Where to go on when what follows the last star does not match here.
+    // The pattern and text offsets to backtrack to, after the most recent star.
     let mut retry: Option<(usize, usize)> = None;
     let mut stars = 0;
     loop {
@@ -36,7 +36,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
             return true;
         }
         if pattern_at < pattern.len() && text_at < text.len() {
-            let (matched, length) = one(&pattern[pattern_at..], text[text_at]);
+            let (matched, length) = match_element(&pattern[pattern_at..], text[text_at]);
             if matched {
                 pattern_at += length;
                 text_at += 1;
@@ -53,9 +53,9 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     }
 }
 
-/// Whether the first element of a pattern (not a star, not empty) matches the byte, and how many
-/// bytes of the pattern the element takes.
-fn one(pattern: &[u8], byte: u8) -> (bool, usize) {
+/// Returns whether the first element of a pattern matches a byte, and the element's length. The
+/// pattern must not be empty or start with a star.
+fn match_element(pattern: &[u8], byte: u8) -> (bool, usize) {
     match pattern[0] {
         b'?' => (true, 1),
         b'[' => class(pattern, byte),
@@ -64,7 +64,7 @@ fn one(pattern: &[u8], byte: u8) -> (bool, usize) {
     }
 }
 
-/// A class; one that is not closed ends with the pattern.
+/// Matches a byte against a `[...]` class. An unclosed class extends to the end of the pattern.
 fn class(pattern: &[u8], byte: u8) -> (bool, usize) {
     let negated = pattern.get(1) == Some(&b'^');
     let mut at = if negated { 2 } else { 1 };
@@ -89,7 +89,7 @@ fn class(pattern: &[u8], byte: u8) -> (bool, usize) {
     }
 }
 
-/// The bytes that every match begins with.
+/// Returns the prefix that every match starts with.
 pub fn literal_prefix(pattern: &[u8]) -> Vec<u8> {
     let mut prefix = Vec::new();
     let mut rest = pattern;
@@ -104,11 +104,11 @@ pub fn literal_prefix(pattern: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Patterns for names of the server's own, all of them short, are no longer than this.
+/// The longest pattern that [`matches_name`] accepts.
 const NAME_PATTERN_BYTES_MAX: usize = 1024;
 
-/// Whether a pattern matches the name of a command, a setting, an event or the cluster. One that is
-/// longer than any use of it matches nothing: each is tried on many names, and on all of its bytes.
+/// Returns whether a pattern matches the name of a command, setting, event or cluster. An overlong
+/// pattern matches nothing, because callers try it against many names without a budget.
 pub fn matches_name(pattern: &[u8], name: &str) -> bool {
     pattern.len() <= NAME_PATTERN_BYTES_MAX && matches(pattern, name.as_bytes())
 }
@@ -182,14 +182,14 @@ mod tests {
         assert!(!matches(pattern.as_bytes(), "a".repeat(10_000).as_bytes()));
     }
 
-    /// The same by plain recursion.
+    /// A simple recursive matcher to compare with.
     fn plain(pattern: &[u8], text: &[u8]) -> bool {
         match (pattern, text) {
             ([], _) => text.is_empty(),
             ([b'*', rest @ ..], _) => (0..=text.len()).any(|skip| plain(rest, &text[skip..])),
             (_, []) => false,
             (_, [byte, after @ ..]) => {
-                let (matched, length) = one(pattern, *byte);
+                let (matched, length) = match_element(pattern, *byte);
                 matched && plain(&pattern[length..], after)
             }
         }

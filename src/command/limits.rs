@@ -1,7 +1,9 @@
-//! The errors of commands that hit one of this server's limits; `docs/limits.md` lists them.
+//! The limits of a log entry, and the errors of commands that hit one of this server's limits.
+//! `docs/limits.md` lists them.
 //!
-//! Such a command would have succeeded on Redis, so the client's other commands may rely on it. From cluster version 2
-//! on, a limit error therefore rolls back the whole transaction or script, unlike an error such as WRONGTYPE.
+//! Such a command would have succeeded on Redis, so the client's other commands may rely on it.
+//! From cluster version 2 on, a limit error therefore rolls back the whole transaction or script,
+//! unlike an error such as WRONGTYPE.
 
 use resp::Reply;
 
@@ -15,8 +17,9 @@ pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
 /// must use the same value.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
-/// How the limit errors begin. Scripts can store these texts, so they cannot change within a cluster version.
-const BEGINNINGS: &[&str] = &[
+/// The prefixes of the limit errors. Scripts can store these texts, so they cannot change within a
+/// cluster version.
+const PREFIXES: &[&str] = &[
     "ERR limit exceeded: ",
     "ERR key and value are ",
     "ERR command of ",
@@ -26,9 +29,10 @@ const BEGINNINGS: &[&str] = &[
     "TRYAGAIN 64 large ranges",
 ];
 
-/// Whether the reply of a command other than a script reports one of this server's limits.
+/// Returns whether a reply reports one of this server's limits. Do not use it on a script's reply,
+/// which can be any text.
 pub fn is_limit_error(reply: &Reply) -> bool {
-    matches!(reply, Reply::Error(text) if BEGINNINGS.iter().any(|it| text.starts_with(it)))
+    matches!(reply, Reply::Error(text) if PREFIXES.iter().any(|it| text.starts_with(it)))
 }
 
 /// Returns a limit error that names its cause.
@@ -62,7 +66,7 @@ const TOO_MANY_STEPS: &str =
 const RESULT_TOO_LARGE: &str = "ERR limit exceeded: the result is too large (the limit is 512 MiB, counting 64 \
      bytes for each element); nothing was changed";
 
-/// Returns the error for a read that exceeded the allowance of its view.
+/// Returns the error for a read that exceeded the budget of its view.
 pub fn read_exceeded(what: Exceeded) -> Reply {
     Reply::error(match what {
         Exceeded::Steps => TOO_MANY_STEPS,

@@ -1,10 +1,18 @@
-//! What clients can ask for: the command table, what each command does, and how commands travel
-//! through the log.
+//! The commands: their specs, their handlers, and how writes are encoded in the log and applied
+//! from it.
 //!
-//! A command is a row ([`Spec`]) and a function, both in the file of its kind. The row says all that
-//! the rest of the program has to know of it. Reads get a [`crate::keyspace::View`]; writes are
-//! checked before they enter the log and applied from it, on every node, by [`apply_batch`]. Check and
-//! application use one parser, so an entry never holds what applying would refuse as malformed.
+//! A command is a [`Spec`] and a handler function, both in the folder of its data type or subject.
+//! The spec holds everything that the rest of the program needs to know about the command, and
+//! [`table`] finds it by name. Every request passes through [`admission`] before it runs.
+//!
+//! A read gets a [`crate::keyspace::View`]. A write is checked, encoded as an item of a [`batch`],
+//! and then applied from the log on every node by [`apply_batch`]. The check and the handler share
+//! one parser, so they cannot disagree about what is malformed. The commands in [`session`] have
+//! only specs here, because the server handles them.
+//!
+//! Imports point from the table to the handlers, and from those to [`spec`], [`parse`] and
+//! [`outcome`]. The one cycle is [`scripting`], because a script is a command that calls other
+//! commands.
 
 pub mod admission;
 pub mod apply;

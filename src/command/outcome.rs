@@ -1,4 +1,4 @@
-//! The functions of commands, and what they return.
+//! The signatures of command handlers, and their result types.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -9,26 +9,26 @@ use crate::store::StoreError;
 
 /// Runs a read.
 pub type Read = fn(&View, &[Bytes]) -> Result<Reply, StoreError>;
-/// Refuses a write that is malformed, before it enters the log. Looks at the arguments only.
+/// Validates the arguments of a write before it enters the log.
 pub type Check = fn(&[Bytes]) -> Result<(), Reply>;
 /// Runs a write from the log.
 pub type Apply = fn(&mut Keyspace, &[Bytes]) -> Result<Reply, StoreError>;
 
-/// What a write would answer if it changed nothing, as its view shows; `None`: it may change something. Then it
-/// need not enter the log.
+/// Tries a write on a view. Returns its reply if it would change nothing, in which case it need not
+/// enter the log. Returns `None` if it may change something.
 pub type Idle = fn(&View, &[Bytes]) -> Result<Option<Reply>, Failure>;
 
-/// A reply, or why there is none.
+/// The result of a command handler.
 pub type Outcome = Result<Reply, Failure>;
 
-/// Why a command has no ordinary reply.
+/// The reason why a handler returned early.
 #[derive(Debug)]
 pub enum Failure {
-    /// The command was refused with this error and has changed nothing; the same on every node.
+    /// The command failed with this error and changed nothing. This is the same on every node.
     Refused(Reply),
-    /// The store cannot answer: the node stops.
+    /// The store failed, which stops the node.
     Store(StoreError),
-    /// A read costs more than its view allows.
+    /// A read exceeded the budget of its view.
     Exceeded(Exceeded),
 }
 
@@ -53,7 +53,7 @@ impl From<ReadError> for Failure {
     }
 }
 
-/// First word of the error of an assertion that does not hold.
+/// The first word of a failed assertion's error.
 pub const ASSERT_FAILED: &str = "ASSERTFAILED";
 
 /// The reply to a PUBLISH that runs from the log. Subscriptions are not replicated, so the receivers
@@ -61,7 +61,7 @@ pub const ASSERT_FAILED: &str = "ASSERTFAILED";
 pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
 
 /// The error for a command that panicked, or that failed after it had changed something.
-pub(super) const HALF_DONE: &str =
+pub(super) const FAILED_AFTER_CHANGE: &str =
     "ERR internal error: the command failed partway and was rolled back; please report this bug";
 
 /// Returns the reply to a HELP subcommand: one simple string for each line.
@@ -69,7 +69,7 @@ pub fn help_reply(lines: &[&'static str]) -> Reply {
     Reply::Array(lines.iter().map(|line| Reply::Simple((*line).into())).collect())
 }
 
-/// Turns a refusal into the reply it is.
+/// Converts a handler's result to a reply. Only a store failure remains an error.
 pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
     match outcome {
         Ok(reply) | Err(Failure::Refused(reply)) => Ok(reply),
@@ -78,13 +78,14 @@ pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
     }
 }
 
-/// Runs a read and takes what its reply costs off what its view allows.
+/// Runs a read, and counts its reply against the view's budget.
 pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreError> {
     let before = view.left();
     within_allowance(read(view, args)?, view, before)
 }
 
-/// Takes a reply off what its view allowed before; the error for that if it is too large.
+/// Counts a reply against `before`, the view's budget before the read. Returns the reply, or a
+/// limit error if it is too large.
 pub fn within_allowance(reply: Reply, view: &View, before: Allowance) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
         Err(ReadError::Exceeded(what)) => Ok(read_exceeded(what)),

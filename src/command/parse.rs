@@ -1,28 +1,28 @@
-//! Reading arguments, as strictly as Redis does, and the errors for what cannot be read.
+//! Parses arguments as strictly as Redis does, and defines the common argument errors.
 
 use bytes::Bytes;
 use resp::Reply;
 
 use crate::keyspace::{DATABASES, LogClock};
 
-/// A key and its value together must stay below this many bytes.
+/// A key and its value together must be smaller than this many bytes.
 pub const PAIR_BYTES_LIMIT: usize = 16 << 20;
 
-/// A command with all its arguments, and a transaction with all its commands, must stay below this
-/// many bytes: it becomes part of one log entry.
+/// A command, or a transaction with all its commands, must be smaller than this many bytes, because
+/// it becomes part of one log entry.
 pub const COMMAND_BYTES_LIMIT: usize = 32 << 20;
 
-/// The argument is no option of the command, or contradicts another.
+/// The error for an unknown option, or for options that conflict.
 pub const SYNTAX: Reply = Reply::Error(std::borrow::Cow::Borrowed("ERR syntax error"));
-/// An argument or a stored value is not a number.
+/// The error for an argument or stored value that is not an integer.
 pub const NOT_AN_INTEGER: Reply =
     Reply::Error(std::borrow::Cow::Borrowed("ERR value is not an integer or out of range"));
-/// The key holds another type than the command works on.
+/// The error for a key that holds a type other than the one the command needs.
 pub const WRONG_TYPE: Reply = Reply::Error(std::borrow::Cow::Borrowed(
     "WRONGTYPE Operation against a key holding the wrong kind of value",
 ));
 
-/// A decimal number exactly as Redis prints it: no plus, no leading zeros, no spaces, no `-0`.
+/// Parses a decimal integer in canonical form: no plus sign, leading zeros, spaces or `-0`.
 pub fn integer(text: &[u8]) -> Option<i64> {
     let (negative, digits) = match text.strip_prefix(b"-") {
         Some(digits) => (true, digits),
@@ -46,12 +46,12 @@ pub fn integer(text: &[u8]) -> Option<i64> {
     }
 }
 
-/// A number argument.
+/// Parses an integer argument, or returns Redis' error.
 pub fn integer_argument(text: &[u8]) -> Result<i64, Reply> {
     integer(text).ok_or(NOT_AN_INTEGER)
 }
 
-/// An amount of memory as Redis' settings take it: bytes, or a number with `k`, `mb` and the like.
+/// Parses a memory size as in Redis' settings: bytes, or a number with a unit such as `k` or `mb`.
 pub fn memory_bytes(text: &[u8]) -> Option<u64> {
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let (number, unit) = text.split_at(digits);
@@ -68,48 +68,49 @@ pub fn memory_bytes(text: &[u8]) -> Option<u64> {
     std::str::from_utf8(number).ok()?.parse::<u64>().ok()?.checked_mul(unit_bytes)
 }
 
-/// Whether an argument is this option, which is given in capitals.
+/// Returns whether an argument equals an option name, ignoring ASCII case.
 pub fn is(argument: &[u8], option: &str) -> bool {
     argument.eq_ignore_ascii_case(option.as_bytes())
 }
 
-/// The range that a first and a last place mean among `length` of something: negative places count
-/// from the end. `None`: nothing.
-pub fn places(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
+/// Converts two offsets, which count from the end if negative, to an inclusive range within
+/// `length`. Returns `None` if the range is empty.
+pub fn offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     match first < 0 && last < 0 && first > last {
         true => None,
-        false => clamped_places(first, last, length),
+        false => clamped_offset_range(first, last, length),
     }
 }
 
-/// The same where two places before the beginning mean the first one, as in BITPOS.
-pub fn clamped_places(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
+/// Works like [`offset_range`], except that two offsets before the start always select the first item, as
+/// in BITPOS.
+pub fn clamped_offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     let length = i64::try_from(length).unwrap_or(i64::MAX);
-    let from_start = |place: i64| if place < 0 { place.saturating_add(length) } else { place };
+    let from_start = |offset: i64| if offset < 0 { offset.saturating_add(length) } else { offset };
     let (first, last) = (from_start(first).max(0), from_start(last).max(0).min(length - 1));
     (first <= last).then_some((first as u64, last as u64))
 }
 
-/// What a key is called in the text of an error: the beginning of a long one, and no line breaks.
+/// Formats an argument for an error message: at most 128 bytes, with line breaks replaced by
+/// spaces.
 pub fn shown(key: &[u8]) -> String {
     const SHOWN_BYTES: usize = 128;
     let text = String::from_utf8_lossy(&key[..key.len().min(SHOWN_BYTES)]).into_owned();
     text.replace(['\r', '\n'], " ")
 }
 
-/// The error for a command with too few or too many arguments; `name` in lower case.
+/// Returns the error for a wrong number of arguments. `name` must be in lower case.
 pub fn wrong_arity(name: &str) -> Reply {
     Reply::error(format!("ERR wrong number of arguments for '{name}' command"))
 }
 
-/// The error for a subcommand that a container does not have, or not with so many arguments;
-/// `container` in capitals.
+/// Returns the error for an unknown subcommand. `container` is the command name in upper case.
 pub fn unknown_subcommand(container: &str, args: &[Bytes]) -> Reply {
     let subcommand = shown(&args[1]);
     Reply::error(format!("ERR unknown subcommand '{subcommand}'. Try {container} HELP."))
 }
 
-/// Refuses a key that is too long, alone or with its value.
+/// Returns an error if a key and its value together exceed the size limit.
 pub fn check_pair(key: &[u8], value_bytes: usize) -> Result<(), Reply> {
     let bytes = key.len().saturating_add(value_bytes);
     match bytes < PAIR_BYTES_LIMIT {
@@ -120,7 +121,7 @@ pub fn check_pair(key: &[u8], value_bytes: usize) -> Result<(), Reply> {
     }
 }
 
-/// Refuses a command or transaction of too many bytes.
+/// Returns an error if a command or transaction exceeds the size limit.
 pub fn check_command(bytes: usize) -> Result<(), Reply> {
     match bytes < COMMAND_BYTES_LIMIT {
         true => Ok(()),
@@ -135,31 +136,31 @@ pub fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     Ok(args)
 }
 
-/// Bytes of a command's arguments.
+/// Returns the total length of a command's arguments.
 pub fn command_bytes(args: &[Bytes]) -> usize {
     args.iter().map(Bytes::len).sum()
 }
 
-/// How a time is written: in seconds or milliseconds, from now or since the epoch.
+/// The format of a time argument: seconds or milliseconds, relative or absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeForm {
     /// 1000 for seconds, 1 for milliseconds.
     pub unit_ms: i64,
-    /// From now on, not since the epoch.
+    /// True for a time from now, and false for a Unix time.
     pub relative: bool,
 }
 
 impl TimeForm {
-    /// `EX`
+    /// `EX`: seconds from now.
     pub const EX: TimeForm = TimeForm { unit_ms: 1000, relative: true };
-    /// `PX`
+    /// `PX`: milliseconds from now.
     pub const PX: TimeForm = TimeForm { unit_ms: 1, relative: true };
-    /// `EXAT`
+    /// `EXAT`: a Unix time in seconds.
     pub const EXAT: TimeForm = TimeForm { unit_ms: 1000, relative: false };
-    /// `PXAT`
+    /// `PXAT`: a Unix time in milliseconds.
     pub const PXAT: TimeForm = TimeForm { unit_ms: 1, relative: false };
 
-    /// The form that this option of SET and GETEX announces.
+    /// Returns the format that an option selects, or `None` if it is not a time option.
     pub fn of_option(option: &[u8]) -> Option<TimeForm> {
         let forms =
             [("EX", Self::EX), ("PX", Self::PX), ("EXAT", Self::EXAT), ("PXAT", Self::PXAT)];
@@ -167,7 +168,7 @@ impl TimeForm {
     }
 }
 
-/// A time argument, not yet absolute.
+/// A parsed time argument, which may be relative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Time {
     milliseconds: i64,
@@ -175,7 +176,8 @@ pub struct Time {
 }
 
 impl Time {
-    /// Reads a time; `positive`: zero and below are refused. `name`: the command, for the error.
+    /// Parses a time. If `positive` is true, zero and negative values are errors. `name` is the
+    /// command name for error messages.
     pub fn parse(text: &[u8], form: TimeForm, positive: bool, name: &str) -> Result<Time, Reply> {
         let number = integer_argument(text)?;
         if positive && number <= 0 {
@@ -186,8 +188,8 @@ impl Time {
         Ok(Time { milliseconds, relative: form.relative })
     }
 
-    /// What the log's clock shows at that time. Everything at or before the epoch becomes 1, which is
-    /// long past but not "never".
+    /// Returns the expiry time on the log clock. A time at or before the epoch becomes 1, because 0
+    /// means no expiry.
     pub fn deadline_ms(self, clock: LogClock, name: &str) -> Result<u64, Reply> {
         let start_ms = match self.relative {
             true => i64::try_from(clock.now_ms).unwrap_or(i64::MAX),
@@ -199,7 +201,8 @@ impl Time {
     }
 }
 
-/// The argument of a time option. It may come again in the same form, and the last one counts.
+/// Takes the value of a time option. The option may be repeated in the same format, and the last
+/// value wins.
 pub fn next_time<'a>(
     options: &mut std::slice::Iter<'a, Bytes>,
     form: TimeForm,
@@ -211,16 +214,17 @@ pub fn next_time<'a>(
     }
 }
 
-/// The options of a command that sets keys with a deadline, or keeps the one they have.
+/// The expiry options of SET and MSETEX.
 #[derive(Default)]
 pub struct DeadlineOptions<'a> {
-    /// KEEPTTL
+    /// Whether KEEPTTL was given.
     pub keep: bool,
     time: Option<(&'a Bytes, TimeForm)>,
 }
 
 impl<'a> DeadlineOptions<'a> {
-    /// Whether this is one of them, and does not contradict those before.
+    /// Consumes an expiry option and its value. Returns false if `option` is not one, or conflicts
+    /// with KEEPTTL.
     pub fn take(
         &mut self,
         option: &Bytes,
@@ -237,13 +241,14 @@ impl<'a> DeadlineOptions<'a> {
         Ok(true)
     }
 
-    /// The time that was given, once all options are right; `name`: the command, for the error.
+    /// Parses the time, if one was given. Call this after all options are validated. `name` is the
+    /// command name for error messages.
     pub fn time(&self, name: &str) -> Result<Option<Time>, Reply> {
         self.time.map(|(text, form)| Time::parse(text, form, true, name)).transpose()
     }
 }
 
-/// A database's number.
+/// Parses a database number.
 pub fn parse_db(argument: &[u8]) -> Result<u8, Reply> {
     let number = integer_argument(argument)?;
     if i32::try_from(number).is_err() {
@@ -256,7 +261,7 @@ pub fn parse_db(argument: &[u8]) -> Result<u8, Reply> {
     db.ok_or_else(|| Reply::error("ERR DB index is out of range"))
 }
 
-/// The error for a time that is too far away, or past where it must not be; `name`: the command.
+/// Returns the error for an expiry time that is out of range. `name` is the command name.
 pub fn invalid_expire_time(name: &str) -> Reply {
     Reply::error(format!("ERR invalid expire time in '{name}' command"))
 }
@@ -266,7 +271,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_only_as_they_are_printed() {
+    fn only_canonical_integers_are_accepted() {
         for number in [0, 1, -1, 42, i64::MAX, i64::MIN] {
             assert_eq!(integer(number.to_string().as_bytes()), Some(number));
         }
@@ -277,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn places_count_from_both_ends() {
+    fn offsets_count_from_both_ends() {
         for (first, last, expected) in [
             (0, -1, Some((0, 4))),
             (-3, -2, Some((2, 3))),
@@ -288,9 +293,9 @@ mod tests {
             (5, 9, None),
             (i64::MIN, i64::MAX, Some((0, 4))),
         ] {
-            assert_eq!(places(first, last, 5), expected, "{first} {last}");
+            assert_eq!(offset_range(first, last, 5), expected, "{first} {last}");
         }
-        assert_eq!(places(0, -1, 0), None);
+        assert_eq!(offset_range(0, -1, 0), None);
     }
 
     #[test]

@@ -1,8 +1,10 @@
-//! Estimates of the size of commands' results, and the limits of cluster versions 0 and 1.
+//! Estimates the size of a command's result before the command runs.
 //!
-//! A few bytes can ask for a value of 16 MiB. The master estimates each command's result from its
-//! [`super::spec::Cost`] and closes an entry when the estimates are large. An estimate may be wrong: from cluster
-//! version 2 on, the budgets in `apply.rs` decide. Older versions enforce the limits below (`apply/version_1.rs`).
+//! A request of a few bytes can produce a value of 16 MiB. The master estimates each result from
+//! the command's [`super::spec::Cost`], and closes an entry when the estimates add up to
+//! [`ENTRY_CHARGE_MAX`]. An estimate may be wrong: from cluster version 2 on, the budgets in
+//! `apply` decide. Older versions enforce limits on the estimates themselves
+//! (`apply/version_1.rs`).
 
 use bytes::Bytes;
 
@@ -10,23 +12,23 @@ use super::parse::PAIR_BYTES_LIMIT;
 use super::spec::{Spec, Values};
 use crate::keyspace::{ReadError, View};
 
-/// No more is gathered into a submission or an entry when the charges reach this many bytes.
+/// A submission or entry takes no further commands once their estimates reach this many bytes.
 pub const ENTRY_CHARGE_MAX: usize = 64 << 20;
 
-/// Whether the result can be long because of what is there already.
+/// Returns whether stored values can make the result large.
 pub fn depends_on_values(spec: &Spec, args: &[Bytes]) -> bool {
     spec.cost.depends_on_values(args)
 }
 
-/// What the arguments alone ask for. Arity is right.
+/// Returns the result size that the arguments alone imply. The arity must be valid.
 pub fn of_arguments(spec: &Spec, args: &[Bytes]) -> usize {
     (spec.cost.asked)(args).min(PAIR_BYTES_LIMIT)
 }
 
-/// What a command's row and reply come to when it is run on this view, in bytes, but for what is
-/// about as long as its arguments. Arity is right.
+/// Estimates the bytes that a command writes and returns when it runs on this view. Parts that are
+/// about as long as its arguments are not counted. The arity must be valid.
 pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, ReadError> {
-    // Of a collection only its beginning is written anew, unless it is copied.
+    // Only the key's own row of a collection is rewritten, unless the collection is copied.
     let copies = (spec.cost.values)(args) == Values::Copied;
     let size = |key: &Bytes| -> Result<usize, ReadError> {
         let Some(stored) = view.find(key)? else { return Ok(0) };
@@ -48,17 +50,19 @@ pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, Read
     Ok(stored.max(of_arguments(spec, args)))
 }
 
-/// The same when no view can be had: the worst case.
+/// Returns the worst case of [`of_values`], for when no view is available.
 pub fn worst(spec: &Spec, args: &[Bytes]) -> usize {
     if depends_on_values(spec, args) { PAIR_BYTES_LIMIT } else { of_arguments(spec, args) }
 }
 
-/// What a read may answer that names many keys or a range, when it is in the log.
+/// Returns the estimate for a read of many keys or a range that runs from the log, and 0 for other
+/// commands.
 pub fn of_many(spec: &Spec, args: &[Bytes]) -> usize {
     if (spec.cost.values)(args) == Values::Many { ENTRY_CHARGE_MAX } else { 0 }
 }
 
-/// Whether it makes more of a value that a command before it in the same transaction has made.
+/// Returns whether the command duplicates a stored value, which an earlier command of the same
+/// transaction may have made large.
 pub fn multiplies(spec: &Spec, args: &[Bytes]) -> bool {
     use Values::{Copied, FirstTwice, LongestFrom};
     matches!((spec.cost.values)(args), Copied | FirstTwice | LongestFrom(_))

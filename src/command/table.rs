@@ -1,6 +1,7 @@
-//! The command table: the rows of all files, found by name.
+//! The command table, which collects the specs of all modules and finds them by name.
 //!
-//! Arity errors, COMMAND and `docs/commands.md` come from here.
+//! Request dispatch, COMMAND and `docs/commands.md` all use this table. Each command and subcommand
+//! also has a numeric index, which is stable while the process runs and is used for statistics.
 
 use std::sync::OnceLock;
 
@@ -11,7 +12,7 @@ use super::{
     arakoon, generic, geo, hash, list, scripting, session, set, sorted_set, stream, string,
 };
 
-/// All rows but those of subcommands.
+/// Returns the specs of all commands, without subcommands.
 pub fn all() -> impl Iterator<Item = &'static Spec> {
     let files = [
         string::values::COMMANDS,
@@ -66,36 +67,38 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
     files.into_iter().flatten()
 }
 
-/// All rows; those of subcommands behind their container's.
+/// Returns all specs, with each container followed by its subcommands.
 pub fn all_with_subcommands() -> impl Iterator<Item = &'static Spec> {
     all().flat_map(|spec| std::iter::once(spec).chain(spec.more.subcommands))
 }
 
-/// Longest name a command may have, in bytes.
+/// The maximum length of a command name, in bytes.
 const NAME_BYTES_MAX: usize = 24;
-/// A power of two several times the number of commands, so that probing ends soon.
+/// The size of the hash table: a power of two, and several times the number of commands so that
+/// probe sequences are short.
 const SLOTS: usize = 1024;
 
-/// A command's place is its slot, the same as long as the process lives; those of subcommands follow.
-struct Index {
-    /// By the hash of the name, or the next free slot.
+/// The lookup structure. A command's index is its slot, and the indexes of subcommands follow the
+/// last slot.
+struct Lookup {
+    /// A hash table by name, with linear probing.
     slots: Box<[Option<&'static Spec>]>,
     subcommands: Vec<&'static Spec>,
 }
 
-static INDEX: OnceLock<Index> = OnceLock::new();
+static LOOKUP: OnceLock<Lookup> = OnceLock::new();
 
-/// The command with this name in any case.
+/// Finds a command by name, ignoring case.
 pub fn find(name: &[u8]) -> Option<&'static Spec> {
     find_place(name).map(|(_, spec)| spec)
 }
 
-/// The row of what a call asks for: that of a subcommand, if the command has any.
+/// Returns the spec that applies to a call, which may be that of a subcommand.
 pub fn find_call(call: &[Bytes]) -> Option<&'static Spec> {
     find(call.first()?).map(|spec| spec.of_call(call))
 }
 
-/// A command by its name, or a subcommand by its full one: `get`, `config|get`.
+/// Finds a command or subcommand by its full name, such as `get` or `config|get`.
 pub fn find_full(name: &[u8]) -> Option<&'static Spec> {
     match name.iter().position(|byte| *byte == b'|') {
         None => find(name),
@@ -103,9 +106,9 @@ pub fn find_full(name: &[u8]) -> Option<&'static Spec> {
     }
 }
 
-/// As [`find`], with the command's place.
+/// Works like [`find`], and also returns the command's index.
 pub fn find_place(name: &[u8]) -> Option<(usize, &'static Spec)> {
-    let slots = &INDEX.get_or_init(build_index).slots;
+    let slots = &LOOKUP.get_or_init(build_lookup).slots;
     if name.len() > NAME_BYTES_MAX {
         return None;
     }
@@ -113,53 +116,54 @@ pub fn find_place(name: &[u8]) -> Option<(usize, &'static Spec)> {
     let lower = &mut buffer[..name.len()];
     lower.copy_from_slice(name);
     lower.make_ascii_lowercase();
-    let mut place = hash(lower);
-    while let Some(spec) = slots[place % SLOTS] {
+    let mut index = hash(lower);
+    while let Some(spec) = slots[index % SLOTS] {
         if spec.name.as_bytes() == lower {
-            return Some((place % SLOTS, spec));
+            return Some((index % SLOTS, spec));
         }
-        place += 1;
+        index += 1;
     }
     None
 }
 
-/// The place of what a call asks for, given its command's, or its own already.
-pub fn place_of_call(place: usize, spec: &Spec, args: &[Bytes]) -> usize {
+/// Returns the index of a call's subcommand, or `index` if it has none. `index` and `spec` may be
+/// those of the container or already those of the subcommand.
+pub fn place_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     let asked = spec.of_call(args);
     if std::ptr::eq(asked, spec) {
-        return place;
+        return index;
     }
-    let subcommands = &INDEX.get_or_init(build_index).subcommands;
-    // By name: it may be the other row of a subcommand.
+    let subcommands = &LOOKUP.get_or_init(build_lookup).subcommands;
+    // Compare by name, because the call may use a variant of the subcommand's spec.
     let at = subcommands.iter().position(|it| it.name == asked.name);
-    at.map_or(place, |at| SLOTS + at)
+    at.map_or(index, |at| SLOTS + at)
 }
 
-/// What has a place.
-pub fn at(place: usize) -> Option<&'static Spec> {
-    let index = INDEX.get_or_init(build_index);
-    match place.checked_sub(SLOTS) {
-        None => index.slots[place],
-        Some(at) => index.subcommands.get(at).copied(),
+/// Returns the spec with this index.
+pub fn at(index: usize) -> Option<&'static Spec> {
+    let lookup = LOOKUP.get_or_init(build_lookup);
+    match index.checked_sub(SLOTS) {
+        None => lookup.slots[index],
+        Some(at) => lookup.subcommands.get(at).copied(),
     }
 }
 
-/// How many places there are.
+/// Returns the number of indexes, including unused ones.
 pub fn places() -> usize {
-    SLOTS + INDEX.get_or_init(build_index).subcommands.len()
+    SLOTS + LOOKUP.get_or_init(build_lookup).subcommands.len()
 }
 
-fn build_index() -> Index {
+fn build_lookup() -> Lookup {
     let mut slots = vec![None; SLOTS].into_boxed_slice();
     for spec in all() {
         assert!(spec.name.len() <= NAME_BYTES_MAX, "the command name {} is too long", spec.name);
-        let mut place = hash(spec.name.as_bytes());
-        while slots[place % SLOTS].is_some() {
-            place += 1;
+        let mut index = hash(spec.name.as_bytes());
+        while slots[index % SLOTS].is_some() {
+            index += 1;
         }
-        slots[place % SLOTS] = Some(spec);
+        slots[index % SLOTS] = Some(spec);
     }
-    Index { slots, subcommands: all().flat_map(|spec| spec.more.subcommands).collect() }
+    Lookup { slots, subcommands: all().flat_map(|spec| spec.more.subcommands).collect() }
 }
 
 /// FNV-1a, folded.
@@ -197,26 +201,26 @@ mod tests {
     }
 
     #[test]
-    fn every_subcommand_has_a_place() {
+    fn every_subcommand_has_an_index() {
         let mut seen = BTreeSet::new();
         for container in all() {
-            let (place, _) =
+            let (index, _) =
                 find_place(container.name.as_bytes()).expect("the command is in the table");
-            assert!(seen.insert(place));
+            assert!(seen.insert(index));
             for spec in container.more.subcommands {
-                assert_eq!(spec.name, format!("{}|{}", container.name, spec.own_name()));
+                assert_eq!(spec.name, format!("{}|{}", container.name, spec.short_name()));
                 let args = call(&spec.name.replace('|', " "));
-                let place = place_of_call(place, container, &args);
-                assert!(place < places() && seen.insert(place), "{}", spec.name);
-                assert_eq!(at(place).map(|it| it.name), Some(spec.name));
-                assert_eq!(place_of_call(place, spec, &args), place);
+                let index = place_of_call(index, container, &args);
+                assert!(index < places() && seen.insert(index), "{}", spec.name);
+                assert_eq!(at(index).map(|it| it.name), Some(spec.name));
+                assert_eq!(place_of_call(index, spec, &args), index);
             }
         }
         assert!(at(places()).is_none());
     }
 
     #[test]
-    fn rows_state_no_flag_that_is_implied_and_all_in_order() {
+    fn specs_list_flags_in_order_and_omit_implied_ones() {
         for spec in all_with_subcommands() {
             assert!(spec.flags.is_sorted(), "{}", spec.name);
             let by_node = matches!(spec.kind, Kind::Connection(_));
@@ -226,11 +230,11 @@ mod tests {
     }
 
     #[test]
-    fn commands_of_several_rows_are_not_run_ahead_of_their_turn() {
-        // Runs of fast commands are looked up once, by the first name alone.
-        let has_one_row =
-            |spec: &Spec| spec.more.subcommands.is_empty() && spec.more.other_row.is_none();
-        assert!(all().all(|spec| has_one_row(spec) || !spec.has(Flag::Fast)));
+    fn commands_with_several_specs_are_not_fast() {
+        // A run of fast commands in a pipeline is looked up only once, by the command name.
+        let has_one_spec =
+            |spec: &Spec| spec.more.subcommands.is_empty() && spec.more.variant.is_none();
+        assert!(all().all(|spec| has_one_spec(spec) || !spec.has(Flag::Fast)));
     }
 
     #[test]

@@ -13,7 +13,7 @@ pub const RESULT_TOO_LARGE: &str = "ERR the reply is too large; the limit is 512
 pub const TOO_MUCH_WORK: &str =
     "ERR too much for one command, which may change or answer elements of 64 MiB; nothing was done";
 
-pub const HALF_DONE: &str =
+pub const FAILED_AFTER_CHANGE: &str =
     "ERR a fault of this server: the command failed half way; all of it was undone";
 
 pub const INVALID_VERSION: &str = "ERR version is not of the form index-place";

@@ -107,8 +107,12 @@ impl<'a> Resolved<'a> {
     pub(super) fn find(args: &'a [Bytes]) -> Option<Resolved<'a>> {
         let name = args.first()?;
         #[cfg(test)]
-        if name == super::apply::tests::HALF_DONE.name {
-            return Some(Resolved { spec: &super::apply::tests::HALF_DONE, table_index: 0, args });
+        if name == super::apply::tests::FAILED_AFTER_CHANGE.name {
+            return Some(Resolved {
+                spec: &super::apply::tests::FAILED_AFTER_CHANGE,
+                table_index: 0,
+                args,
+            });
         }
         let (table_index, command) = table::find_place(name)?;
         Some(Resolved { spec: command.of_call(args), table_index, args })

@@ -1,13 +1,15 @@
-//! Applies a client's command or transaction from cluster version 2 on: completely, or not at all.
+//! Applies a client's command or transaction atomically, from cluster version 2 on.
 //!
-//! Each item runs in a part that can be undone, under a budget of its own. It is rolled back if it hits a limit, if an
-//! assertion in it fails, or if a command breaks the rule that an error changes nothing. Reads inside a transaction can
-//! hit a limit, so every node runs them, also when no client waits for their replies.
+//! Each item has its own budget, and its changes can be undone. It is rolled back if it hits a
+//! limit, if an assertion in it fails, or if a command breaks the rule that an error changes
+//! nothing. Reads inside a transaction can hit a limit, so every node runs them, even if no client
+//! waits for their replies.
 
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, admit_from_log, spec_of, unknown,
+    ApplyError, Applying, CountedLater, FAILED_AFTER_CHANGE, NOT_COUNTED, admit_from_log, spec_of,
+    unknown,
 };
 use crate::command::admission::Action;
 use crate::command::batch::{Call, Watch};
@@ -18,8 +20,9 @@ use crate::keyspace::{ITEM_BYTES_MAX, Limit};
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::store::StoreError;
 
-/// The charge for loading function libraries, whose code runs before the command sees the keyspace.
-const STEPS_OF_LIBRARY: u64 = 40_000;
+/// The number of steps that loading function libraries costs. Their code runs during parsing, where
+/// the budget cannot count it.
+const LIBRARY_LOAD_STEPS: u64 = 40_000;
 
 /// The reply of an item that is kept, or the error of one that must be rolled back.
 type Verdict = Result<Reply, Reply>;
@@ -30,7 +33,8 @@ impl Applying<'_> {
         self.atomically(|applying| applying.run(call))
     }
 
-    /// An ordinary error of one command, such as WRONGTYPE, does not stop the others, as in Redis.
+    /// Runs a transaction. As in Redis, an ordinary error such as WRONGTYPE does not stop the other
+    /// commands.
     pub(super) fn transaction(
         &mut self,
         watches: &[Watch],
@@ -40,14 +44,15 @@ impl Applying<'_> {
             match applying.watches_hold(watches) {
                 Ok(true) => {}
                 Ok(false) => return Ok(Ok(Reply::NullArray)),
-                Err(error) => return applying.judge(Err(error), false),
+                Err(error) => return applying.enforce_limits(Err(error), false),
             }
             let mut replies = Vec::with_capacity(calls.len());
             for (position, call) in calls.iter().enumerate() {
                 let spec = spec_of(call).ok_or_else(|| unknown(call))?;
                 applying.part = position;
                 if position > 0 {
-                    // After SWAPDB, a key must not get the version that its namesake in the other database has.
+                    // Each command gets its own version. Otherwise, after SWAPDB, two keys with the
+                    // same name in different databases could share one.
                     applying.keyspace.next_item();
                 }
                 match applying.run(call)? {
@@ -89,7 +94,7 @@ impl Applying<'_> {
             (self.on_script)(script);
         }
         if spec.does(Behaviour::LoadsFunctions) {
-            keyspace.budget().spend(STEPS_OF_LIBRARY);
+            keyspace.budget().spend(LIBRARY_LOAD_STEPS);
         }
         if spec.does(Behaviour::Scans) {
             keyspace.budget().spend_for_scan();
@@ -113,20 +118,20 @@ impl Applying<'_> {
             // The caller fills in the item.
             self.counted_later.push(CountedLater { item: 0, part: self.part, removal });
         }
-        // A script keeps what it wrote before its own error, as in Redis.
+        // As in Redis, a script keeps what it wrote before it raised an error.
         let must_not_fail = keyspace.changes() != changes && !is_script;
-        Ok(match self.judge(result, is_script)? {
+        Ok(match self.enforce_limits(result, is_script)? {
             Ok(Reply::Error(text)) if must_not_fail => {
                 tracing::error!(command = spec.name, error = %text, "command failed after a change and was rolled back; please report this bug");
-                Err(Reply::error(HALF_DONE))
+                Err(Reply::error(FAILED_AFTER_CHANGE))
             }
             Ok(reply) if spec.is_assertion() => Ok(reply),
             verdict => verdict.map(|reply| self.if_wanted(reply)),
         })
     }
 
-    /// Charges a reply to the budget, and turns any limit that the command hit into a rollback.
-    fn judge(
+    /// Counts a reply against the budget, and turns any limit that the command hit into a rollback.
+    fn enforce_limits(
         &self,
         result: Result<Reply, StoreError>,
         is_script: bool,

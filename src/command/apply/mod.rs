@@ -1,11 +1,12 @@
-//! Applies an entry of the log to the keyspace.
+//! Applies a log entry to the keyspace.
 //!
-//! The result depends only on the entry and the rows, so it is the same on every node. An error from a command is an
-//! ordinary reply. `item.rs` runs one command or transaction, and `version_1.rs` does so for older cluster versions.
+//! The result depends only on the entry and the rows, so it is the same on every node. A command's
+//! error is an ordinary reply. `item.rs` runs one command or transaction, and `version_1.rs` does
+//! so for older cluster versions.
 //!
-//! An entry keeps all its changes and replies in memory until it ends. Once its items have used the entry's budget,
-//! the remaining items are deferred: they are not run, and the master proposes them again (`node/deferred.rs`). So
-//! memory is bounded, and no item fails because of another.
+//! An entry keeps all its changes and replies in memory until it ends. Once its items have used up
+//! the entry's budget, the remaining items are deferred: they do not run, and the master proposes
+//! them again. This bounds memory, and no item fails because of another.
 
 mod item;
 mod version_1;
@@ -19,7 +20,7 @@ use self::version_1::SharedBudget;
 use super::admission::{Admitted, Origin, Reason, Resolved, admit};
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
-use super::outcome::{HALF_DONE, NOT_COUNTED};
+use super::outcome::{FAILED_AFTER_CHANGE, NOT_COUNTED};
 use super::scripting::LuaCall;
 use super::spec::Spec;
 
@@ -28,115 +29,120 @@ use crate::keyspace::{
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// Rows of removals that one clock item looks at at most: about a millisecond's work. All nodes must
-/// have the same number.
+/// The number of rows that one clock item examines for range removals, which is about a millisecond
+/// of work. All nodes must use the same value.
 pub const REMOVED_PER_CLOCK_MAX: usize = 250;
 
-/// So many rows are fetched into the processor's caches together, about: with what belongs to them
-/// they take a small part of the caches, and more do not come any quicker.
-const EXPECTED_AT_ONCE: usize = 64;
+/// The approximate number of rows that are prefetched into the processor's caches together. They
+/// fill only a small part of the caches, and a larger number is no faster.
+const PREFETCH_ROWS: usize = 64;
 
-/// What an entry says to the outside.
+/// The replies and side effects of an applied entry.
 #[derive(Debug, PartialEq)]
 pub struct Effects {
-    /// One for each item that was not deferred. A transaction's is an array, or `NullArray` when a watched key had
-    /// changed, or the error of an assertion; those of clock and head items are OK.
+    /// One reply for each item that was not deferred. A transaction's reply is an array,
+    /// `NullArray` if a watched key changed, or the error that rolled it back. The items that are
+    /// not commands reply OK.
     pub replies: Vec<Reply>,
-    /// Counts that replies lack, in the items' order.
+    /// The replies whose count is not known yet, in item order.
     pub counted_later: Vec<CountedLater>,
-    /// A removal has ended, and its count is known.
+    /// Whether a range removal finished, so that its count is now known.
     pub removal_ended: bool,
-    /// The state after this entry is to be frozen and exported as a head.
+    /// Whether the state after this entry must be frozen and written as a snapshot.
     pub head_requested: bool,
-    /// The log's clock after the entry, in ms since the epoch.
+    /// The log clock after the entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
-    /// No key's deadline is earlier, and no removal is due before; when it is due, a clock item is.
-    /// `None`: there is nothing to do.
+    /// A lower bound on when the next key expires or the next removal step is due. The master
+    /// proposes a clock item at that time. `None` means that nothing is scheduled.
     pub earliest_deadline_ms: Option<u64>,
-    /// Keys deleted because their deadline had passed.
+    /// The number of keys that were deleted because they had expired.
     pub expired_keys: usize,
-    /// The same for fields of hashes.
+    /// The number of hash fields that were deleted because they had expired.
     pub expired_fields: usize,
-    /// Changes made to keys otherwise.
+    /// The number of other changes to keys.
     pub changes: u64,
-    /// By how much the log's clock is ahead of real time, as far as it is known.
+    /// How far the log clock is known to be ahead of real time, in milliseconds.
     pub ahead_ms: i64,
-    /// The entry says which cluster this is.
+    /// Whether the entry contained a cluster record.
     pub names_cluster: bool,
-    /// The entry has changed the record of skipped commands.
+    /// Whether the entry changed the record of skipped commands.
     pub changes_skips: bool,
-    /// Lists and sorted sets that have more elements than before, in the order in which they got them.
+    /// The keys that received elements, in order, so that blocked clients can be woken.
     pub filled: Vec<Filled>,
-    /// Databases have changed places.
+    /// Whether two databases were swapped.
     pub swapped: bool,
-    /// For subscribers, in order.
+    /// The messages and keyspace events for subscribers, in order.
     pub published: Vec<Published>,
-    /// Which events subscribers are told of after the entry.
+    /// The classes of keyspace events that are enabled after the entry.
     pub events: EventClasses,
-    /// Keys whose values may be others now, and those that were read, if [`Mode::notes_reads`].
+    /// The keys whose values may have changed and, with [`Mode::notes_reads`], the keys that were
+    /// read.
     pub changed: Changed,
 }
 
-/// A reply is null until a removal has ended, see `keyspace::Removal`; then it is the removal's count.
+/// A reply that is null until a range removal finishes, and then becomes the number of removed
+/// keys. See `keyspace::Removal`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CountedLater {
-    /// Whose reply: the item's place in the entry.
+    /// The position in the entry of the item that the reply belongs to.
     pub item: usize,
-    /// Of a transaction: which of its replies.
+    /// The position of the command in its transaction, or 0 outside of one.
     pub part: usize,
-    /// Who counts.
+    /// The id of the removal that produces the count.
     pub removal: Version,
 }
 
-/// The entry cannot be applied. Ends the node.
+/// An entry could not be applied. Except for [`ApplyError::HalfDone`], this stops the node.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
-    /// The store cannot answer.
+    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The entry is not of a version this node knows.
+    /// The entry is corrupt, or has a format that this node does not know.
     #[error(transparent)]
     Batch(#[from] BatchError),
-    /// A newer version put in the log what this one cannot do.
-    #[error("the log holds the command '{0}', which this version does not know: upgrade this node")]
+    /// A newer release wrote a command to the log that this one does not have.
+    #[error(
+        "the log contains the command '{0}', which this release does not support; upgrade this node"
+    )]
     UnknownCommand(String),
-    /// Below cluster version 2, a command returned an error after it had changed something. The same on every node. To undo it costs
-    /// something in all commands, so it is done by another run on the rows as they were before the entry, see
-    /// [`Mode::in_parts`].
-    #[error("'{0}' answered an error after a change")]
+    /// Below cluster version 2, a command returned an error after it had changed something. This
+    /// happens on every node alike. Making every command undoable would slow all of them down, so
+    /// the caller instead applies the entry again to the previous rows with [`Mode::in_parts`].
+    #[error("the command '{0}' returned an error after it had changed data")]
     HalfDone(&'static str),
     /// The code around the commands panicked, so there is no command to skip.
     #[error("applying entry {0} panicked outside of any command")]
     Panicked(u64),
 }
 
-/// Whether anybody waits for the replies. State never depends on it.
+/// Whether any client waits for the replies. The resulting state never depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replies {
-    /// The master, for its clients.
+    /// The master needs the replies for its clients.
     Wanted,
-    /// Other nodes, and every node that replays its log. Replies are dropped at once and replaced by nulls.
+    /// Replicas, and nodes that replay their log, drop each reply at once and keep a null instead.
     Unwanted,
 }
 
-/// How an entry is applied, beside what it says.
+/// The settings with which an entry is applied.
 #[derive(Clone, Copy, Debug)]
 pub struct Mode {
-    /// Whether anybody waits for the replies.
+    /// Whether any client waits for the replies.
     pub replies: Replies,
-    /// That of the cluster before this entry, see [`ClusterRecord::version`].
+    /// The cluster version before this entry; see [`ClusterRecord::version`].
     pub cluster_version: u16,
-    /// Which events subscribers are told of before this entry.
+    /// The classes of keyspace events that are enabled before this entry.
     pub events: EventClasses,
-    /// Whether anybody wants to know which keys are read.
+    /// Whether to record which keys are read, for client tracking.
     pub notes_reads: bool,
-    /// After [`ApplyError::HalfDone`]: what such a command changed is undone, with the transaction that it is
-    /// in, and the client gets an error that says so.
+    /// Set for the retry after [`ApplyError::HalfDone`]. A command that fails after a change is
+    /// then rolled back together with its transaction, and its client gets an error that says so.
     pub in_parts: bool,
 }
 
 impl Mode {
-    /// As the rows before the entry say.
+    /// Reads the replicated settings from the rows as they are before the entry.
     pub fn read(rows: &dyn Rows, replies: Replies) -> Result<Mode, StoreError> {
         let cluster_version = ClusterRecord::read_version(rows)?;
         let events = EventClasses::read(rows)?.unwrap_or_default();
@@ -144,8 +150,8 @@ impl Mode {
     }
 }
 
-/// Applies the batch at `index` of the log. The caller commits the rows, or none of them when this
-/// fails.
+/// Applies the batch at `index` of the log. The caller commits the rows on success, and must
+/// discard them on an error.
 pub fn apply_batch(
     index: u64,
     batch: &Bytes,
@@ -156,7 +162,7 @@ pub fn apply_batch(
     apply_batch_as(index, batch, rows, mode)
 }
 
-/// The same for who knows the cluster's version, or has to apply in parts.
+/// Works like [`apply_batch`], with a [`Mode`] that the caller provides.
 pub fn apply_batch_as(
     index: u64,
     batch: &Bytes,
@@ -175,7 +181,8 @@ pub struct Progress {
     pub skipped: Vec<usize>,
 }
 
-/// The same, and `on_script` is told of each script that begins, and `None` when it has ended.
+/// Works like [`apply_batch_as`], and reports progress. `on_script` is called with each script when
+/// it starts, and with `None` when it ends.
 pub fn apply_batch_observed(
     index: u64,
     batch: &Bytes,
@@ -201,7 +208,7 @@ pub fn apply_batch_observed(
         held_bytes: 0,
         shared: SharedBudget::new(in_parts),
     };
-    // An item takes at least a byte, but its reply more: a made-up count must not reserve much.
+    // A reply is larger than the smallest item, so a corrupt count must not decide the allocation.
     let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
     let mut head_requested = false;
     let mut names_cluster = false;
@@ -229,7 +236,7 @@ pub fn apply_batch_observed(
                 _ if progress.skipped.contains(&replies.len()) => {
                     applying.keyspace.skip_item(replies.len())?;
                     changes_skips = true;
-                    Reply::error(HALF_DONE)
+                    Reply::error(FAILED_AFTER_CHANGE)
                 }
                 Item::ConfirmSkips { digest } => {
                     applying.keyspace.confirm_skips(digest)?;
@@ -298,7 +305,8 @@ pub fn apply_batch_observed(
     })
 }
 
-/// The next items of an entry, read together so that the store can fetch their rows together.
+/// The next items of an entry, which are decoded together so that the store can prefetch their
+/// rows.
 #[derive(Default)]
 struct Next {
     items: Vec<NextItem>,
@@ -312,10 +320,10 @@ struct NextItem {
 }
 
 impl Next {
-    /// Reads some items and tells the store of their keys; false when there is none.
+    /// Decodes the next items and prefetches their keys. Returns false if no item is left.
     fn read(&mut self, batch: &mut Batch, keyspace: &mut Keyspace) -> Result<bool, ApplyError> {
         self.rows.clear();
-        while self.rows.len() < EXPECTED_AT_ONCE && self.items.len() < EXPECTED_AT_ONCE {
+        while self.rows.len() < PREFETCH_ROWS && self.items.len() < PREFETCH_ROWS {
             let Some(item) = batch.next_item()? else { break };
 
             match &item {
@@ -336,8 +344,8 @@ impl Next {
 
     fn add(&mut self, call: &Call, keyspace: &Keyspace) {
         let Some(spec) = spec_of(call).filter(|spec| spec.is_write()) else { return };
-        let room = EXPECTED_AT_ONCE.saturating_sub(self.rows.len());
-        for key in spec.keys_of(&call.args).take(room) {
+        let free = PREFETCH_ROWS.saturating_sub(self.rows.len());
+        for key in spec.keys_of(&call.args).take(free) {
             keyspace.add_expected(&mut self.rows, call.db, key);
         }
     }
@@ -360,7 +368,7 @@ fn unknown(call: &Call) -> ApplyError {
     ApplyError::UnknownCommand(String::from_utf8_lossy(&call.args[0]).into_owned())
 }
 
-/// An entry that is being applied.
+/// The state of an entry while it is applied.
 struct Applying<'a> {
     keyspace: Keyspace<'a>,
     on_script: &'a dyn Fn(Option<LuaCall>),
@@ -370,7 +378,7 @@ struct Applying<'a> {
     /// The position of the running command in its transaction.
     part: usize,
     counted_later: Vec<CountedLater>,
-    /// What the finished items held, including those that were rolled back.
+    /// The bytes that the finished items held, including items that were rolled back.
     held_bytes: u64,
     /// Used below cluster version 2 only.
     shared: SharedBudget,
@@ -381,7 +389,7 @@ impl Applying<'_> {
         self.held_bytes >= ENTRY_BYTES_MAX || self.keyspace.steps() >= ENTRY_STEPS_MAX
     }
 
-    /// Whether every watched key still has the version that WATCH saw.
+    /// Returns whether every watched key still has the version that WATCH saw.
     fn watches_hold(&mut self, watches: &[Watch]) -> Result<bool, StoreError> {
         for watch in watches {
             self.keyspace.select(watch.db);
@@ -393,7 +401,7 @@ impl Applying<'_> {
         Ok(true)
     }
 
-    /// Frees a reply that no client waits for.
+    /// Returns the reply if a client waits for it, and otherwise frees it and returns null.
     fn if_wanted(&self, reply: Reply) -> Reply {
         if self.wanted == Replies::Wanted { reply } else { Reply::Null }
     }

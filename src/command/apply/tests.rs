@@ -14,8 +14,8 @@ use crate::command::spec::{Cost, Group, KeySpec, Kind, More};
 use crate::keyspace::Version;
 use crate::store::Rows;
 
-/// A command with a fault: it sets its key and refuses.
-pub(crate) static HALF_DONE: Spec = Spec {
+/// A deliberately faulty command that sets its key and then returns an error.
+pub(crate) static FAILED_AFTER_CHANGE: Spec = Spec {
     name: "halfdone",
     arity: 2,
     kind: Kind::Write {
@@ -38,7 +38,7 @@ pub(crate) static HALF_DONE: Spec = Spec {
 };
 
 #[test]
-fn a_command_that_fails_half_way_is_undone_and_the_rest_of_the_entry_stays() {
+fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
     let before = {
         let mut rows = Map::default();
         apply_batch(1, &batch(1, &["set a 1", "set b 1"]), &mut rows, Replies::Wanted).unwrap();
@@ -58,7 +58,7 @@ fn a_command_that_fails_half_way_is_undone_and_the_rest_of_the_entry_stays() {
         in_parts: true,
     };
     let applied = apply_batch_as(2, &entry, &mut rows, mode).unwrap();
-    let refused = || Reply::error(super::HALF_DONE);
+    let refused = || Reply::error(super::FAILED_AFTER_CHANGE);
     let replies = [Reply::OK, refused(), Reply::Integer(2), refused(), refused()];
     assert_eq!(applied.replies, replies);
     let entry = batch(3, &["mget a b c new", "dbsize"]);
@@ -141,7 +141,7 @@ fn batch(stamp_ms: u64, lines: &[&str]) -> Bytes {
 }
 
 #[test]
-fn answers_each_item_and_reports_heads_and_deadlines() {
+fn replies_to_each_item_and_reports_snapshots_and_expiry_times() {
     let mut rows = Map::default();
     let lines = ["SET a 1 PX 50", "incr a", "head", "GET a", "incr b"];
     let applied = apply_batch(1, &batch(1000, &lines), &mut rows, Replies::Wanted).unwrap();
@@ -206,7 +206,7 @@ fn a_transaction_runs_only_while_its_watched_versions_hold() {
 }
 
 #[test]
-fn an_unknown_command_ends_the_node() {
+fn an_unknown_command_is_a_fatal_error() {
     let error =
         apply_batch(1, &batch(1, &["nosuch a"]), &mut Map::default(), Replies::Wanted).unwrap_err();
     assert!(matches!(&error, ApplyError::UnknownCommand(name) if name == "nosuch"), "{error}");
@@ -251,7 +251,7 @@ fn any_line() -> impl Strategy<Value = String> {
     ]
 }
 
-/// The counts in the meta row against the rows themselves.
+/// Checks the counts in the meta row against the rows themselves.
 fn check_counts(rows: &Map) {
     let meta = crate::keyspace::Meta::read(rows).unwrap();
     for database in meta.databases {
@@ -270,7 +270,7 @@ fn check_counts(rows: &Map) {
 
 proptest! {
     #[test]
-    fn the_same_batches_make_the_same_rows_however_they_are_cut(
+    fn the_same_batches_give_the_same_rows_with_and_without_replies(
         batches in vec((vec(any_line(), 1..6), 0..15u64), 1..20),
     ) {
         let (mut one, mut two) = (Map::default(), Map::default());
@@ -280,18 +280,18 @@ proptest! {
             let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
             let batch = batch(stamp_ms, &lines);
             let first = apply_batch(index as u64 + 1, &batch, &mut one, Replies::Wanted).unwrap();
-            // A copy of the bytes stands for another node's own reading of them.
+            // Another node would apply its own copy of the bytes.
             let copy = Bytes::copy_from_slice(&batch);
             let second = apply_batch(index as u64 + 1, &copy, &mut two, Replies::Unwanted).unwrap();
-            let told = |applied: Effects| (applied.stamp_ms, applied.earliest_deadline_ms);
-            prop_assert_eq!(told(first), told(second));
+            let times = |applied: Effects| (applied.stamp_ms, applied.earliest_deadline_ms);
+            prop_assert_eq!(times(first), times(second));
             prop_assert_eq!(&one, &two);
             check_counts(&one);
         }
     }
 
     #[test]
-    fn whether_expired_rows_were_deleted_is_not_seen(
+    fn replies_do_not_depend_on_when_expired_rows_are_deleted(
         batches in vec((vec(any_line(), 1..6), 0..15u64), 1..20),
     ) {
         let (mut eager, mut lazy) = (Map::default(), Map::default());
@@ -328,7 +328,7 @@ fn is_error(reply: &Reply, first_words: &str) -> bool {
 }
 
 #[test]
-fn reads_in_the_log_are_bounded_and_are_not_run_where_nobody_waits() {
+fn reads_in_the_log_are_bounded_and_skipped_without_a_client() {
     let large = Bytes::from(vec![b'x'; 15 << 20]);
     let set = |key: &str| vec![Bytes::from("set"), Bytes::from(key.to_owned()), large.clone()];
     let fill: Vec<Vec<Bytes>> = ["a", "b", "c", "d", "e"].into_iter().map(set).collect();
@@ -389,9 +389,9 @@ fn results_that_are_too_large_undo_their_transaction() {
     assert_eq!(crate::keyspace::Meta::read(&rows).unwrap().databases[0].keys, 1);
 }
 
-/// Written by a version before that level: it must become what it became there.
+/// An item of a lower level was written by an older release, and must replay as it first ran.
 #[test]
-fn an_assertion_that_is_malformed_undoes_from_its_level_on() {
+fn a_malformed_assertion_rolls_back_only_from_level_3_on() {
     for (level, keys) in [(1, 1), (3, 0)] {
         let mut rows = Map::default();
         run(&mut rows, level, &[&[args("set a 1"), args("ak.assert a NOSUCH")]], Replies::Wanted);
@@ -399,7 +399,8 @@ fn an_assertion_that_is_malformed_undoes_from_its_level_on() {
     }
 }
 
-/// A state that holds much gives a script up early, and a new one runs it again.
+/// A Lua state that holds much garbage stops a script early, and the script runs again in a new
+/// state.
 #[test]
 fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
     let script = "for i = 1, 50 do

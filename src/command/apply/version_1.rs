@@ -1,13 +1,15 @@
-//! How cluster versions 0 and 1 apply a client's item. Old logs replay through this code, and a cluster uses it until
-//! its version is raised, so its effects on the rows must never change.
+//! Applies a client's command or transaction in cluster versions 0 and 1. Old logs replay through
+//! this code, and a cluster uses it until its version is raised, so its effects on the rows must
+//! never change.
 //!
-//! The items of an entry share one budget here, and a read that exceeds it does not roll its transaction back.
+//! The items of an entry share one budget here, and a read that exceeds it does not roll its
+//! transaction back.
 
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, CountedLater, HALF_DONE, NOT_COUNTED, Replies, admit_from_log, spec_of,
-    unknown,
+    ApplyError, Applying, CountedLater, FAILED_AFTER_CHANGE, NOT_COUNTED, Replies, admit_from_log,
+    spec_of, unknown,
 };
 use crate::command::admission::Action;
 use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
@@ -42,27 +44,30 @@ const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; noth
 
 /// The budget that the items of one entry share.
 pub(super) struct SharedBudget {
-    /// Each command can be undone, not only transactions that need it anyway.
+    /// Whether every command can be undone; see [`super::Mode::in_parts`].
     in_parts: bool,
-    /// What the reads of all its transactions may cost yet; counted only where replies are wanted.
-    room: Allowance,
-    /// What the results of its items of a bounded level come to; the same on every node.
+    /// The remaining budget for the reads of all transactions. It is counted only on a node that
+    /// needs the replies.
+    read_budget: Allowance,
+    /// The total size of the results of the items of level [`LEVEL_BOUNDED`] or higher. It is the
+    /// same on every node.
     results: usize,
 }
 
 impl SharedBudget {
     pub(super) fn new(in_parts: bool) -> SharedBudget {
-        let room = Allowance { steps: ENTRY_STEPS_MAX, reply_bytes: ENTRY_REPLY_BYTES_MAX };
-        SharedBudget { in_parts, room, results: 0 }
+        let read_budget = Allowance { steps: ENTRY_STEPS_MAX, reply_bytes: ENTRY_REPLY_BYTES_MAX };
+        SharedBudget { in_parts, read_budget, results: 0 }
     }
 }
 
-/// What became of a call.
-enum Ran {
+/// The result of running one command.
+enum CommandResult {
     Replied(Reply),
-    /// It was not run: the results of the entry would be too large. So many bytes are its own.
+    /// The command did not run, because its result of this many bytes would exceed the entry's
+    /// limit.
     TooLarge(usize),
-    /// It answered an error after a change, which is to be undone.
+    /// The command returned an error after a change, and must be rolled back.
     HalfDone,
 }
 
@@ -74,19 +79,20 @@ impl Applying<'_> {
         }
         let ran = self.run_v1(call, &mut Allowance::UNLIMITED.to_owned())?;
         match ran {
-            Ran::HalfDone => self.keyspace.undo_part(),
+            CommandResult::HalfDone => self.keyspace.undo_part(),
             _ if self.shared.in_parts => self.keyspace.keep_part(),
             _ => {}
         }
         Ok(match ran {
-            Ran::Replied(reply) => self.if_wanted(in_version_1(reply)),
-            Ran::TooLarge(_) => Reply::error(TRY_LATER),
-            Ran::HalfDone => Reply::error(HALF_DONE),
+            CommandResult::Replied(reply) => self.if_wanted(in_version_1(reply)),
+            CommandResult::TooLarge(_) => Reply::error(TRY_LATER),
+            CommandResult::HalfDone => Reply::error(FAILED_AFTER_CHANGE),
         })
     }
 
-    /// All commands or, when a watched key has changed, an assertion answers an error, the results are too
-    /// large or a command is half done, none. Any other command that fails does not keep the others from being run.
+    /// Runs a transaction. Nothing is changed if a watched key has changed, an assertion fails, the
+    /// results are too large, or a command fails after a change. Any other error does not stop the
+    /// remaining commands.
     pub(super) fn transaction_v1(
         &mut self,
         watches: &[Watch],
@@ -100,41 +106,41 @@ impl Applying<'_> {
         if undoable {
             self.keyspace.begin_part();
         }
-        let mut room = Allowance {
-            steps: self.shared.room.steps.min(TRANSACTION_STEPS_MAX),
-            reply_bytes: self.shared.room.reply_bytes.min(TRANSACTION_REPLY_BYTES_MAX),
+        let mut read_budget = Allowance {
+            steps: self.shared.read_budget.steps.min(TRANSACTION_STEPS_MAX),
+            reply_bytes: self.shared.read_budget.reply_bytes.min(TRANSACTION_REPLY_BYTES_MAX),
         };
-        let (before, results) = (room, self.shared.results);
+        let (before, results) = (read_budget, self.shared.results);
         let later = self.counted_later.len();
         let mut replies = Vec::with_capacity(calls.len());
         let mut refusal = None;
         for call in calls {
             self.part = replies.len();
             if bounded && !replies.is_empty() {
-                // Two databases may change places, and then a key of one must not have the version
-                // that the other's has.
+                // Each command gets its own version. Otherwise, after SWAPDB, two keys with the
+                // same name in different databases could share one.
                 self.keyspace.next_item();
             }
-            match self.run_v1(call, &mut room)? {
-                Ran::Replied(reply) if asserts(call) && self.undoes(&reply) => {
+            match self.run_v1(call, &mut read_budget)? {
+                CommandResult::Replied(reply) if asserts(call) && self.undoes(&reply) => {
                     refusal = Some(reply);
                     break;
                 }
-                Ran::Replied(reply) => replies.push(self.if_wanted(in_version_1(reply))),
-                Ran::TooLarge(bytes) => {
+                CommandResult::Replied(reply) => replies.push(self.if_wanted(in_version_1(reply))),
+                CommandResult::TooLarge(bytes) => {
                     let own = self.shared.results - results + bytes;
                     let alone = own > TRANSACTION_RESULTS_MAX;
                     refusal = Some(Reply::error(if alone { TOO_LARGE } else { TRY_LATER }));
                     break;
                 }
-                Ran::HalfDone => {
-                    refusal = Some(Reply::error(HALF_DONE));
+                CommandResult::HalfDone => {
+                    refusal = Some(Reply::error(FAILED_AFTER_CHANGE));
                     break;
                 }
             }
         }
-        self.shared.room.steps -= before.steps - room.steps;
-        self.shared.room.reply_bytes -= before.reply_bytes - room.reply_bytes;
+        self.shared.read_budget.steps -= before.steps - read_budget.steps;
+        self.shared.read_budget.reply_bytes -= before.reply_bytes - read_budget.reply_bytes;
         if let Some(refusal) = refusal {
             self.keyspace.undo_part();
             self.counted_later.truncate(later);
@@ -146,7 +152,7 @@ impl Applying<'_> {
         Ok(Reply::Array(replies))
     }
 
-    /// Whether an assertion that answers this undoes its transaction.
+    /// Returns whether this reply of an assertion rolls its transaction back.
     fn undoes(&self, reply: &Reply) -> bool {
         match reply {
             Reply::Error(text) => {
@@ -156,10 +162,14 @@ impl Applying<'_> {
         }
     }
 
-    fn run_v1(&mut self, call: &Call, room: &mut Allowance) -> Result<Ran, ApplyError> {
+    fn run_v1(
+        &mut self,
+        call: &Call,
+        read_budget: &mut Allowance,
+    ) -> Result<CommandResult, ApplyError> {
         let admitted = match admit_from_log(call)? {
             Ok(admitted) => admitted,
-            Err(reply) => return Ok(Ran::Replied(reply)),
+            Err(reply) => return Ok(CommandResult::Replied(reply)),
         };
         let spec = admitted.spec();
         let keyspace = &mut self.keyspace;
@@ -171,7 +181,7 @@ impl Applying<'_> {
                     let bytes =
                         of_values(spec, &call.args, &view).map_err(ReadError::of_unlimited)?;
                     if self.shared.results + bytes > RESULTS_MAX {
-                        return Ok(Ran::TooLarge(bytes));
+                        return Ok(CommandResult::TooLarge(bytes));
                     }
                     self.shared.results += bytes;
                 }
@@ -180,45 +190,50 @@ impl Applying<'_> {
                     let reply = apply(keyspace, &call.args);
                     (self.on_script)(None);
                     let reply = reply?;
-                    // Known only now, so it is what comes next that is refused.
+                    // A script's size is known only after it has run, so the limit affects the
+                    // commands that follow it.
                     self.shared.results +=
                         reply.memory_bytes() + keyspace.take_script_bytes() as usize;
-                    // An error is a result like any other. Whether its commands are half done is checked one by one.
-                    return Ok(Ran::Replied(reply));
+                    // A script may return an error after a change. The host checks each of its
+                    // commands instead.
+                    return Ok(CommandResult::Replied(reply));
                 }
                 let changes = keyspace.changes();
                 let reply = apply(keyspace, &call.args)?;
                 panic_if_planted(&call.args);
                 if let Some(removal) = keyspace.take_replies_later() {
-                    // The item is filled in by who counts them.
+                    // The caller fills in the item.
                     self.counted_later.push(CountedLater { item: 0, part: self.part, removal });
                 }
                 match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {
-                    false => Ok(Ran::Replied(reply)),
-                    true if self.shared.in_parts => Ok(Ran::HalfDone),
+                    false => Ok(CommandResult::Replied(reply)),
+                    true if self.shared.in_parts => Ok(CommandResult::HalfDone),
                     true => Err(ApplyError::HalfDone(spec.name)),
                 }
             }
-            // It decides what becomes of its transaction, so it must be the same everywhere.
+            // An assertion decides whether its transaction commits, so every node runs it with the
+            // same budget.
             Action::Read(read) if spec.is_assertion() => {
                 let mut allowance = Allowance::UNLIMITED;
                 if self.level >= LEVEL_BOUNDED {
                     allowance.steps = ASSERTION_STEPS_MAX;
                 }
                 let view = keyspace.view().allowing(allowance);
-                Ok(Ran::Replied(read(&view, &call.args)?))
+                Ok(CommandResult::Replied(read(&view, &call.args)?))
             }
-            Action::Read(_) if self.wanted == Replies::Unwanted => Ok(Ran::Replied(Reply::Null)),
+            Action::Read(_) if self.wanted == Replies::Unwanted => {
+                Ok(CommandResult::Replied(Reply::Null))
+            }
             Action::Read(read) => {
                 keyspace.note_read(spec.keys_of(&call.args));
-                let view = keyspace.view().allowing(*room);
+                let view = keyspace.view().allowing(*read_budget);
                 let reply = run_read(read, &view, &call.args)?;
-                *room = view.left();
-                Ok(Ran::Replied(reply))
+                *read_budget = view.left();
+                Ok(CommandResult::Replied(reply))
             }
             Action::Connection(_) => {
                 keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);
-                Ok(Ran::Replied(NOT_COUNTED))
+                Ok(CommandResult::Replied(NOT_COUNTED))
             }
         }
     }

@@ -10,7 +10,7 @@ use resp::Reply;
 use super::ranges::bounds;
 use crate::command::outcome::{ASSERT_FAILED, Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer_argument, is, shown};
-use crate::command::spec::access::{LOOK, OVERWRITE, READ};
+use crate::command::spec::access::{INSPECT, OVERWRITE, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
@@ -85,7 +85,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(version),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Arakoon,
         since: "0.1.0",

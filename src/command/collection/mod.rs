@@ -53,13 +53,13 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
 }
 
 /// How much one write may read, and how much it may change or return, in cluster version 1.
-pub const WRITE_ALLOWANCE: Allowance = Allowance { steps: 500_000, reply_bytes: 64 << 20 };
+pub const V1_WRITE_BUDGET: Allowance = Allowance { steps: 500_000, reply_bytes: 64 << 20 };
 
 /// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster version 2 on, only
 /// the item's budget limits it.
 pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     let view = keyspace.view();
-    if keyspace.is_at_least(V2) { view } else { view.allowing(WRITE_ALLOWANCE) }
+    if keyspace.is_at_least(V2) { view } else { view.allowing(V1_WRITE_BUDGET) }
 }
 
 /// The estimated overhead of one element in a reply, in bytes.
@@ -67,18 +67,18 @@ const ELEMENT_BYTES: u64 = 64;
 
 /// Limits the total size of the elements that one command changes or returns. A command that hits
 /// the limit has changed nothing, provided that it has not called `finish` on its collection.
-pub struct Work(Allowance);
+pub struct WorkLimit(Allowance);
 
-impl Default for Work {
-    fn default() -> Work {
-        Work::new()
+impl Default for WorkLimit {
+    fn default() -> WorkLimit {
+        WorkLimit::new()
     }
 }
 
-impl Work {
+impl WorkLimit {
     /// Returns a limit of which nothing is used yet.
-    pub fn new() -> Work {
-        Work(WRITE_ALLOWANCE)
+    pub fn new() -> WorkLimit {
+        WorkLimit(V1_WRITE_BUDGET)
     }
 
     /// Counts a changed or returned element of this size, and fails if that exceeds the limit.
@@ -93,7 +93,7 @@ impl Work {
 #[derive(Default)]
 pub struct Popped {
     bytes: u64,
-    in_version_1: Work,
+    in_version_1: WorkLimit,
 }
 
 impl Popped {

@@ -1,4 +1,4 @@
-//! COMMAND DOCS.
+//! Builds the reply of COMMAND DOCS.
 
 use resp::Reply;
 
@@ -12,7 +12,7 @@ fn add(pairs: &mut Pairs, name: &'static str, value: Reply) {
     pairs.push((Reply::bulk(name), value));
 }
 
-/// The name and what there is to say.
+/// Returns a command's name and its documentation.
 pub(super) fn docs(spec: &Spec) -> (Reply, Reply) {
     let mut docs = Pairs::new();
     add(&mut docs, "summary", Reply::bulk(spec.summary));
@@ -39,8 +39,7 @@ pub(super) fn docs(spec: &Spec) -> (Reply, Reply) {
     (Reply::bulk(spec.name), Reply::Map(docs))
 }
 
-/// Arguments that are keys: how many came before, and how many key specs there are for them. The
-/// last spec is of all keys that are left.
+/// Assigns key arguments to key specs in order. The last key spec covers all remaining keys.
 struct Keys {
     seen: usize,
     specs: usize,

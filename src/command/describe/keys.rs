@@ -1,11 +1,12 @@
-//! Keys as COMMAND tells of them: in the form that came with Redis 7, and in the older one.
+//! Describes a command's keys for COMMAND INFO, both as Redis 7 key specs and as legacy positions.
 
 use resp::Reply;
 
 use super::super::spec::{Begin, Find, KeySpec};
 use super::{pairs, statuses};
 
-/// The first key's position, the last one's (negative: from the end) and the step between them.
+/// The legacy description: the positions of the first and last key (negative counts from the end),
+/// and the step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Positions {
     pub(super) first: i32,
@@ -13,10 +14,10 @@ pub(super) struct Positions {
     pub(super) step: i32,
 }
 
-/// Positions of a command's keys in the older form, as far as it can tell them, and whether there may be
-/// others. Several specs are told as one if each begins where the one before it ends.
+/// Returns the legacy positions of a command's keys, and whether it has keys that they cannot
+/// describe. Adjacent key specs are merged.
 pub(super) fn positions(specs: &[KeySpec]) -> (Positions, bool) {
-    let mut told = Positions::default();
+    let mut legacy = Positions::default();
     let mut movable = false;
     for spec in specs {
         let (Begin::Index(first), Find::Range { last, step, .. }) = (spec.begin, spec.find) else {
@@ -25,13 +26,13 @@ pub(super) fn positions(specs: &[KeySpec]) -> (Positions, bool) {
         };
         let (first, step) = (first as i32, step as i32);
         let last = if last < 0 { last } else { first + last };
-        match told.first {
-            0 => told = Positions { first, last, step },
-            _ if told.last == first - 1 && step == 1 => told.last = last,
+        match legacy.first {
+            0 => legacy = Positions { first, last, step },
+            _ if legacy.last == first - 1 && step == 1 => legacy.last = last,
             _ => movable = true,
         }
     }
-    (told, movable)
+    (legacy, movable)
 }
 
 pub(super) fn describe(spec: &KeySpec) -> Reply {
@@ -41,7 +42,7 @@ pub(super) fn describe(spec: &KeySpec) -> Reply {
         Begin::Keyword { word, start } => {
             ("keyword", pairs([("keyword", Reply::bulk(word)), ("startfrom", integer(start))]))
         }
-        // Redis has no words for it.
+        // Redis' key specs cannot express these.
         Begin::Derived | Begin::Option { .. } => ("unknown", pairs([])),
     };
     let (find, found) = match spec.find {
@@ -72,16 +73,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn specs_are_told_in_the_older_form_as_redis_does() {
-        let told = |first, last, step| Positions { first, last, step };
+    fn legacy_positions_match_redis() {
+        let legacy = |first, last, step| Positions { first, last, step };
         let (one, two) = (KeySpec::at(1, READ), KeySpec::at(2, OVERWRITE));
         for (specs, expected) in [
-            (&[][..], (told(0, 0, 0), false)),
-            (&[one, two], (told(1, 2, 1), false)),
-            (&[two, KeySpec::range(3, -1, READ)], (told(2, -1, 1), false)),
-            (&[KeySpec::range(1, -1, READ).with_values()], (told(1, -1, 2), false)),
-            (&[KeySpec::counted(1, READ)], (told(0, 0, 0), true)),
-            (&[one, KeySpec::counted(2, READ)], (told(1, 1, 1), true)),
+            (&[][..], (legacy(0, 0, 0), false)),
+            (&[one, two], (legacy(1, 2, 1), false)),
+            (&[two, KeySpec::range(3, -1, READ)], (legacy(2, -1, 1), false)),
+            (&[KeySpec::range(1, -1, READ).with_values()], (legacy(1, -1, 2), false)),
+            (&[KeySpec::counted(1, READ)], (legacy(0, 0, 0), true)),
+            (&[one, KeySpec::counted(2, READ)], (legacy(1, 1, 1), true)),
         ] {
             assert_eq!(positions(specs), expected);
         }

@@ -1,9 +1,9 @@
-//! The table as readers see it: `docs/commands.md`.
+//! Generates `docs/commands.md` from the command table.
 
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 
-/// Arakoon's operations by their old names, and what does the same here.
+/// The operations of the original Arakoon, and the equivalent commands.
 const OLD_NAMES: &[(&str, &str)] = &[
     ("hello, ping", "PING, HELLO"),
     ("who_master", "AK.MASTER"),
@@ -88,12 +88,12 @@ fn kinds(command: &Spec) -> String {
     let specs = if subcommands.is_empty() { std::slice::from_ref(command) } else { subcommands };
     let has = |kind| {
         specs.iter().any(|spec| {
-            let (own, variant) = match spec.kind {
+            let (own, other) = match spec.kind {
                 Kind::Read(_) => ("read", "write"),
                 Kind::Write { .. } => ("write", "read"),
                 Kind::Connection(_) => ("local", "write"),
             };
-            kind == own || (kind == variant && spec.more.other_row.is_some())
+            kind == own || (kind == other && spec.more.variant.is_some())
         })
     };
     ["read", "write", "local"].into_iter().filter(|kind| has(*kind)).collect::<Vec<_>>().join(", ")

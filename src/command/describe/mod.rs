@@ -1,4 +1,4 @@
-//! The table as clients see it: COMMAND.
+//! Presents the command table: to clients through COMMAND, and to readers as `docs/commands.md`.
 
 mod docs;
 mod keys;
@@ -34,7 +34,7 @@ const HELP: &[&str] = &[
     "    Print this help.",
 ];
 
-/// COMMAND, whatever its subcommand. The table has checked that and its arity.
+/// Runs COMMAND. The caller has validated the subcommand and its arity.
 pub fn command(args: &[Bytes]) -> Reply {
     let Some(subcommand) = args.get(1) else {
         return Reply::Array(table::all().map(info).collect());
@@ -63,7 +63,7 @@ pub fn command(args: &[Bytes]) -> Reply {
     }
 }
 
-/// Whether a call is an administrator's: MONITOR does not show it.
+/// Returns whether a call is administrative, in which case MONITOR does not show it.
 pub fn is_administration(spec: &Spec, args: &[Bytes]) -> bool {
     spec.of_call(args).has(Flag::Admin)
 }
@@ -75,7 +75,7 @@ fn list(rest: &[Bytes]) -> Reply {
         _ => return SYNTAX,
     };
     match () {
-        // There are none.
+        // There are no modules.
         () if is(by, "MODULE") => Reply::Array(Vec::new()),
         () if is(by, "ACLCAT") => {
             list_category(&String::from_utf8_lossy(value).to_ascii_lowercase())
@@ -88,7 +88,7 @@ fn list(rest: &[Bytes]) -> Reply {
     }
 }
 
-/// The names of all commands of a category, without its `@`.
+/// Returns the names of all commands in an ACL category, which is given without its `@`.
 pub fn list_category(category: &str) -> Reply {
     let category = Category::ALL.iter().find(|it| it.name() == category);
     names_where(|spec| category.is_some_and(|category| spec.is_in(*category)))
@@ -116,7 +116,7 @@ fn getkeys(call: &[Bytes], describe: impl Fn(&Bytes, KeyFlags) -> Reply) -> Repl
         let flags = keys.flags_of_call.map_or(keys.flags, |flags| flags(call));
         found.extend(keys.positions(call).map(|position| describe(&call[position], flags)));
     }
-    // Only scripts and functions may say that they have none.
+    // Only scripts and functions may declare zero keys.
     let may_have_none = spec.group == Group::Scripting && call.get(2).is_some_and(|it| it == "0");
     match found.is_empty() && !may_have_none {
         true => Reply::error("ERR Invalid arguments specified for command"),

@@ -1,11 +1,11 @@
-//! How each command's arguments are written, for COMMAND DOCS.
+//! Parses the syntax strings of command specs, for COMMAND DOCS.
 //!
-//! Small words are values, capitals are tokens; a token stands before the values that belong to it.
-//! `[ ]` may be left out, `|` separates what excludes each other, `( )` groups, and `...` behind
-//! something: it may come several times. The type of a value follows from its name, or stands
-//! behind it after a colon.
+//! Lower-case words are values. Upper-case words are tokens, and a token precedes its values. `[ ]`
+//! marks an optional part, `|` separates alternatives, `( )` groups, and `...` repeats the
+//! preceding part. A value's type follows from its name, or is given after a colon, as in
+//! `timeout:double`.
 
-/// Names of values that are whole numbers.
+/// The names of values that are integers by default.
 const INTEGERS: &[&str] = &[
     "arity",
     "bit",
@@ -38,16 +38,16 @@ const INTEGERS: &[&str] = &[
     "version",
 ];
 
-/// What an argument is.
+/// The form of an argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Form {
     /// A value of this type.
     Value(String),
-    /// A word by itself.
+    /// A token without a value.
     Token,
-    /// One of these.
+    /// A choice between alternatives.
     OneOf(Vec<Argument>),
-    /// These together.
+    /// A sequence of arguments.
     Block(Vec<Argument>),
 }
 
@@ -58,15 +58,15 @@ pub struct Argument {
     pub name: String,
     /// A value, a token or a group of arguments.
     pub form: Form,
-    /// The word that precedes the value.
+    /// The token that precedes the value.
     pub token: Option<String>,
-    /// Whether it may be left out.
+    /// Whether the argument may be omitted.
     pub optional: bool,
-    /// Whether it may be repeated.
+    /// Whether the argument may be repeated.
     pub multiple: bool,
 }
 
-/// The arguments that a row's [`super::super::spec::Spec::syntax`] says.
+/// Parses a [`super::super::spec::Spec::syntax`] string into its arguments.
 pub fn parse(text: &str) -> Vec<Argument> {
     let text = text.replace('[', " [ ").replace(']', " ] ").replace('(', " ( ").replace(')', " ) ");
     let words: Vec<&str> = text.split_whitespace().collect();
@@ -76,10 +76,10 @@ pub fn parse(text: &str) -> Vec<Argument> {
     alternatives.remove(0)
 }
 
-/// Up to a closing bracket: what `|` separates.
+/// Parses the alternatives between `|` signs, up to the closing bracket.
 fn alternatives(words: &[&str], at: &mut usize) -> Vec<Vec<Argument>> {
     let mut all = vec![Vec::new()];
-    // The token whose values come next.
+    // The most recent token, and the values that were collected for it.
     let mut token: Option<(String, Vec<Argument>)> = None;
     loop {
         let word = words.get(*at).copied().unwrap_or("]");
@@ -201,8 +201,8 @@ mod tests {
         for spec in table::all_with_subcommands() {
             let own = spec.name.split('|').count() as i32;
             let takes = spec.arity > own || spec.arity < -own;
-            let told = !parse(spec.syntax).is_empty() || !spec.more.subcommands.is_empty();
-            assert!(told || !takes, "{} takes arguments", spec.name);
+            let is_described = !parse(spec.syntax).is_empty() || !spec.more.subcommands.is_empty();
+            assert!(is_described || !takes, "{} takes arguments", spec.name);
         }
     }
 }

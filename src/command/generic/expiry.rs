@@ -8,7 +8,7 @@ use resp::Reply;
 
 use crate::command::outcome::Outcome;
 use crate::command::parse::{Time, TimeForm, is};
-use crate::command::spec::access::{CHANGE_UNSEEN, READ};
+use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, View};
 
@@ -19,7 +19,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -3,
         kind: write_kind!(ExpireCall::parse_expire, expire),
         cost: Cost::VALUE,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "1.0.0",
@@ -33,7 +33,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -3,
         kind: write_kind!(ExpireCall::parse_pexpire, expire),
         cost: Cost::VALUE,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "2.6.0",
@@ -47,7 +47,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -3,
         kind: write_kind!(ExpireCall::parse_expireat, expire),
         cost: Cost::VALUE,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "1.2.0",
@@ -61,7 +61,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -3,
         kind: write_kind!(ExpireCall::parse_pexpireat, expire),
         cost: Cost::VALUE,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "2.6.0",
@@ -75,7 +75,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: write_kind!(first_key, persist),
         cost: Cost::VALUE,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "2.2.0",

@@ -5,7 +5,7 @@ use resp::Reply;
 
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, is};
-use crate::command::spec::access::{LOOK, REMOVE};
+use crate::command::spec::access::{INSPECT, REMOVE};
 use crate::command::spec::{
     Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
@@ -46,7 +46,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -2,
         kind: read_kind!(exists),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::range(1, -1, LOOK)],
+        keys: &[KeySpec::range(1, -1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "1.0.0",
@@ -60,7 +60,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -2,
         kind: read_kind!(exists),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::range(1, -1, LOOK)],
+        keys: &[KeySpec::range(1, -1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "3.2.1",
@@ -74,7 +74,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(type_of),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Generic,
         since: "1.0.0",

@@ -8,7 +8,7 @@ use resp::Reply;
 
 use crate::command::outcome::{Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
-use crate::command::spec::access::LOOK;
+use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::command::v1_texts;
 use crate::keyspace::{HEADER_BYTES, ReadError, Stored, Type, V2, View};
@@ -37,7 +37,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(encoding_of),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(2, LOOK)],
+        keys: &[KeySpec::at(2, INSPECT)],
         flags: &[],
         group: Group::Generic,
         since: "2.2.3",
@@ -51,7 +51,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(frequency),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(2, LOOK)],
+        keys: &[KeySpec::at(2, INSPECT)],
         flags: &[],
         group: Group::Generic,
         since: "4.0.0",
@@ -79,7 +79,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(idle_time),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(2, LOOK)],
+        keys: &[KeySpec::at(2, INSPECT)],
         flags: &[],
         group: Group::Generic,
         since: "2.2.3",
@@ -93,7 +93,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(reference_count),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(2, LOOK)],
+        keys: &[KeySpec::at(2, INSPECT)],
         flags: &[],
         group: Group::Generic,
         since: "2.2.3",

@@ -38,11 +38,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "key [BY by-pattern:pattern] [LIMIT offset count] [GET get-pattern:pattern ...] [ASC | DESC] [ALPHA] [STORE destination:key]",
         summary: "Sorts the elements of a list, set or sorted set, and returns or stores them.",
-        more: More {
-            other_row: Some(reading),
-            behaviours: &[Behaviour::IsNewInGroup],
-            ..SORT_RO.more
-        },
+        more: More { variant: Some(reading), behaviours: &[Behaviour::NeedsV1], ..SORT_RO.more },
         ..SORT_RO
     },
     SORT_RO,
@@ -62,7 +58,7 @@ const SORT_RO: Spec = Spec {
     complexity: "O(N + M log M) for N elements, of which M are returned",
     more: More {
         categories: &[Category::Set, Category::SortedSet, Category::List, Category::Dangerous],
-        behaviours: &[Behaviour::IsNewInGroup],
+        behaviours: &[Behaviour::NeedsV1],
         ..More::NONE
     },
 };

@@ -10,7 +10,7 @@ use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
 use crate::command::sorted_set::members::{Add, zadd};
-use crate::command::spec::access::{CHANGE_UNSEEN, READ};
+use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Type, View};
 
@@ -19,9 +19,9 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "geoadd",
         arity: -5,
-        kind: write_kind!(places, zadd),
+        kind: write_kind!(parse_geoadd, zadd),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
         group: Group::Geo,
         since: "3.2.0",
@@ -74,23 +74,24 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-fn places(args: &[Bytes]) -> Result<Add<'_>, Reply> {
+fn parse_geoadd(args: &[Bytes]) -> Result<Add<'_>, Reply> {
     let mut call = Add { key: Some(&args[1]), ..Add::default() };
     let mut options = 2;
     while let Some(option) = args.get(options) {
         match () {
             () if is(option, "NX") => call.only_new = true,
-            () if is(option, "XX") => call.only_there = true,
+            () if is(option, "XX") => call.only_existing = true,
             () if is(option, "CH") => call.counts_changed = true,
             () => break,
         }
         options += 1;
     }
-    let places = &args[options..];
-    if places.is_empty() || !places.len().is_multiple_of(3) || call.only_new && call.only_there {
+    let triples = &args[options..];
+    if triples.is_empty() || !triples.len().is_multiple_of(3) || call.only_new && call.only_existing
+    {
         return Err(SYNTAX);
     }
-    for triple in places.chunks(3) {
+    for triple in triples.chunks(3) {
         check_elements([&triple[2]])?;
         call.pairs.push((point(&triple[0], &triple[1])?.score(), &triple[2]));
     }

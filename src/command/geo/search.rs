@@ -32,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
                 since: "6.2.0",
                 instead: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
             }),
-            other_row: Some(|args| reading(georadius_storing(args), &GEORADIUS_READING)),
+            variant: Some(|args| reading(georadius_storing(args), &GEORADIUS_READING)),
             ..More::NONE
         },
         ..GEORADIUS_RO
@@ -52,7 +52,7 @@ pub static COMMANDS: &[Spec] = &[
                 since: "6.2.0",
                 instead: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
             }),
-            other_row: Some(|args| {
+            variant: Some(|args| {
                 reading(georadiusbymember_storing(args), &GEORADIUSBYMEMBER_READING)
             }),
             ..More::NONE

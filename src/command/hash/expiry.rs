@@ -8,7 +8,7 @@ use super::{INVALID_COUNT, counted_fields};
 use crate::command::collection::{collection, elements};
 use crate::command::outcome::Outcome;
 use crate::command::parse::{TimeForm, is};
-use crate::command::spec::access::{CHANGE_UNSEEN, READ};
+use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
@@ -18,7 +18,7 @@ const HEXPIRE: Spec = Spec {
     arity: -6,
     kind: write_kind!(ExpireCall::parse_hexpire, expire),
     cost: Cost::ARGUMENTS,
-    keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+    keys: &[KeySpec::at(1, UPDATE)],
     flags: &[Flag::DenyOom, Flag::Fast],
     group: Group::Hash,
     since: "7.4.0",

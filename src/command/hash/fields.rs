@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
     SYNTAX, all_arguments, check_pair, integer, integer_argument, is, wrong_arity,
 };
-use crate::command::spec::access::{ADD, CHANGE, CHANGE_UNSEEN, DROP, LOOK, READ};
+use crate::command::spec::access::{ADD, CHANGE, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
@@ -28,7 +28,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -4,
         kind: write_kind!(pairs_of, hset),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::Hash,
         since: "2.0.0",
@@ -42,7 +42,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -4,
         kind: write_kind!(pairs_of, hmset),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::Hash,
         since: "2.0.0",
@@ -160,7 +160,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(hexists),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Hash,
         since: "2.0.0",
@@ -174,7 +174,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(hlen),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Hash,
         since: "2.0.0",
@@ -188,7 +188,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(hstrlen),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Hash,
         since: "3.2.0",

@@ -8,7 +8,7 @@ use super::{INVALID_COUNT, counted_fields};
 use crate::command::collection::{Popped, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{TimeForm, check_pair, integer, is, wrong_arity};
-use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, TAKE};
+use crate::command::spec::access::{CHANGE, TAKE, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
@@ -47,7 +47,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -6,
         kind: write_kind!(SetCall::parse, hsetex),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::Hash,
         since: "8.0.0",

@@ -50,11 +50,11 @@ fn sample_by_rejection(
     };
     let mut tried = BTreeSet::new();
     while left > 0 {
-        let place = random.below(hash.places());
-        if different && !tried.insert(place) {
+        let position = random.below(hash.places());
+        if different && !tried.insert(position) {
             continue;
         }
-        if let Some(found) = hash.at_place(place)? {
+        if let Some(found) = hash.at_place(position)? {
             visit(found)?;
             left -= 1;
         }

@@ -5,11 +5,11 @@ use resp::Reply;
 
 use super::End;
 use crate::command::collection::{
-    Work, all_absent, check_elements, collection, elements, rank_of, ranks,
+    WorkLimit, all_absent, check_elements, collection, elements, rank_of, ranks,
 };
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
-use crate::command::spec::access::{ADD, CHANGE_UNSEEN, DROP, LOOK, READ};
+use crate::command::spec::access::{ADD, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Collection, EventClass, Keyspace, Type, V2, View};
 
@@ -20,7 +20,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(llen),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::List,
         since: "1.0.0",
@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 4,
         kind: write_kind!(parse_lset, lset),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
         group: Group::List,
         since: "1.0.0",
@@ -246,7 +246,7 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
 /// Removes occurrences one at a time, under the limits of cluster version 1.
 fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
     let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
-    let (mut found, mut examined, mut work) = (Vec::new(), 0, Work::new());
+    let (mut found, mut examined, mut work) = (Vec::new(), 0, WorkLimit::new());
     let mut refused = Ok(());
     list.scan(0, count < 0, &mut |element| {
         if element.name == wanted_element {
@@ -288,7 +288,7 @@ fn ltrim(keyspace: &mut Keyspace, (key, first, last): (&Bytes, i64, i64)) -> Out
         }
         return Ok(Reply::OK);
     };
-    let mut work = Work::new();
+    let mut work = WorkLimit::new();
     for (end, removed) in [(End::Right, count - 1 - last), (End::Left, first)] {
         if list.removes_in_bulk(removed) {
             list.cut_list(end.ranks(removed, list.count()))?;

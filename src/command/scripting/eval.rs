@@ -1,4 +1,4 @@
-//! EVAL and its like.
+//! EVAL, EVALSHA and their read-only forms.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -9,15 +9,15 @@ use crate::command::parse::{NOT_AN_INTEGER, integer};
 use crate::keyspace::{Keyspace, View};
 use crate::lua::{Name, Program, name_of};
 
-/// Refuses a script that cannot be compiled.
+/// Returns an error if a script has an invalid shebang or does not compile.
 pub fn check(script: &Bytes) -> Result<(), Reply> {
     let (_, body) = header_of(script)?;
     with_engine(|engine| engine.check(body))
 }
 
-/// A call of EVAL or EVALSHA.
+/// A parsed call of EVAL or EVALSHA.
 pub(super) struct Call<'a> {
-    /// A script or its name.
+    /// The script's source, or its SHA1.
     script: &'a Bytes,
     keys: &'a [Bytes],
     arguments: &'a [Bytes],
@@ -35,20 +35,21 @@ impl<'a> Call<'a> {
     }
 
     fn job(&self, name: &'a Name, script: &'a [u8], read_only: bool) -> Result<Job<'a>, Reply> {
-        let (says_so, text) = header_of(script)?;
-        if read_only && !says_so && script.starts_with(b"#!") {
+        let (has_no_writes, text) = header_of(script)?;
+        if read_only && !has_no_writes && script.starts_with(b"#!") {
             return Err(Reply::error(MAY_WRITE));
         }
         Ok(Job {
             program: Program::Script { name, text },
             keys: self.keys,
             arguments: self.arguments,
-            read_only: read_only || says_so,
+            read_only: read_only || has_no_writes,
         })
     }
 }
 
-/// Whether the first line says that a script writes nothing, and the rest of it, with that line's end.
+/// Parses the optional shebang line. Returns whether it has the flag `no-writes`, and the body. The
+/// body starts with the line break, so that line numbers stay correct.
 fn header_of(script: &[u8]) -> Result<(bool, &[u8]), Reply> {
     let Some(rest) = script.strip_prefix(b"#!") else { return Ok((false, script)) };
     let end = rest.iter().position(|byte| *byte == b'\n');
@@ -92,29 +93,29 @@ pub(super) fn eval(keyspace: &mut Keyspace, call: Call) -> Outcome {
 }
 
 pub(super) fn evalsha(keyspace: &mut Keyspace, call: Call) -> Outcome {
-    let (name, script) = known(&keyspace.view(), call.script)?;
+    let (name, script) = cached_script(&keyspace.view(), call.script)?;
     run_from_log(keyspace, &call.job(&name, &script, false)?)
 }
 
-/// The script of this name.
-fn known(view: &View, name: &Bytes) -> Result<(Name, Bytes), Failure> {
+/// Looks up a cached script by its SHA1.
+fn cached_script(view: &View, name: &Bytes) -> Result<(Name, Bytes), Failure> {
     let lower: Result<Name, _> = name.to_ascii_lowercase().try_into();
     let lower = lower.map_err(|_| no_script())?;
     let script = view.script(&lower)?;
     Ok((lower, script.ok_or_else(no_script)?))
 }
 
-/// See [`crate::command::outcome::Idle`].
+/// Tries EVAL on a view. Returns `None` if the script writes.
 pub(super) fn writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let name = name_of(call.script);
     run_on_view(view, &call.job(&name, call.script, false)?)
 }
 
-/// The same for EVALSHA.
+/// Tries EVALSHA on a view. Returns `None` if the script writes.
 pub(super) fn named_writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
-    let (name, script) = known(view, call.script)?;
+    let (name, script) = cached_script(view, call.script)?;
     run_on_view(view, &call.job(&name, &script, false)?)
 }
 
@@ -125,6 +126,6 @@ pub(super) fn eval_ro(view: &View, args: &[Bytes]) -> Outcome {
 
 pub(super) fn evalsha_ro(view: &View, args: &[Bytes]) -> Outcome {
     let call = Call::parse(args)?;
-    let (name, script) = known(view, call.script)?;
+    let (name, script) = cached_script(view, call.script)?;
     run_read_only(view, &call.job(&name, &script, true)?)
 }

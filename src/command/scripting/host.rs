@@ -1,4 +1,5 @@
-//! The commands of a script.
+//! Runs the commands that a script calls, either from the log ([`FromLog`]) or on a view
+//! ([`OnView`]).
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -12,7 +13,7 @@ use crate::command::admission::{
 };
 use crate::command::connection::Connection;
 use crate::command::limits::{in_version_1, is_limit_error};
-use crate::command::outcome::{Failure, HALF_DONE, NOT_COUNTED, Read, run_read};
+use crate::command::outcome::{FAILED_AFTER_CHANGE, Failure, NOT_COUNTED, Read, run_read};
 use crate::command::parse::{
     NOT_AN_INTEGER, check_command, command_bytes, integer, parse_db, wrong_arity,
 };
@@ -23,10 +24,12 @@ use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
-/// What a step of a command in the log counts as, in instructions: so many of the slowest take as long.
+/// The number of Lua instructions that one step of a command counts as. That many of the slowest
+/// instructions take about as long.
 pub(super) const STEP_COST: u64 = 25;
-/// What a scan counts for each row that the script has deleted, and that it may have to step over. Which rows of earlier
-/// entries it steps over differs between nodes.
+/// The instructions that a scan costs for each row that the script has deleted, because the scan
+/// may have to skip it. Rows that earlier entries deleted are not counted, because their number
+/// differs between nodes.
 const DELETED_ROW_COST: u64 = 2;
 
 /// Admits a call of a script that runs from the log.
@@ -50,20 +53,21 @@ fn is_known(admitted: &Result<Admitted, Rejection>) -> bool {
 
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
-/// What a session would answer, where that is the same on every node.
-fn of_session(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
+/// Runs a session command for a script. Only commands with the same reply on every node are
+/// supported.
+fn session_reply(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
     match (command, &args[1..]) {
         (Connection::Ping, []) => Reply::Simple("PONG".into()),
         (Connection::Ping | Connection::Echo, [text]) => Reply::Bulk(text.clone()),
         (Connection::Ping, _) => wrong_arity("ping"),
-        // Nothing of a script is on other nodes for certain before it has ended.
+        // A script's writes are not known to be on other nodes until it has ended.
         (Connection::Wait, [count, timeout_ms]) => match (integer(count), integer(timeout_ms)) {
             (None, _) => NOT_AN_INTEGER,
             (_, None) => Reply::error("ERR timeout is not an integer or out of range"),
             (_, Some(..0)) => Reply::error("ERR timeout is negative"),
             _ => Reply::Integer(0),
         },
-        // It stands still while the script runs.
+        // The clock does not advance while the script runs.
         (Connection::Time, _) => {
             let now_ms = clock.real_ms(clock.now_ms) + noise(Bug::ScriptTimeOfNode);
             let parts = [now_ms / 1000, now_ms % 1000 * 1000];
@@ -80,14 +84,14 @@ fn select(args: &[Bytes], choose: impl FnOnce(u8)) -> Reply {
     parse_db(&args[1]).map(choose).err().unwrap_or(Reply::OK)
 }
 
-/// What the commands of a script may still write.
-struct Writable {
+/// The number of bytes that a script's commands may still write.
+struct WriteBudget {
     bytes: u64,
 }
 
-impl Writable {
+impl WriteBudget {
     fn take(&mut self, args: &[Bytes]) -> Result<(), Stopped> {
-        // What a command takes beside its arguments.
+        // The overhead of a command, in addition to its arguments.
         const COMMAND_BYTES: u64 = 64;
         let left = self.bytes.checked_sub(command_bytes(args) as u64 + COMMAND_BYTES);
         self.bytes = left.ok_or(Stopped)?;
@@ -95,7 +99,8 @@ impl Writable {
     }
 }
 
-/// A read's reply. Sessions keep SCAN's cursors, and differ from node to node; so a script gets all keys at once.
+/// Runs a read for a script. SCAN cursors are local to a node, so a script's SCAN returns all keys
+/// in one page.
 fn read_for_script(
     spec: &Spec,
     read: Read,
@@ -119,16 +124,17 @@ fn read_for_script(
     })
 }
 
-/// Commands of a script that is applied from the log.
+/// The host of a script that is applied from the log.
 pub(super) struct FromLog<'k, 'a> {
     keyspace: &'k mut Keyspace<'a>,
     read_only: bool,
-    writable: Writable,
-    /// How many it has called.
+    write_budget: WriteBudget,
+    /// The number of commands that the script has called.
     commands: u64,
     limits: ScriptLimits,
-    /// See [`Host::take_instructions`].
-    unpaid: u64,
+    /// The cost of commands that the interpreter has not counted yet; see
+    /// [`Host::take_instructions`].
+    uncounted_instructions: u64,
     seed: u64,
     failure: Option<Failure>,
 }
@@ -143,23 +149,23 @@ impl<'k, 'a> FromLog<'k, 'a> {
         trace::restart();
         FromLog {
             limits,
-            unpaid: 0,
+            uncounted_instructions: 0,
             seed,
             keyspace,
             read_only,
-            writable: Writable { bytes: limits.written_bytes },
+            write_budget: WriteBudget { bytes: limits.written_bytes },
             commands: 0,
             failure: None,
         }
     }
 
-    /// The script has ended by itself.
+    /// Records how much the script wrote. Call this if it ended without being stopped.
     pub(super) fn finish(self) {
-        let written = self.limits.written_bytes - self.writable.bytes;
+        let written = self.limits.written_bytes - self.write_budget.bytes;
         self.keyspace.add_script_bytes(written.max(self.keyspace.held_bytes()));
     }
 
-    /// Why it was stopped, unless that was for writing too much.
+    /// Returns the failure that stopped the script. It is `None` if the script wrote too much.
     pub(super) fn take_failure(&mut self) -> Option<Failure> {
         self.failure.take()
     }
@@ -185,7 +191,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 if let Err(reply) = check(args) {
                     return Ok(reply);
                 }
-                // A key must not have one version twice.
+                // Each write gets its own version, so that a key never has the same version twice.
                 self.keyspace.next_item();
                 Ok(apply(self.keyspace, args)?)
             }
@@ -208,7 +214,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
                     self.keyspace.publish(message);
                     NOT_COUNTED
                 }
-                None => of_session(command, args, self.keyspace.clock()),
+                None => session_reply(command, args, self.keyspace.clock()),
             }),
         }
     }
@@ -224,7 +230,7 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn take_instructions(&mut self) -> usize {
-        std::mem::take(&mut self.unpaid) as usize
+        std::mem::take(&mut self.uncounted_instructions) as usize
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
@@ -240,17 +246,21 @@ impl Host for FromLog<'_, '_> {
             self.failure = Some(error);
             Stopped
         })?;
-        self.unpaid += (self.keyspace.steps() - steps) * STEP_COST;
+        self.uncounted_instructions += (self.keyspace.steps() - steps) * STEP_COST;
         if spec.does(Behaviour::Scans) {
-            self.unpaid += self.keyspace.deletions() * DELETED_ROW_COST;
+            self.uncounted_instructions += self.keyspace.deletions() * DELETED_ROW_COST;
         }
         if matches!(reply, Reply::Error(_)) && self.keyspace.changes() != changes {
-            let text = if self.keyspace.is_at_least(V2) { HALF_DONE } else { v1_texts::HALF_DONE };
+            let text = if self.keyspace.is_at_least(V2) {
+                FAILED_AFTER_CHANGE
+            } else {
+                v1_texts::FAILED_AFTER_CHANGE
+            };
             self.failure = Some(Reply::error(text).into());
             return Err(Stopped);
         }
         if spec.is_write() || spec.publishes() {
-            self.writable.take(&args)?;
+            self.write_budget.take(&args)?;
         }
         if self.keyspace.held_bytes() > self.limits.written_bytes {
             Err(Stopped)
@@ -260,24 +270,24 @@ impl Host for FromLog<'_, '_> {
     }
 }
 
-/// Why a script does not run on a view to its end.
-pub(super) enum Why {
-    /// It is to change something.
+/// The reason why the host stopped a script on a view.
+pub(super) enum StopReason {
+    /// The script needs to write, so it must run from the log.
     Writes,
-    /// A read has no result.
+    /// A command failed in a way that the script cannot handle.
     Failed(Failure),
 }
 
-/// Commands of a script that is tried on a view.
+/// The host of a script that runs on a view.
 pub(super) struct OnView<'v, 'a> {
     view: &'v View<'a>,
     read_only: bool,
-    writable: Writable,
-    /// What SELECT has chosen.
+    write_budget: WriteBudget,
+    /// The database that the script has selected, if it called SELECT.
     database: Option<u8>,
-    /// How many it has called.
+    /// The number of commands that the script has called.
     commands: u64,
-    why: Option<Why>,
+    stop_reason: Option<StopReason>,
 }
 
 impl<'v, 'a> OnView<'v, 'a> {
@@ -285,19 +295,20 @@ impl<'v, 'a> OnView<'v, 'a> {
         OnView {
             view,
             read_only,
-            writable: Writable { bytes: written_bytes },
+            write_budget: WriteBudget { bytes: written_bytes },
             database: None,
             commands: 0,
-            why: None,
+            stop_reason: None,
         }
     }
 
-    pub(super) fn why(self) -> Option<Why> {
-        self.why
+    pub(super) fn stop_reason(self) -> Option<StopReason> {
+        self.stop_reason
     }
 
-    /// Runs a command in the selected database; `None` is a command's way to say that it writes.
-    fn look(
+    /// Runs a command in the selected database. If `run` returns `None`, the command needs to
+    /// write, and the script stops.
+    fn run_on_view(
         &mut self,
         run: impl FnOnce(&View) -> Result<Option<Reply>, Failure>,
     ) -> Result<Reply, Stopped> {
@@ -309,17 +320,17 @@ impl<'v, 'a> OnView<'v, 'a> {
             }
             None => run(self.view),
         };
-        // What the script keeps of a reply counts as its memory.
+        // A reply that the script keeps counts as Lua memory, not against the view's budget.
         self.view.allow(Allowance { reply_bytes, ..self.view.left() });
         match self.view.exceeded().map_or(result, |what| Err(Failure::Exceeded(what))) {
             Ok(Some(reply)) | Err(Failure::Refused(reply)) => Ok(reply),
-            Ok(None) => Err(self.stop(Why::Writes)),
-            Err(failure) => Err(self.stop(Why::Failed(failure))),
+            Ok(None) => Err(self.stop(StopReason::Writes)),
+            Err(failure) => Err(self.stop(StopReason::Failed(failure))),
         }
     }
 
-    fn stop(&mut self, why: Why) -> Stopped {
-        self.why = Some(why);
+    fn stop(&mut self, stop_reason: StopReason) -> Stopped {
+        self.stop_reason = Some(stop_reason);
         Stopped
     }
 }
@@ -352,28 +363,28 @@ impl Host for OnView<'_, '_> {
                     return Ok(reply);
                 }
                 self.view.note_write();
-                self.look(|view| call.dry_run().map_or(Ok(None), |idle| idle(view, &args)))
+                self.run_on_view(|view| call.dry_run().map_or(Ok(None), |idle| idle(view, &args)))
             }
             Action::Read(read) => {
                 self.view.note_read(spec.keys_of(&args));
-                self.look(|view| Ok(Some(read_for_script(spec, read, view, &args)?)))
+                self.run_on_view(|view| Ok(Some(read_for_script(spec, read, view, &args)?)))
             }
             Action::Connection(Connection::Select) => {
                 Ok(select(&args, |db| self.database = Some(db)))
             }
             Action::Connection(command) => {
                 let Some(message) = call.message() else {
-                    // The last entry may be long ago.
+                    // The last entry's time may be old, so use the view's current time.
                     let clock = LogClock { now_ms: self.view.now_ms(), ..self.view.clock() };
-                    return Ok(of_session(command, &args, clock));
+                    return Ok(session_reply(command, &args, clock));
                 };
                 if self.read_only {
                     return Ok(Reply::error(READ_ONLY));
                 }
                 if let Err(reply) = check_command(command_bytes(&args)) {
-                    return Err(self.stop(Why::Failed(reply.into())));
+                    return Err(self.stop(StopReason::Failed(reply.into())));
                 }
-                self.writable.take(&args)?;
+                self.write_budget.take(&args)?;
                 self.view.publish(message);
                 Ok(NOT_COUNTED)
             }

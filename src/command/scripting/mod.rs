@@ -1,8 +1,8 @@
-//! Scripts: EVAL and its like, and SCRIPT. Functions are in `functions`.
+//! Lua scripts: EVAL, its variants and SCRIPT. Function libraries are in `functions`.
 //!
-//! A script that writes is one item of the log and runs on every node, in the one order of all operations (`lua`
-//! makes it the same everywhere). The master tries it on a view first: if it writes nothing, that was it, and the log
-//! hears nothing of it.
+//! The master first tries a script on a view. If the script writes nothing, that run gives the
+//! reply and the log is not involved. A script that writes becomes one item of the log and runs on
+//! every node. The `lua` module makes its result deterministic.
 
 mod eval;
 pub mod functions;
@@ -27,14 +27,14 @@ use crate::lua;
 /// A call of a script or a function.
 #[derive(Clone, Debug)]
 pub struct LuaCall {
-    /// FCALL rather than EVAL.
+    /// True for FCALL, and false for EVAL.
     pub is_function: bool,
-    /// The whole command.
+    /// The command name and all arguments.
     pub args: Vec<Bytes>,
 }
 
 impl LuaCall {
-    /// `None`: this command runs no Lua.
+    /// Returns `None` if the command does not run Lua.
     pub fn of(spec: &Spec, args: &[Bytes]) -> Option<LuaCall> {
         spec.runs_lua().then(|| LuaCall {
             is_function: spec.does(Behaviour::RunsFunction),
@@ -51,7 +51,7 @@ const BY_NAME: More = More {
     ..More::NONE
 };
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "eval",

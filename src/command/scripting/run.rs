@@ -1,20 +1,21 @@
-//! Running a script or a function: as an item of the log, or on a view.
+//! Runs a script or function under its limits, either from the log or on a view.
 
 use std::cell::RefCell;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::host::{FromLog, OnView, STEP_COST, Why};
+use super::host::{FromLog, OnView, STEP_COST, StopReason};
 use crate::command::limits::ENTRY_STEPS_MAX;
 use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Allowance, Budget, Exceeded, Keyspace, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
-/// Instructions that a view allows for one step: so many of the quickest take as long.
-const INSTRUCTIONS_OF_STEP: u64 = 200;
+/// The number of Lua instructions that count as one step of a view's budget. That many of the
+/// fastest instructions take about as long.
+const INSTRUCTIONS_PER_STEP: u64 = 200;
 
-/// For EVAL_RO and FCALL_RO of what has flags, and not `no-writes`.
+/// The error of EVAL_RO and FCALL_RO for a program that declares flags without `no-writes`.
 pub(super) const MAY_WRITE: &str =
     "ERR Can not execute a script with write flag using *_ro command.";
 
@@ -30,7 +31,7 @@ pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
     result
 }
 
-/// A program with what it is called with.
+/// A program with its keys and arguments.
 pub(super) struct Job<'a> {
     pub program: Program<'a>,
     pub keys: &'a [Bytes],
@@ -42,12 +43,12 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     let limits = keyspace.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
     let seed = keyspace.next_script_seed();
-    let first_step = admit(keyspace.budget(), job, limits);
-    // What it wrote before an error of its own stays, as in Redis.
-    let mut attempt = |engine: &mut Engine, of_lua| {
+    let first_step = prepare_budget(keyspace.budget(), job, limits);
+    // As in Redis, a script keeps what it wrote before it raised an error.
+    let mut attempt = |engine: &mut Engine, lua_limits| {
         keyspace.attempt(|keyspace| {
             let mut host = FromLog::new(keyspace, job.read_only, limits, seed);
-            let ended = engine.run(job.program, job.keys, job.arguments, of_lua, &mut host);
+            let ended = engine.run(job.program, job.keys, job.arguments, lua_limits, &mut host);
             let ended = ended.map(|reply| (reply, engine.instructions_used()));
             ended.map_err(|stop| (stop, host.take_failure())).inspect(|_| host.finish())
         })
@@ -57,7 +58,11 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
         ended => ended,
     };
     if keyspace.is_at_least(V2) {
-        charge(keyspace.budget(), first_step, ended.as_ref().ok().map(|(_, used)| *used));
+        count_instructions(
+            keyspace.budget(),
+            first_step,
+            ended.as_ref().ok().map(|(_, used)| *used),
+        );
     }
     match ended {
         Ok((reply, _)) => Ok(reply),
@@ -72,23 +77,25 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     }
 }
 
-/// Makes sure that a single script meets its own configurable limits before those of its item, and charges for
-/// compiling it, whether this node has it cached or not. Returns the steps of the budget so far.
-fn admit(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
-    const TEXT_BYTES_OF_STEP: u64 = 256;
+/// Raises the item's limits so that a single script hits its own configurable limits first. Also
+/// counts the cost of compiling, whether or not this node has the script cached. Returns the steps
+/// that the budget has used so far.
+fn prepare_budget(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
+    const TEXT_BYTES_PER_STEP: u64 = 256;
     let (Program::Script { text, .. } | Program::Function { library: text, .. }) = job.program;
     let bytes = limits.written_bytes + limits.written_bytes / 2;
     budget.raise_limits(2 * limits.instructions / STEP_COST, bytes);
-    budget.spend(text.len() as u64 / TEXT_BYTES_OF_STEP);
+    budget.spend(text.len() as u64 / TEXT_BYTES_PER_STEP);
     budget.steps()
 }
 
-/// Charges a script's instructions to its item, which bounds a transaction of many scripts. The instructions include
-/// the steps of the script's commands, which the budget has already counted.
+/// Counts a script's instructions against its item's budget, which bounds a transaction of many
+/// scripts. The instructions include the steps of the script's commands, which the budget has
+/// already counted.
 ///
-/// `instructions` is `None` for a script that was stopped. Its count can differ between nodes, so it is charged a
-/// constant that ends the entry, and its item is rolled back.
-fn charge(budget: &Budget, first_step: u64, instructions: Option<u64>) {
+/// `instructions` is `None` for a script that was stopped. Its count can differ between nodes, so
+/// it costs a constant that ends the entry, and its item is rolled back.
+fn count_instructions(budget: &Budget, first_step: u64, instructions: Option<u64>) {
     if instructions.is_none() {
         budget.note_stopped_script();
     }
@@ -111,10 +118,10 @@ fn exceeded(stop: Stop, limits: ScriptLimits) -> Reply {
     })
 }
 
-/// Runs it on a view; `None`: it is to write.
+/// Runs a program on a view. Returns `None` if it needs to write.
 pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failure> {
     let steps = view.left().steps;
-    let instructions = steps.saturating_mul(INSTRUCTIONS_OF_STEP);
+    let instructions = steps.saturating_mul(INSTRUCTIONS_PER_STEP);
     let allowed = view.script_limits()?;
     let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
     let is_brief = instructions < allowed.instructions;
@@ -124,19 +131,20 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
         (ended, engine.instructions_used())
     });
-    // For the scripts behind it in a transaction.
-    let steps = view.left().steps.min(steps.saturating_sub(used / INSTRUCTIONS_OF_STEP));
+    // Reduce the view's budget for later scripts in the same transaction.
+    let steps = view.left().steps.min(steps.saturating_sub(used / INSTRUCTIONS_PER_STEP));
     view.allow(Allowance { steps, ..view.left() });
     if ended.is_err() {
         view.take_published();
     }
-    match (ended, host.why()) {
+    match (ended, host.stop_reason()) {
         (Ok(reply), _) => Ok(Some(reply)),
-        (Err(_), Some(Why::Writes)) => Ok(None),
-        (Err(_), Some(Why::Failed(failure))) => Err(failure),
+        (Err(_), Some(StopReason::Writes)) => Ok(None),
+        (Err(_), Some(StopReason::Failed(failure))) => Err(failure),
         (Err(stop), None) => {
             if stop == Stop::Instructions && is_brief {
-                // It was the view's limit: more may be allowed on another thread.
+                // The script hit the view's limit, not its own. Report that, so that it is retried
+                // as a long read.
                 view.spend(u64::MAX)?;
             }
             Err(exceeded(stop, allowed).into())
@@ -144,7 +152,7 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     }
 }
 
-/// Runs what is read-only.
+/// Runs a program that may not write.
 pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
     if let Some(budget) = view.item_budget() {
         return run_read_only_from_log(view, budget, job);
@@ -157,25 +165,27 @@ pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
 fn run_read_only_from_log(view: &View, budget: &Budget, job: &Job) -> Outcome {
     let limits = view.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
-    let first_step = admit(budget, job, limits);
+    let first_step = prepare_budget(budget, job, limits);
     let (checkpoint, allowance) = (budget.checkpoint(), view.left());
-    let attempt = |engine: &mut Engine, of_lua| {
+    let attempt = |engine: &mut Engine, lua_limits| {
         let mut host = OnView::new(view, true, limits.written_bytes);
-        let ended = engine.run(job.program, job.keys, job.arguments, of_lua, &mut host);
+        let ended = engine.run(job.program, job.keys, job.arguments, lua_limits, &mut host);
         if ended.is_err() {
             budget.restore(&checkpoint);
             view.allow(allowance);
         }
-        ended.map(|reply| (reply, engine.instructions_used())).map_err(|stop| (stop, host.why()))
+        ended
+            .map(|reply| (reply, engine.instructions_used()))
+            .map_err(|stop| (stop, host.stop_reason()))
     };
     let ended = match with_engine(|engine| attempt(engine, whole.cautious())) {
         Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
         ended => ended,
     };
-    charge(budget, first_step, ended.as_ref().ok().map(|(_, used)| *used));
+    count_instructions(budget, first_step, ended.as_ref().ok().map(|(_, used)| *used));
     match ended {
         Ok((reply, _)) => Ok(reply),
-        Err((_, Some(Why::Failed(failure)))) => Err(failure),
+        Err((_, Some(StopReason::Failed(failure)))) => Err(failure),
         Err((stop, _)) => Ok(exceeded(stop, limits)),
     }
 }

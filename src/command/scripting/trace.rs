@@ -6,12 +6,12 @@ use bytes::Bytes;
 
 use crate::command::parse::command_bytes;
 
-/// Calls beyond so many bytes are not recorded. No more may wait for a monitor.
+/// Recording stops at this many bytes, which is also the most that may be queued for a monitor.
 const BYTES_MAX: usize = 64 << 20;
-/// What a recorded call takes beside its arguments.
+/// The overhead of a recorded call, in addition to its arguments.
 const CALL_BYTES: usize = 128;
 
-/// Calls in their order, each with its database.
+/// The recorded calls in order, each with its database.
 pub type Calls = Vec<(u8, Vec<Bytes>)>;
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ struct Trace {
 }
 
 thread_local! {
-    /// `None`: nothing is recorded.
+    /// `None` while recording is off.
     static TRACE: RefCell<Option<Trace>> = const { RefCell::new(None) };
 }
 
@@ -42,12 +42,12 @@ pub fn end() -> Calls {
     TRACE.take().map(|trace| trace.calls).unwrap_or_default()
 }
 
-/// Drops the calls of an attempt that is repeated.
+/// Discards the recorded calls when a script is run again.
 pub(super) fn restart() {
     TRACE.with_borrow_mut(|trace| trace.iter_mut().for_each(|trace| *trace = Trace::default()));
 }
 
-/// Records a call, if anything is recorded. `db` is `None` for the database of [`select`].
+/// Records a call if recording is on. `db` is `None` for the database that [`select`] set.
 pub(super) fn record(db: Option<u8>, args: &[Bytes]) {
     TRACE.with_borrow_mut(|trace| {
         if let Some(trace) = trace.as_mut().filter(|trace| trace.bytes < BYTES_MAX) {

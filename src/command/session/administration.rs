@@ -1,4 +1,4 @@
-//! Running a server: heads on demand, statistics, users.
+//! The specs of administrative commands: snapshots, statistics, users and shutdown.
 
 use super::{ADMIN, Container, LISTING, PLAIN};
 use crate::command::connection::{Connection, Server};
@@ -6,13 +6,13 @@ use crate::command::generic::object::memory_usage;
 use crate::command::spec::Flag::{
     Admin, AllowBusy, Fast, Loading, NoAsyncLoading, NoMulti, NoScript, Protected, ReadOnly, Stale,
 };
-use crate::command::spec::access::LOOK;
+use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Category, Flag, Group, KeySpec, Spec, Tip, read_kind};
 
-const LOADS: &[Flag] = &[Admin, NoScript, NoAsyncLoading, Protected];
-const LOGS: &[Flag] = &[Admin, Loading, Stale];
+const MODULE_FLAGS: &[Flag] = &[Admin, NoScript, NoAsyncLoading, Protected];
+const SLOWLOG_FLAGS: &[Flag] = &[Admin, Loading, Stale];
 
-const fn row(
+const fn spec(
     name: &'static str,
     arity: i32,
     command: Server,
@@ -27,8 +27,8 @@ const fn row(
 
 const ACL: Container = Container(Connection::Server(Server::Acl), Group::Server, ADMIN);
 
-static ACL_PARTS: &[Spec] = &[
-    ACL.part(
+static ACL_SUBCOMMANDS: &[Spec] = &[
+    ACL.subcommand(
         "acl|cat",
         -2,
         "6.0.0",
@@ -36,7 +36,7 @@ static ACL_PARTS: &[Spec] = &[
         "Lists the command categories, or the commands in one category.",
     )
     .flags(PLAIN),
-    ACL.part(
+    ACL.subcommand(
         "acl|deluser",
         -3,
         "6.0.0",
@@ -44,20 +44,26 @@ static ACL_PARTS: &[Spec] = &[
         "Returns an error, because the only user cannot be deleted.",
     )
     .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
-    ACL.part(
+    ACL.subcommand(
         "acl|dryrun",
         -4,
         "7.0.0",
         "username command [arg ...]",
         "Checks whether a user may run a command, without running it.",
     ),
-    ACL.part("acl|genpass", -2, "6.0.0", "[bits]", "Returns a random password in hexadecimal.")
-        .flags(PLAIN),
-    ACL.part("acl|getuser", 3, "6.0.0", "username", "Returns the access rules of a user."),
+    ACL.subcommand(
+        "acl|genpass",
+        -2,
+        "6.0.0",
+        "[bits]",
+        "Returns a random password in hexadecimal.",
+    )
+    .flags(PLAIN),
+    ACL.subcommand("acl|getuser", 3, "6.0.0", "username", "Returns the access rules of a user."),
     ACL.help("acl|help", "6.0.0"),
     Spec {
         complexity: LISTING,
-        ..ACL.part(
+        ..ACL.subcommand(
             "acl|list",
             2,
             "6.0.0",
@@ -65,17 +71,17 @@ static ACL_PARTS: &[Spec] = &[
             "Returns the access rules of all users, one line for each.",
         )
     },
-    ACL.part("acl|load", 2, "6.0.0", "", "Returns an error, because there is no ACL file."),
-    ACL.part(
+    ACL.subcommand("acl|load", 2, "6.0.0", "", "Returns an error, because there is no ACL file."),
+    ACL.subcommand(
         "acl|log",
         -2,
         "6.0.0",
         "[count | RESET]",
         "Returns or clears the log of failed AUTH attempts.",
     ),
-    ACL.part("acl|save", 2, "6.0.0", "", "Returns an error, because there is no ACL file.")
+    ACL.subcommand("acl|save", 2, "6.0.0", "", "Returns an error, because there is no ACL file.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
-    ACL.part(
+    ACL.subcommand(
         "acl|setuser",
         -3,
         "6.0.0",
@@ -83,16 +89,16 @@ static ACL_PARTS: &[Spec] = &[
         "Returns an error, because users cannot be added or changed.",
     )
     .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
-    ACL.part("acl|users", 2, "6.0.0", "", "Lists the names of all users."),
-    ACL.part("acl|whoami", 2, "6.0.0", "", "Returns the name of this connection's user.")
+    ACL.subcommand("acl|users", 2, "6.0.0", "", "Lists the names of all users."),
+    ACL.subcommand("acl|whoami", 2, "6.0.0", "", "Returns the name of this connection's user.")
         .flags(PLAIN),
 ];
 
 const LATENCY: Container = Container(Connection::Server(Server::Latency), Group::Server, ADMIN);
 
-static LATENCY_PARTS: &[Spec] = &[
+static LATENCY_SUBCOMMANDS: &[Spec] = &[
     LATENCY
-        .part(
+        .subcommand(
             "latency|doctor",
             2,
             "2.8.13",
@@ -101,7 +107,7 @@ static LATENCY_PARTS: &[Spec] = &[
         )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
     LATENCY
-        .part(
+        .subcommand(
             "latency|graph",
             3,
             "2.8.13",
@@ -111,7 +117,7 @@ static LATENCY_PARTS: &[Spec] = &[
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
     LATENCY.help("latency|help", "2.8.13"),
     LATENCY
-        .part(
+        .subcommand(
             "latency|histogram",
             -2,
             "7.0.0",
@@ -120,10 +126,16 @@ static LATENCY_PARTS: &[Spec] = &[
         )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
     LATENCY
-        .part("latency|history", 3, "2.8.13", "event", "Returns the latency samples of one event.")
+        .subcommand(
+            "latency|history",
+            3,
+            "2.8.13",
+            "event",
+            "Returns the latency samples of one event.",
+        )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
     LATENCY
-        .part(
+        .subcommand(
             "latency|latest",
             2,
             "2.8.13",
@@ -132,7 +144,7 @@ static LATENCY_PARTS: &[Spec] = &[
         )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
     LATENCY
-        .part(
+        .subcommand(
             "latency|reset",
             -2,
             "2.8.13",
@@ -144,13 +156,13 @@ static LATENCY_PARTS: &[Spec] = &[
 
 const MEMORY: Container = Container(Connection::Server(Server::Memory), Group::Server, &[]);
 
-static MEMORY_PARTS: &[Spec] = &[
+static MEMORY_SUBCOMMANDS: &[Spec] = &[
     MEMORY
-        .part("memory|doctor", 2, "4.0.0", "", "Returns a readable report on memory use.")
+        .subcommand("memory|doctor", 2, "4.0.0", "", "Returns a readable report on memory use.")
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
     MEMORY.help("memory|help", "4.0.0"),
     MEMORY
-        .part(
+        .subcommand(
             "memory|malloc-stats",
             2,
             "4.0.0",
@@ -159,7 +171,7 @@ static MEMORY_PARTS: &[Spec] = &[
         )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
     MEMORY
-        .part(
+        .subcommand(
             "memory|purge",
             2,
             "4.0.0",
@@ -168,13 +180,19 @@ static MEMORY_PARTS: &[Spec] = &[
         )
         .tips(&[Tip::RequestAllShards, Tip::ResponseAllSucceeded]),
     MEMORY
-        .part("memory|stats", 2, "4.0.0", "", "Returns a breakdown of this node's memory use.")
+        .subcommand(
+            "memory|stats",
+            2,
+            "4.0.0",
+            "",
+            "Returns a breakdown of this node's memory use.",
+        )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllShards, Tip::ResponseSpecial]),
     Spec {
         kind: read_kind!(memory_usage),
-        keys: &[KeySpec::at(2, LOOK)],
+        keys: &[KeySpec::at(2, INSPECT)],
         ..MEMORY
-            .part(
+            .subcommand(
                 "memory|usage",
                 -3,
                 "4.0.0",
@@ -185,14 +203,15 @@ static MEMORY_PARTS: &[Spec] = &[
     },
 ];
 
-const MODULE: Container = Container(Connection::Server(Server::Module), Group::Server, LOADS);
+const MODULE: Container =
+    Container(Connection::Server(Server::Module), Group::Server, MODULE_FLAGS);
 
-static MODULE_PARTS: &[Spec] = &[
+static MODULE_SUBCOMMANDS: &[Spec] = &[
     MODULE.help("module|help", "4.0.0"),
     Spec {
         complexity: LISTING,
         ..MODULE
-            .part(
+            .subcommand(
                 "module|list",
                 2,
                 "4.0.0",
@@ -202,21 +221,21 @@ static MODULE_PARTS: &[Spec] = &[
             .flags(&[Admin, NoScript])
             .tips(&[Tip::NondeterministicOutputOrder])
     },
-    MODULE.part(
+    MODULE.subcommand(
         "module|load",
         -3,
         "4.0.0",
         "path [arg ...]",
         "Returns an error, because modules are not supported.",
     ),
-    MODULE.part(
+    MODULE.subcommand(
         "module|loadex",
         -3,
         "7.0.0",
         "path [CONFIG name value] [ARGS arg ...]",
         "Returns an error, because modules are not supported.",
     ),
-    MODULE.part(
+    MODULE.subcommand(
         "module|unload",
         3,
         "4.0.0",
@@ -225,11 +244,12 @@ static MODULE_PARTS: &[Spec] = &[
     ),
 ];
 
-const SLOWLOG: Container = Container(Connection::Server(Server::Slowlog), Group::Server, LOGS);
+const SLOWLOG: Container =
+    Container(Connection::Server(Server::Slowlog), Group::Server, SLOWLOG_FLAGS);
 
-static SLOWLOG_PARTS: &[Spec] = &[
+static SLOWLOG_SUBCOMMANDS: &[Spec] = &[
     SLOWLOG
-        .part(
+        .subcommand(
             "slowlog|get",
             -2,
             "2.2.12",
@@ -239,16 +259,16 @@ static SLOWLOG_PARTS: &[Spec] = &[
         .tips(&[Tip::RequestAllNodes, Tip::NondeterministicOutput]),
     SLOWLOG.help("slowlog|help", "2.2.12"),
     SLOWLOG
-        .part("slowlog|len", 2, "2.2.12", "", "Returns how many entries the slow log has.")
+        .subcommand("slowlog|len", 2, "2.2.12", "", "Returns how many entries the slow log has.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAggSum, Tip::NondeterministicOutput]),
     SLOWLOG
-        .part("slowlog|reset", 2, "2.2.12", "", "Empties the slow log.")
+        .subcommand("slowlog|reset", 2, "2.2.12", "", "Empties the slow log.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
 ];
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
-    row(
+    spec(
         "acl",
         -2,
         Server::Acl,
@@ -257,8 +277,8 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that describe the only user, `default`, which has full access.",
     )
-    .containing(ACL_PARTS),
-    row(
+    .with_subcommands(ACL_SUBCOMMANDS),
+    spec(
         "bgrewriteaof",
         1,
         Server::BgRewriteAof,
@@ -267,7 +287,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Requests a snapshot, after which the log can be compacted.",
     ),
-    row(
+    spec(
         "bgsave",
         -1,
         Server::BgSave,
@@ -276,7 +296,7 @@ pub static COMMANDS: &[Spec] = &[
         "[SCHEDULE]",
         "Requests a snapshot, which each node writes to a file in the background.",
     ),
-    row(
+    spec(
         "debug",
         -2,
         Server::Debug,
@@ -285,7 +305,7 @@ pub static COMMANDS: &[Spec] = &[
         "subcommand [arg ...]",
         "Provides hooks for test suites; the config file must enable it.",
     ),
-    row(
+    spec(
         "lastsave",
         1,
         Server::LastSave,
@@ -296,7 +316,7 @@ pub static COMMANDS: &[Spec] = &[
     )
     .in_categories(&[Category::Admin, Category::Dangerous])
     .tips(&[Tip::NondeterministicOutput]),
-    row(
+    spec(
         "latency",
         -2,
         Server::Latency,
@@ -305,8 +325,8 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that report latency spikes and histograms.",
     )
-    .containing(LATENCY_PARTS),
-    row(
+    .with_subcommands(LATENCY_SUBCOMMANDS),
+    spec(
         "lolwut",
         -1,
         Server::Lolwut,
@@ -315,7 +335,7 @@ pub static COMMANDS: &[Spec] = &[
         "[VERSION version]",
         "Returns a text drawing and the server version.",
     ),
-    row(
+    spec(
         "memory",
         -2,
         Server::Memory,
@@ -324,8 +344,8 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that report memory use.",
     )
-    .containing(MEMORY_PARTS),
-    row(
+    .with_subcommands(MEMORY_SUBCOMMANDS),
+    spec(
         "module",
         -2,
         Server::Module,
@@ -334,8 +354,8 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the module subcommands; modules are not supported.",
     )
-    .containing(MODULE_PARTS),
-    row(
+    .with_subcommands(MODULE_SUBCOMMANDS),
+    spec(
         "monitor",
         1,
         Server::Monitor,
@@ -344,7 +364,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Streams every command that this node's clients run.",
     ),
-    row(
+    spec(
         "save",
         1,
         Server::Save,
@@ -353,7 +373,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Requests a snapshot, and waits until this node has written it.",
     ),
-    row(
+    spec(
         "shutdown",
         -1,
         Server::Shutdown,
@@ -362,7 +382,7 @@ pub static COMMANDS: &[Spec] = &[
         "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
         "Stops this node gracefully; a master first gives up its lease.",
     ),
-    row(
+    spec(
         "slowlog",
         -2,
         Server::Slowlog,
@@ -371,5 +391,5 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that read and clear the log of slow commands.",
     )
-    .containing(SLOWLOG_PARTS),
+    .with_subcommands(SLOWLOG_SUBCOMMANDS),
 ];

@@ -1,4 +1,4 @@
-//! The log and the nodes, as Arakoon shows them.
+//! The specs of the AK commands that report on the log and the nodes.
 
 use super::CONNECTION;
 use crate::command::connection::Connection;
@@ -6,7 +6,7 @@ use crate::command::spec::Flag::{Admin, Fast, Loading, NoMulti, NoScript, Stale}
 use crate::command::spec::{Group, More, Spec};
 use crate::keyspace::CLUSTER_VERSION;
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec::of_session(
         "ak.txid",
@@ -58,7 +58,8 @@ pub static COMMANDS: &[Spec] = &[
         "Returns statistics about this node and its log, as name-value pairs.",
     )
     .in_categories(CONNECTION),
-    // The session raises the cluster version for any command that needs a higher one, so this has nothing else to do.
+    // The session raises the cluster version for any command that needs a higher one, so this
+    // command only has to declare that need.
     Spec {
         more: More { min_version: |_| CLUSTER_VERSION, ..More::NONE },
         ..Spec::of_session(

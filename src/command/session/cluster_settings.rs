@@ -1,4 +1,5 @@
-//! CONFIG SET of what holds for all nodes: unlike other settings the log has it.
+//! CONFIG SET for cluster-wide settings. Unlike the settings of one node, they are replicated
+//! through the log.
 
 use std::ops::RangeInclusive;
 
@@ -11,7 +12,7 @@ use crate::command::parse::{is, memory_bytes};
 use crate::command::spec::{Behaviour, Cost, Group, More, Spec, write_kind};
 use crate::keyspace::{EventClasses, Keyspace, ScriptLimits};
 
-/// What a setting is changed to.
+/// A parsed change to a setting.
 enum Change {
     Events(EventClasses),
     ScriptLimit(fn(&mut ScriptLimits) -> &mut u64, u64),
@@ -19,7 +20,7 @@ enum Change {
 
 type Parse = fn(&[u8]) -> Result<Change, String>;
 
-/// Names, and what they take.
+/// The cluster-wide settings, with the parsers of their values.
 const SETTINGS: [(&str, Parse); 4] = [
     ("notify-keyspace-events", |letters| {
         let known = EventClasses::LETTERS;
@@ -48,8 +49,8 @@ fn limit(
     number.map(|number| Change::ScriptLimit(field, number)).ok_or_else(wrong)
 }
 
-/// The row of a CONFIG SET that names such a setting.
-static SETS_FOR_ALL: Spec = Spec {
+/// The spec for a CONFIG SET that names a cluster-wide setting, which is a write.
+static SET_CLUSTER_SETTING: Spec = Spec {
     name: "config|set",
     arity: -4,
     kind: write_kind!(change, apply),
@@ -61,13 +62,15 @@ static SETS_FOR_ALL: Spec = Spec {
     syntax: "(parameter value) ...",
     summary: "Changes a cluster-wide setting.",
     complexity: "O(1)",
-    more: More { behaviours: &[Behaviour::IsNewInGroup], ..More::NONE },
+    more: More { behaviours: &[Behaviour::NeedsV1], ..More::NONE },
 };
 
-/// For [`More::other_row`].
-pub(super) fn sets_for_all(args: &[Bytes]) -> Option<&'static Spec> {
+/// Returns that spec if the call names a cluster-wide setting; see [`More::other_row`].
+pub(super) fn cluster_setting_spec(args: &[Bytes]) -> Option<&'static Spec> {
     let mut names = args[2..].iter().step_by(2);
-    names.any(|name| SETTINGS.iter().any(|(known, _)| is(name, known))).then_some(&SETS_FOR_ALL)
+    names
+        .any(|name| SETTINGS.iter().any(|(known, _)| is(name, known)))
+        .then_some(&SET_CLUSTER_SETTING)
 }
 
 fn change(args: &[Bytes]) -> Result<Change, Reply> {

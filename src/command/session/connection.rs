@@ -1,4 +1,4 @@
-//! Connections: greeting, choosing a database, and what CLIENT tells and does.
+//! The specs of connection commands, such as HELLO, SELECT and CLIENT.
 
 use super::{ADMIN, CONNECTION, Container, LISTING, PLAIN};
 use crate::command::connection::Connection;
@@ -7,8 +7,8 @@ use crate::command::spec::{Behaviour, Deprecated, Group, More, Spec, Tip};
 
 const CLIENT: Container = Container(Connection::Client, Group::Connection, PLAIN);
 
-static CLIENT_PARTS: &[Spec] = &[
-    CLIENT.part(
+static CLIENT_SUBCOMMANDS: &[Spec] = &[
+    CLIENT.subcommand(
         "client|caching",
         3,
         "6.0.0",
@@ -16,7 +16,7 @@ static CLIENT_PARTS: &[Spec] = &[
         "Chooses whether the keys of the next command are tracked.",
     ),
     CLIENT
-        .part(
+        .subcommand(
             "client|capa",
             -3,
             "2.4.0",
@@ -24,8 +24,8 @@ static CLIENT_PARTS: &[Spec] = &[
             "Declares client capabilities; REDIRECT asks for REDIRECT errors instead of MOVED.",
         )
         .flags(&[]),
-    CLIENT.part("client|getname", 2, "2.6.9", "", "Returns this connection's name."),
-    CLIENT.part(
+    CLIENT.subcommand("client|getname", 2, "2.6.9", "", "Returns this connection's name."),
+    CLIENT.subcommand(
         "client|getredir",
         2,
         "6.0.0",
@@ -33,12 +33,12 @@ static CLIENT_PARTS: &[Spec] = &[
         "Returns the id of the connection that receives this one's invalidation messages.",
     ),
     CLIENT.help("client|help", "2.4.0"),
-    CLIENT.part("client|id", 2, "5.0.0", "", "Returns this connection's id."),
+    CLIENT.subcommand("client|id", 2, "5.0.0", "", "Returns this connection's id."),
     CLIENT
-        .part("client|info", 2, "6.2.0", "", "Returns this connection's line of CLIENT LIST.")
+        .subcommand("client|info", 2, "6.2.0", "", "Returns this connection's line of CLIENT LIST.")
         .tips(&[Tip::NondeterministicOutput]),
     CLIENT
-        .part(
+        .subcommand(
             "client|kill",
             -3,
             "2.4.0",
@@ -51,7 +51,7 @@ static CLIENT_PARTS: &[Spec] = &[
     Spec {
         complexity: LISTING,
         ..CLIENT
-            .part(
+            .subcommand(
                 "client|list",
                 -2,
                 "2.4.0",
@@ -62,7 +62,7 @@ static CLIENT_PARTS: &[Spec] = &[
             .tips(&[Tip::NondeterministicOutput])
     },
     CLIENT
-        .part(
+        .subcommand(
             "client|no-evict",
             3,
             "7.0.0",
@@ -70,7 +70,7 @@ static CLIENT_PARTS: &[Spec] = &[
             "Sets a flag that CLIENT LIST shows; it has no other effect.",
         )
         .flags(ADMIN),
-    CLIENT.part(
+    CLIENT.subcommand(
         "client|no-touch",
         3,
         "7.2.0",
@@ -78,7 +78,7 @@ static CLIENT_PARTS: &[Spec] = &[
         "Sets a flag that CLIENT LIST shows; it has no other effect.",
     ),
     CLIENT
-        .part(
+        .subcommand(
             "client|pause",
             -3,
             "3.0.0",
@@ -86,7 +86,7 @@ static CLIENT_PARTS: &[Spec] = &[
             "Delays all commands, or all writes, for a given time.",
         )
         .flags(ADMIN),
-    CLIENT.part(
+    CLIENT.subcommand(
         "client|reply",
         3,
         "3.2.0",
@@ -94,7 +94,7 @@ static CLIENT_PARTS: &[Spec] = &[
         "Turns replies to this connection on or off, or skips the next one.",
     ),
     CLIENT
-        .part(
+        .subcommand(
             "client|setinfo",
             4,
             "7.2.0",
@@ -103,16 +103,16 @@ static CLIENT_PARTS: &[Spec] = &[
         )
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     CLIENT
-        .part("client|setname", 3, "2.6.9", "name", "Gives this connection a name.")
+        .subcommand("client|setname", 3, "2.6.9", "name", "Gives this connection a name.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
-    CLIENT.part(
+    CLIENT.subcommand(
         "client|tracking",
         -3,
         "6.0.0",
         "(ON | OFF) [REDIRECT client-id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
         "Turns invalidation messages for client-side caching on or off.",
     ),
-    CLIENT.part(
+    CLIENT.subcommand(
         "client|trackinginfo",
         2,
         "6.2.0",
@@ -120,7 +120,7 @@ static CLIENT_PARTS: &[Spec] = &[
         "Returns this connection's tracking settings.",
     ),
     CLIENT
-        .part(
+        .subcommand(
             "client|unblock",
             -3,
             "5.0.0",
@@ -128,10 +128,10 @@ static CLIENT_PARTS: &[Spec] = &[
             "Wakes a connection that is waiting in a blocking command.",
         )
         .flags(ADMIN),
-    CLIENT.part("client|unpause", 2, "6.2.0", "", "Ends a CLIENT PAUSE early.").flags(ADMIN),
+    CLIENT.subcommand("client|unpause", 2, "6.2.0", "", "Ends a CLIENT PAUSE early.").flags(ADMIN),
 ];
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec::of_session(
         "ping",
@@ -215,7 +215,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that inspect and control connections.",
     )
-    .containing(CLIENT_PARTS),
+    .with_subcommands(CLIENT_SUBCOMMANDS),
     Spec::of_session(
         "readonly",
         1,

@@ -1,4 +1,4 @@
-//! How clients find the master, and ask for another one.
+//! The specs of the commands with which clients find the master or request a failover.
 
 use super::{ADMIN, CONNECTION, Container};
 use crate::command::connection::Connection;
@@ -7,9 +7,9 @@ use crate::command::spec::{Group, Spec};
 
 const CLUSTER: Container = Container(Connection::Cluster, Group::Cluster, &[Stale]);
 
-static CLUSTER_PARTS: &[Spec] = &[
+static CLUSTER_SUBCOMMANDS: &[Spec] = &[
     CLUSTER
-        .part(
+        .subcommand(
             "cluster|count-failure-reports",
             3,
             "3.0.0",
@@ -17,7 +17,7 @@ static CLUSTER_PARTS: &[Spec] = &[
             "Returns 0, because nodes do not send failure reports.",
         )
         .flags(&[Admin, Stale]),
-    CLUSTER.part(
+    CLUSTER.subcommand(
         "cluster|countkeysinslot",
         3,
         "3.0.0",
@@ -25,7 +25,7 @@ static CLUSTER_PARTS: &[Spec] = &[
         "Counts the keys in a hash slot.",
     ),
     CLUSTER
-        .part(
+        .subcommand(
             "cluster|failover",
             -2,
             "3.0.0",
@@ -33,7 +33,7 @@ static CLUSTER_PARTS: &[Spec] = &[
             "Asks the master to transfer leadership to this replica.",
         )
         .flags(&[Admin, Stale, NoAsyncLoading]),
-    CLUSTER.part(
+    CLUSTER.subcommand(
         "cluster|getkeysinslot",
         4,
         "3.0.0",
@@ -41,28 +41,40 @@ static CLUSTER_PARTS: &[Spec] = &[
         "Returns keys that belong to a hash slot.",
     ),
     CLUSTER.help("cluster|help", "3.0.0"),
-    CLUSTER.part(
+    CLUSTER.subcommand(
         "cluster|info",
         2,
         "3.0.0",
         "",
         "Returns the state of the cluster in Redis Cluster's format.",
     ),
-    CLUSTER.part("cluster|keyslot", 3, "3.0.0", "key:string", "Computes the hash slot of a key."),
-    CLUSTER.part(
+    CLUSTER.subcommand(
+        "cluster|keyslot",
+        3,
+        "3.0.0",
+        "key:string",
+        "Computes the hash slot of a key.",
+    ),
+    CLUSTER.subcommand(
         "cluster|links",
         2,
         "3.0.0",
         "",
         "Returns an empty list, because there is no cluster bus.",
     ),
-    CLUSTER.part("cluster|myid", 2, "3.0.0", "", "Returns this node's id."),
-    CLUSTER.part("cluster|myshardid", 2, "3.0.0", "", "Returns the id of the only shard."),
-    CLUSTER.part("cluster|nodes", 2, "3.0.0", "", "Describes the nodes, one line for each."),
+    CLUSTER.subcommand("cluster|myid", 2, "3.0.0", "", "Returns this node's id."),
+    CLUSTER.subcommand("cluster|myshardid", 2, "3.0.0", "", "Returns the id of the only shard."),
+    CLUSTER.subcommand("cluster|nodes", 2, "3.0.0", "", "Describes the nodes, one line for each."),
     CLUSTER
-        .part("cluster|replicas", 3, "3.0.0", "node-id", "Describes the replicas of a master.")
+        .subcommand(
+            "cluster|replicas",
+            3,
+            "3.0.0",
+            "node-id",
+            "Describes the replicas of a master.",
+        )
         .flags(&[Admin, Stale]),
-    CLUSTER.part(
+    CLUSTER.subcommand(
         "cluster|shards",
         2,
         "3.0.0",
@@ -70,9 +82,9 @@ static CLUSTER_PARTS: &[Spec] = &[
         "Describes the only shard, with its slots and nodes.",
     ),
     CLUSTER
-        .part("cluster|slaves", 3, "3.0.0", "node-id", "Describes the replicas of a master.")
+        .subcommand("cluster|slaves", 3, "3.0.0", "node-id", "Describes the replicas of a master.")
         .flags(&[Admin, Stale]),
-    CLUSTER.part(
+    CLUSTER.subcommand(
         "cluster|slots",
         2,
         "3.0.0",
@@ -83,22 +95,22 @@ static CLUSTER_PARTS: &[Spec] = &[
 
 const SENTINEL: Container = Container(Connection::Sentinel, Group::Sentinel, ADMIN);
 
-static SENTINEL_PARTS: &[Spec] = &[
-    SENTINEL.part(
+static SENTINEL_SUBCOMMANDS: &[Spec] = &[
+    SENTINEL.subcommand(
         "sentinel|ckquorum",
         3,
         "2.8.4",
         "master-name",
         "Checks whether this node can reach a majority of the nodes.",
     ),
-    SENTINEL.part(
+    SENTINEL.subcommand(
         "sentinel|failover",
         3,
         "2.8.4",
         "master-name",
         "Transfers leadership gracefully to another node, without losing writes.",
     ),
-    SENTINEL.part(
+    SENTINEL.subcommand(
         "sentinel|get-master-addr-by-name",
         3,
         "2.8.4",
@@ -106,41 +118,41 @@ static SENTINEL_PARTS: &[Spec] = &[
         "Returns the host and port of the current or last known master.",
     ),
     SENTINEL.help("sentinel|help", "2.8.4"),
-    SENTINEL.part(
+    SENTINEL.subcommand(
         "sentinel|is-master-down-by-addr",
         6,
         "2.8.4",
         "ip port current-epoch:integer runid",
         "Returns whether the master at an address is considered down.",
     ),
-    SENTINEL.part("sentinel|master", 3, "2.8.4", "master-name", "Describes the master."),
-    SENTINEL.part(
+    SENTINEL.subcommand("sentinel|master", 3, "2.8.4", "master-name", "Describes the master."),
+    SENTINEL.subcommand(
         "sentinel|masters",
         2,
         "2.8.4",
         "",
         "Describes the master once under each of its names.",
     ),
-    SENTINEL.part("sentinel|myid", 2, "2.8.4", "", "Returns this node's id."),
-    SENTINEL.part("sentinel|replicas", 3, "2.8.4", "master-name", "Describes the replicas."),
-    SENTINEL.part(
+    SENTINEL.subcommand("sentinel|myid", 2, "2.8.4", "", "Returns this node's id."),
+    SENTINEL.subcommand("sentinel|replicas", 3, "2.8.4", "master-name", "Describes the replicas."),
+    SENTINEL.subcommand(
         "sentinel|reset",
         3,
         "2.8.4",
         "pattern",
         "Returns how many master names match a pattern; it resets nothing.",
     ),
-    SENTINEL.part(
+    SENTINEL.subcommand(
         "sentinel|sentinels",
         3,
         "2.8.4",
         "master-name",
         "Describes the other nodes as Sentinels.",
     ),
-    SENTINEL.part("sentinel|slaves", 3, "2.8.4", "master-name", "Describes the replicas."),
+    SENTINEL.subcommand("sentinel|slaves", 3, "2.8.4", "master-name", "Describes the replicas."),
 ];
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec::of_session(
         "cluster",
@@ -151,7 +163,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that present the nodes as a Redis Cluster whose master owns all slots.",
     )
-    .containing(CLUSTER_PARTS),
+    .with_subcommands(CLUSTER_SUBCOMMANDS),
     Spec::of_session(
         "asking",
         1,
@@ -171,7 +183,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that let Sentinel clients find the master, as `mymaster` or by cluster id.",
     )
-    .containing(SENTINEL_PARTS),
+    .with_subcommands(SENTINEL_SUBCOMMANDS),
     Spec::of_session(
         "failover",
         -1,

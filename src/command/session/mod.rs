@@ -1,4 +1,5 @@
-//! Commands that the connection's session answers itself; what they do is in `server::session`.
+//! The specs of the commands that the session handles itself. Their handlers are in
+//! `server::session`.
 
 pub mod administration;
 pub mod arakoon;
@@ -18,16 +19,16 @@ const PLAIN: &[Flag] = &[Flag::NoScript, Flag::Loading, Flag::Stale];
 
 const CONNECTION: &[Category] = &[Category::Connection];
 
-/// The complexity of what answers a list.
+/// The complexity of a command that returns a list.
 const LISTING: &str = "O(N) for N listed items";
 
-/// What the subcommands of one command have in common: who answers them, their group and, mostly, their
+/// The properties that a command's subcommands share: their handler, their group and their default
 /// flags.
 #[derive(Clone, Copy)]
 struct Container(Connection, Group, &'static [Flag]);
 
 impl Container {
-    const fn part(
+    const fn subcommand(
         self,
         name: &'static str,
         arity: i32,
@@ -40,6 +41,6 @@ impl Container {
     }
 
     const fn help(self, name: &'static str, since: &'static str) -> Spec {
-        self.part(name, 2, since, "", "Lists the subcommands.").flags(ALWAYS)
+        self.subcommand(name, 2, since, "", "Lists the subcommands.").flags(ALWAYS)
     }
 }

@@ -1,4 +1,4 @@
-//! Publish and subscribe.
+//! The specs of the publish/subscribe commands.
 
 use super::Container;
 use crate::command::connection::Connection;
@@ -12,8 +12,8 @@ const PUBLISHES: &[Flag] = &[PubSub, Loading, Stale, Fast];
 
 const PUBSUB: Container = Container(Connection::PubSub, Group::PubSub, LISTENS);
 
-static PUBSUB_PARTS: &[Spec] = &[
-    PUBSUB.part(
+static PUBSUB_SUBCOMMANDS: &[Spec] = &[
+    PUBSUB.subcommand(
         "pubsub|channels",
         -2,
         "2.8.0",
@@ -21,28 +21,28 @@ static PUBSUB_PARTS: &[Spec] = &[
         "Lists the channels that have subscribers on this node.",
     ),
     PUBSUB.help("pubsub|help", "2.8.0"),
-    PUBSUB.part(
+    PUBSUB.subcommand(
         "pubsub|numpat",
         2,
         "2.8.0",
         "",
         "Counts the patterns that have subscribers on this node.",
     ),
-    PUBSUB.part(
+    PUBSUB.subcommand(
         "pubsub|numsub",
         -2,
         "2.8.0",
         "[channel ...]",
         "Counts this node's subscribers to each given channel.",
     ),
-    PUBSUB.part(
+    PUBSUB.subcommand(
         "pubsub|shardchannels",
         -2,
         "7.0.0",
         "[pattern]",
         "Lists the shard channels that have subscribers on this node.",
     ),
-    PUBSUB.part(
+    PUBSUB.subcommand(
         "pubsub|shardnumsub",
         -2,
         "7.0.0",
@@ -51,7 +51,7 @@ static PUBSUB_PARTS: &[Spec] = &[
     ),
 ];
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec::of_session(
         "subscribe",
@@ -120,7 +120,7 @@ pub static COMMANDS: &[Spec] = &[
         .complexity("O(N) for N channels")
     },
     Spec {
-        more: More { behaviours: &[Behaviour::IsNewInGroup], ..More::NONE },
+        more: More { behaviours: &[Behaviour::NeedsV1], ..More::NONE },
         ..Spec::of_session(
             "publish",
             3,
@@ -134,7 +134,7 @@ pub static COMMANDS: &[Spec] = &[
     },
     Spec {
         keys: &[KeySpec::at(1, SHARD_CHANNEL)],
-        more: More { behaviours: &[Behaviour::IsNewInGroup], ..More::NONE },
+        more: More { behaviours: &[Behaviour::NeedsV1], ..More::NONE },
         ..Spec::of_session(
             "spublish",
             3,
@@ -155,5 +155,5 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that inspect the subscriptions on this node.",
     )
-    .containing(PUBSUB_PARTS),
+    .with_subcommands(PUBSUB_SUBCOMMANDS),
 ];

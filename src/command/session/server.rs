@@ -1,6 +1,6 @@
-//! What the server, its commands and its settings are.
+//! The specs of COMMAND, CONFIG, INFO and other commands that report on the server.
 
-use super::cluster_settings::sets_for_all;
+use super::cluster_settings::cluster_setting_spec;
 use super::{ADMIN, ALWAYS, CONNECTION, Container, LISTING};
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{Fast, Loading, NoScript, Stale};
@@ -8,12 +8,18 @@ use crate::command::spec::{Category, Group, More, Spec, Tip};
 
 const COMMAND: Container = Container(Connection::Command, Group::Server, ALWAYS);
 
-static COMMAND_PARTS: &[Spec] = &[
+static COMMAND_SUBCOMMANDS: &[Spec] = &[
     COMMAND
-        .part("command|count", 2, "2.8.13", "", "Returns how many commands the server supports.")
+        .subcommand(
+            "command|count",
+            2,
+            "2.8.13",
+            "",
+            "Returns how many commands the server supports.",
+        )
         .in_categories(CONNECTION),
     COMMAND
-        .part(
+        .subcommand(
             "command|docs",
             -2,
             "7.0.0",
@@ -23,7 +29,7 @@ static COMMAND_PARTS: &[Spec] = &[
         .in_categories(CONNECTION)
         .tips(&[Tip::NondeterministicOutputOrder]),
     COMMAND
-        .part(
+        .subcommand(
             "command|getkeys",
             -3,
             "2.8.13",
@@ -32,7 +38,7 @@ static COMMAND_PARTS: &[Spec] = &[
         )
         .in_categories(CONNECTION),
     COMMAND
-        .part(
+        .subcommand(
             "command|getkeysandflags",
             -3,
             "7.0.0",
@@ -42,7 +48,7 @@ static COMMAND_PARTS: &[Spec] = &[
         .in_categories(CONNECTION),
     COMMAND.help("command|help", "2.8.13").in_categories(CONNECTION),
     COMMAND
-        .part(
+        .subcommand(
             "command|info",
             -2,
             "2.8.13",
@@ -54,7 +60,7 @@ static COMMAND_PARTS: &[Spec] = &[
     Spec {
         complexity: LISTING,
         ..COMMAND
-            .part(
+            .subcommand(
                 "command|list",
                 -2,
                 "7.0.0",
@@ -68,14 +74,14 @@ static COMMAND_PARTS: &[Spec] = &[
 
 const CONFIG: Container = Container(Connection::Config, Group::Server, ADMIN);
 
-static CONFIG_PARTS: &[Spec] = &[
-    CONFIG.part("config|get", -3, "2.0.0", "parameter ...", "Returns the settings whose names match the given patterns."),
+static CONFIG_SUBCOMMANDS: &[Spec] = &[
+    CONFIG.subcommand("config|get", -3, "2.0.0", "parameter ...", "Returns the settings whose names match the given patterns."),
     CONFIG.help("config|help", "2.0.0"),
     CONFIG
-        .part("config|resetstat", 2, "2.0.0", "", "Resets the counters that INFO reports.")
+        .subcommand("config|resetstat", 2, "2.0.0", "", "Resets the counters that INFO reports.")
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     CONFIG
-        .part(
+        .subcommand(
             "config|rewrite",
             2,
             "2.8.0",
@@ -85,11 +91,11 @@ static CONFIG_PARTS: &[Spec] = &[
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     Spec {
         more: More {
-            other_row: Some(sets_for_all),
+            variant: Some(cluster_setting_spec),
             tips: &[Tip::RequestAllNodes, Tip::ResponseAllSucceeded],
             ..More::NONE
         },
-        ..CONFIG.part(
+        ..CONFIG.subcommand(
             "config|set",
             -4,
             "2.0.0",
@@ -99,7 +105,7 @@ static CONFIG_PARTS: &[Spec] = &[
     },
 ];
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec::of_session(
         "command",
@@ -110,7 +116,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Describes all commands; its subcommands count, list and document them.",
     )
-    .containing(COMMAND_PARTS)
+    .with_subcommands(COMMAND_SUBCOMMANDS)
     .in_categories(CONNECTION)
     .tips(&[Tip::NondeterministicOutputOrder]),
     Spec::of_session(
@@ -122,7 +128,7 @@ pub static COMMANDS: &[Spec] = &[
         "",
         "Groups the subcommands that read and change settings under their Redis names.",
     )
-    .containing(CONFIG_PARTS),
+    .with_subcommands(CONFIG_SUBCOMMANDS),
     Spec::of_session(
         "info",
         -1,

@@ -1,11 +1,11 @@
-//! MULTI, EXEC and WATCH.
+//! The specs of the transaction commands.
 
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{AllowBusy, Fast, Loading, NoScript, SkipSlowlog, Stale};
-use crate::command::spec::access::LOOK;
+use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Group, KeySpec, Spec};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec::of_session(
         "multi",
@@ -35,7 +35,7 @@ pub static COMMANDS: &[Spec] = &[
         "Abandons a transaction and its queued commands.",
     ),
     Spec {
-        keys: &[KeySpec::range(1, -1, LOOK)],
+        keys: &[KeySpec::range(1, -1, INSPECT)],
         ..Spec::of_session(
             "watch",
             -2,

@@ -9,7 +9,7 @@ use crate::command::collection::scan::page;
 use crate::command::collection::{Popped, all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
-use crate::command::spec::access::{ADD, DROP, LOOK, READ, TAKE};
+use crate::command::spec::access::{ADD, DROP, INSPECT, READ, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Random, ReadError, Type, View};
 
@@ -90,7 +90,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(scard),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Set,
         since: "1.0.0",

@@ -1,12 +1,12 @@
-//! What several sorted sets have, together or one without the others. Sets count as well, with a score of 1 for each
-//! member.
+//! Sorted set union, intersection and difference. A plain set is accepted as input, with a score of
+//! 1 for each member.
 
 use std::collections::HashMap;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::answer;
+use super::members_reply;
 use super::ranges::store;
 use crate::command::collection::excluded::Excluded;
 use crate::command::collection::source_view;
@@ -18,7 +18,7 @@ use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Elements, Keyspace, ReadError, Type, V2, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zinter",
@@ -127,7 +127,7 @@ enum Operation {
     Difference,
 }
 
-/// What becomes of several scores of one member.
+/// The AGGREGATE option: how the scores of one member are combined.
 #[derive(Clone, Copy)]
 enum Aggregate {
     Sum,
@@ -138,7 +138,7 @@ enum Aggregate {
 impl Aggregate {
     fn of(self, one: f64, other: f64) -> f64 {
         match self {
-            // Both infinities together.
+            // As in Redis, the sum of opposite infinities is 0.
             Aggregate::Sum if (one + other).is_nan() => 0.0,
             Aggregate::Sum => one + other,
             Aggregate::Least => one.min(other),
@@ -153,7 +153,8 @@ struct Options {
     with_scores: bool,
 }
 
-/// Keys behind their number, and what follows them; `args`: from the number on, `name`: the command's, for the error.
+/// Splits `numkeys key ... options` into the keys and the options. `name` is the command name for
+/// error messages.
 fn keys_of<'a>(args: &'a [Bytes], name: &Bytes) -> Result<(&'a [Bytes], &'a [Bytes]), Reply> {
     let count = integer_argument(&args[0])?;
     let count = usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(|| {
@@ -164,7 +165,7 @@ fn keys_of<'a>(args: &'a [Bytes], name: &Bytes) -> Result<(&'a [Bytes], &'a [Byt
 }
 
 impl Options {
-    /// `count`: of the keys.
+    /// Parses the options of a call with `count` keys.
     fn parse(
         count: usize,
         mut options: &[Bytes],
@@ -240,7 +241,7 @@ impl Input<'_, '_> {
     }
 }
 
-/// What is at the keys. Other types are an error, which comes before that of a wrong option.
+/// Opens the input keys. A WRONGTYPE error takes precedence over an invalid option.
 fn inputs<'v, 'a>(
     view: &'v View<'a>,
     keys: &[Bytes],
@@ -255,7 +256,8 @@ fn inputs<'v, 'a>(
     keys.iter().map(input).collect()
 }
 
-/// The members in the order of their scores, and whether these are to be answered. `args`: from the number of keys on.
+/// Computes the result in score order, and returns it with whether WITHSCORES was given. `args`
+/// starts at `numkeys`.
 fn combine(
     view: &View,
     args: &[Bytes],
@@ -326,7 +328,8 @@ fn combine(
     Ok((members, options.with_scores))
 }
 
-/// Visits what all have, with the scores in the order of the inputs, until `visit` answers false.
+/// Calls `visit` with each member of the intersection and its scores in input order, until it
+/// returns false.
 fn intersect(
     inputs: Vec<Option<Input>>,
     mut visit: impl FnMut(Bytes, &[f64]) -> Result<bool, ReadError>,
@@ -351,7 +354,7 @@ fn intersect(
 
 fn read(view: &View, args: &[Bytes], operation: Operation) -> Outcome {
     let (members, with_scores) = combine(view, &args[1..], operation, false, &args[0])?;
-    Ok(answer(members, with_scores))
+    Ok(members_reply(members, with_scores))
 }
 
 fn zinter(view: &View, args: &[Bytes]) -> Outcome {

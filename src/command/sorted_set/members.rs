@@ -1,27 +1,27 @@
-//! Members of one sorted set, and their scores.
+//! Commands that add, remove and look up individual members of a sorted set.
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::{answer, score_argument};
+use super::{members_reply, score_argument};
 use crate::command::collection::random::Wanted;
 use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, all_arguments, is};
-use crate::command::spec::access::{CHANGE, CHANGE_UNSEEN, DROP, LOOK, READ};
+use crate::command::spec::access::{CHANGE, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Random, ReadError, Type, View, score_of};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zadd",
         arity: -4,
         kind: write_kind!(Add::parse, zadd),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::SortedSet,
         since: "1.2.0",
@@ -63,7 +63,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(zcard),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::SortedSet,
         since: "1.2.0",
@@ -162,17 +162,17 @@ pub static COMMANDS: &[Spec] = &[
 pub(in crate::command) struct Add<'a> {
     pub key: Option<&'a Bytes>,
     pub pairs: Vec<(f64, &'a Bytes)>,
-    /// NX
+    /// NX: only add new members.
     pub only_new: bool,
-    /// XX
-    pub only_there: bool,
-    /// GT
+    /// XX: only update existing members.
+    pub only_existing: bool,
+    /// GT: only raise scores.
     pub only_higher: bool,
-    /// LT
+    /// LT: only lower scores.
     pub only_lower: bool,
-    /// CH: the answer counts changed scores as well.
+    /// CH: the reply also counts members whose score changed.
     pub counts_changed: bool,
-    /// INCR: the score is added, and the sum answered.
+    /// INCR: add to the score, and return the result.
     pub adds: bool,
 }
 
@@ -183,7 +183,7 @@ impl<'a> Add<'a> {
         while let Some(option) = args.get(options) {
             match () {
                 () if is(option, "NX") => call.only_new = true,
-                () if is(option, "XX") => call.only_there = true,
+                () if is(option, "XX") => call.only_existing = true,
                 () if is(option, "GT") => call.only_higher = true,
                 () if is(option, "LT") => call.only_lower = true,
                 () if is(option, "CH") => call.counts_changed = true,
@@ -197,7 +197,7 @@ impl<'a> Add<'a> {
             return Err(SYNTAX);
         }
         let refused = match () {
-            () if call.only_new && call.only_there => {
+            () if call.only_new && call.only_existing => {
                 "ERR XX and NX options at the same time are not compatible"
             }
             () if call.only_higher && call.only_lower
@@ -226,9 +226,9 @@ impl<'a> Add<'a> {
         Ok(Add { key: Some(&args[1]), pairs, adds: true, ..Add::default() })
     }
 
-    /// The new score of a member that has this one; `None`: it stays as it is.
+    /// Returns a member's new score, or `None` if the options forbid the change.
     fn score(&self, old: Option<f64>, given: f64) -> Result<Option<f64>, Reply> {
-        let Some(old) = old else { return Ok((!self.only_there).then_some(given)) };
+        let Some(old) = old else { return Ok((!self.only_existing).then_some(given)) };
         if self.only_new {
             return Ok(None);
         }
@@ -351,7 +351,7 @@ fn zrandmember(view: &View, args: &[Bytes]) -> Outcome {
             })?;
         }
     }
-    Ok(answer(members, with_scores))
+    Ok(members_reply(members, with_scores))
 }
 
 fn zscan(view: &View, args: &[Bytes]) -> Outcome {

@@ -1,4 +1,4 @@
-//! Sorted sets: members in the order of their scores, those with equal ones in the order of their bytes.
+//! Commands on sorted sets, whose members are ordered by score and then by their bytes.
 
 pub mod algebra;
 pub mod members;
@@ -10,13 +10,13 @@ use resp::Reply;
 
 use crate::command::double;
 
-/// A score among the arguments.
+/// Parses a score.
 fn score_argument(argument: &Bytes) -> Result<f64, Reply> {
     double::parse(argument).ok_or_else(|| Reply::error("ERR value is not a valid float"))
 }
 
-/// Members in order, with their scores if they are wanted.
-fn answer(members: Vec<(Bytes, f64)>, with_scores: bool) -> Reply {
+/// Returns the reply that lists these members, with their scores if `with_scores` is true.
+fn members_reply(members: Vec<(Bytes, f64)>, with_scores: bool) -> Reply {
     let members = members.into_iter();
     match with_scores {
         true => Reply::Pairs(

@@ -1,13 +1,13 @@
-//! Taking the members with the lowest or the highest scores, also waiting for them.
+//! Commands that pop the members with the lowest or highest scores, and their blocking forms.
 //!
-//! A command that waits is first run like any other, see `list/multi_key.rs`.
+//! The handlers never block; see `collection/popping.rs`.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::answer;
+use super::members_reply;
 use crate::command::collection::popping::{
     BMPOP_KEYS, BPOP_KEYS, MPOP_KEYS, check_timeout, count_option, counted_keys, keys_and_timeout,
     nothing_to_pop, timeout_and_keys,
@@ -19,7 +19,7 @@ use crate::command::spec::access::TAKE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Collection, Keyspace, Type, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zpopmin",
@@ -52,7 +52,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zmpop",
         arity: -4,
-        kind: write_kind!(Take::parse_zmpop, take_first),
+        kind: write_kind!(MultiPop::parse_zmpop, take_first),
         cost: Cost::ARGUMENTS,
         keys: &[MPOP_KEYS],
         flags: &[],
@@ -69,7 +69,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bzpopmin",
         arity: -3,
-        kind: write_kind!(Take::parse_bzpopmin, pop_first),
+        kind: write_kind!(MultiPop::parse_bzpopmin, pop_first),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking, Flag::Fast],
@@ -87,7 +87,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bzpopmax",
         arity: -3,
-        kind: write_kind!(Take::parse_bzpopmax, pop_first),
+        kind: write_kind!(MultiPop::parse_bzpopmax, pop_first),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking, Flag::Fast],
@@ -105,7 +105,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bzmpop",
         arity: -5,
-        kind: write_kind!(Take::parse_bzmpop, take_first),
+        kind: write_kind!(MultiPop::parse_bzmpop, take_first),
         cost: Cost::ARGUMENTS,
         keys: &[BMPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -122,21 +122,21 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// With their scores.
+/// Members with their scores.
 type Members = Vec<(Bytes, f64)>;
 
-/// Takes the members at these places, the first or the last one first.
+/// Removes and returns the members in a range of ranks, in descending order if `reverse` is true.
 pub(super) fn take(
     set: &mut Collection,
-    places: Range<u64>,
+    ranks: Range<u64>,
     reverse: bool,
 ) -> Result<Vec<(Bytes, f64)>, Failure> {
     let (mut taken, mut popped, mut refused) = (Vec::new(), Popped::default(), Ok(()));
-    let wanted = (places.end - places.start) as usize;
+    let wanted = (ranks.end - ranks.start) as usize;
     if wanted == 0 {
         return Ok(taken);
     }
-    let skip = if reverse { set.count() - places.end } else { places.start };
+    let skip = if reverse { set.count() - ranks.end } else { ranks.start };
     set.scan_scored(skip, reverse, &mut |member, score| {
         refused = popped.add(set, member.len());
         taken.push((member, score));
@@ -144,7 +144,7 @@ pub(super) fn take(
     })?;
     refused?;
     if set.removes_in_bulk(wanted as u64) {
-        set.cut_sorted_set(places)?;
+        set.cut_sorted_set(ranks)?;
         return Ok(taken);
     }
     for (member, _) in &taken {
@@ -153,21 +153,21 @@ pub(super) fn take(
     Ok(taken)
 }
 
-/// So many members from one end, or all.
+/// Pops up to `count` members from one end.
 fn take_from_end(
     set: &mut Collection,
     highest: bool,
     count: u64,
 ) -> Result<Vec<(Bytes, f64)>, Failure> {
     let (all, count) = (set.count(), count.min(set.count()));
-    let places = if highest { all - count..all } else { 0..count };
-    take(set, places, highest)
+    let ranks = if highest { all - count..all } else { 0..count };
+    take(set, ranks, highest)
 }
 
 struct Pop<'a> {
     key: &'a Bytes,
     highest: bool,
-    /// `None`: one, answered without an array of its own.
+    /// `None` pops one member, and returns it and its score as a flat array.
     count: Option<u64>,
 }
 
@@ -203,7 +203,7 @@ fn pop(keyspace: &mut Keyspace, call: Pop) -> Outcome {
     let taken = take_from_end(&mut set, call.highest, call.count.unwrap_or(1))?;
     set.finish_as(event(call.highest))?;
     if call.count.is_some() {
-        return Ok(answer(taken, true));
+        return Ok(members_reply(taken, true));
     }
     let parts = |(member, score)| [Reply::Bulk(member), Reply::Double(score)];
     Ok(Reply::Array(taken.into_iter().flat_map(parts).collect()))
@@ -213,14 +213,14 @@ fn pops_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     Ok(all_absent(view, [&args[1]])?.then(|| Reply::Array(Vec::new())))
 }
 
-struct Take<'a> {
+struct MultiPop<'a> {
     keys: &'a [Bytes],
     highest: bool,
     count: u64,
 }
 
-impl<'a> Take<'a> {
-    fn parse_counted(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
+impl<'a> MultiPop<'a> {
+    fn parse_counted(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
         let (keys, rest) = counted_keys(args)?;
         let (end, options) = rest.split_first().ok_or(SYNTAX)?;
         let highest = match () {
@@ -228,35 +228,38 @@ impl<'a> Take<'a> {
             () if is(end, "MAX") => true,
             () => return Err(SYNTAX),
         };
-        Ok(Take { keys, highest, count: count_option(options)? })
+        Ok(MultiPop { keys, highest, count: count_option(options)? })
     }
 
-    fn parse_zmpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
-        Take::parse_counted(&args[1..])
+    fn parse_zmpop(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
+        MultiPop::parse_counted(&args[1..])
     }
 
-    fn parse_bzmpop(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
+    fn parse_bzmpop(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
         check_timeout(&args[1])?;
-        Take::parse_counted(&args[2..])
+        MultiPop::parse_counted(&args[2..])
     }
 
-    fn parse_waiting(args: &'a [Bytes], highest: bool) -> Result<Take<'a>, Reply> {
+    fn parse_waiting(args: &'a [Bytes], highest: bool) -> Result<MultiPop<'a>, Reply> {
         let (timeout, keys) = args[1..].split_last().expect("the arity was checked");
         check_timeout(timeout)?;
-        Ok(Take { keys, highest, count: 1 })
+        Ok(MultiPop { keys, highest, count: 1 })
     }
 
-    fn parse_bzpopmin(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
-        Take::parse_waiting(args, false)
+    fn parse_bzpopmin(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
+        MultiPop::parse_waiting(args, false)
     }
 
-    fn parse_bzpopmax(args: &'a [Bytes]) -> Result<Take<'a>, Reply> {
-        Take::parse_waiting(args, true)
+    fn parse_bzpopmax(args: &'a [Bytes]) -> Result<MultiPop<'a>, Reply> {
+        MultiPop::parse_waiting(args, true)
     }
 }
 
-/// The first sorted set that has members, and some of them.
-fn take_members(keyspace: &mut Keyspace, call: &Take) -> Result<Option<(Reply, Members)>, Failure> {
+/// Pops from the first non-empty sorted set, and returns its key and the members.
+fn take_members(
+    keyspace: &mut Keyspace,
+    call: &MultiPop,
+) -> Result<Option<(Reply, Members)>, Failure> {
     for key in call.keys {
         let mut set = collection(keyspace, key, Type::SortedSet)?;
         if set.count() > 0 {
@@ -268,14 +271,14 @@ fn take_members(keyspace: &mut Keyspace, call: &Take) -> Result<Option<(Reply, M
     Ok(None)
 }
 
-fn take_first(keyspace: &mut Keyspace, call: Take) -> Outcome {
+fn take_first(keyspace: &mut Keyspace, call: MultiPop) -> Outcome {
     let Some((key, taken)) = take_members(keyspace, &call)? else { return Ok(Reply::NullArray) };
-    // Arrays of two in both protocols.
+    // Each member and its score form an array, in both RESP2 and RESP3.
     let pair = |(member, score)| Reply::Array(vec![Reply::Bulk(member), Reply::Double(score)]);
     Ok(Reply::Array(vec![key, Reply::Array(taken.into_iter().map(pair).collect())]))
 }
 
-fn pop_first(keyspace: &mut Keyspace, call: Take) -> Outcome {
+fn pop_first(keyspace: &mut Keyspace, call: MultiPop) -> Outcome {
     let Some((key, taken)) = take_members(keyspace, &call)? else { return Ok(Reply::NullArray) };
     let parts = |(member, score)| [Reply::Bulk(member), Reply::Double(score)];
     Ok(Reply::Array(std::iter::once(key).chain(taken.into_iter().flat_map(parts)).collect()))

@@ -1,15 +1,15 @@
-//! Ranges of a sorted set by place, by score or by the members' bytes.
+//! Commands on a range of a sorted set, given by rank, by score or lexicographically.
 //!
-//! Whatever a range is given by, it becomes places in the set: how many members come before it, and how many
-//! before its end.
+//! Every range is first converted to ranks: the number of members before its start, and before its
+//! end.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::answer;
 use super::members::removes_nothing;
+use super::members_reply;
 use crate::command::collection::{collection, elements, ranks, source_view};
 use crate::command::double;
 use crate::command::outcome::Outcome;
@@ -20,7 +20,7 @@ use crate::command::spec::{
 };
 use crate::keyspace::{Elements, EventClass, Keyspace, ReadError, Type, V2, View};
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zrange",
@@ -222,7 +222,7 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// A score, and whether the range has those that are equal to it.
+/// One end of a range of scores.
 #[derive(Clone, Copy)]
 struct ScoreBound {
     score: f64,
@@ -241,7 +241,7 @@ impl ScoreBound {
     }
 }
 
-/// A member, or one end of all of them.
+/// One end of a lexicographic range.
 #[derive(Clone, Copy)]
 enum LexBound<'a> {
     First,
@@ -261,7 +261,7 @@ impl<'a> LexBound<'a> {
     }
 }
 
-/// What a range is given by, the lower bound first.
+/// The bounds of a range, with the lower bound first.
 #[derive(Clone, Copy)]
 enum Bounds<'a> {
     Places(i64, i64),
@@ -285,7 +285,8 @@ impl<'a> Bounds<'a> {
         })
     }
 
-    /// Places in the set, in the order of scores. `reverse`: places as given count from the other end.
+    /// Converts the bounds to a range of ranks in ascending score order. If `reverse` is true, rank
+    /// bounds count from the highest score.
     fn places(self, set: &Elements, reverse: bool) -> Result<Range<u64>, ReadError> {
         let count = set.count();
         let range = match self {
@@ -312,8 +313,9 @@ impl<'a> Bounds<'a> {
     }
 }
 
-/// How many members come before this one by their bytes, itself included if `or_equal`. That is the order of the set
-/// where all scores are equal; where they are not, it may be all the same.
+/// Returns the number of members that sort before `member` by their bytes, including itself if
+/// `or_equal` is true. The binary search assumes that all scores are equal; otherwise the result is
+/// unspecified, as in Redis.
 fn members_before(set: &Elements, member: &[u8], or_equal: bool) -> Result<u64, ReadError> {
     let (mut start, mut end) = (0, set.count());
     while start < end {
@@ -335,14 +337,15 @@ fn members_before(set: &Elements, member: &[u8], or_equal: bool) -> Result<u64, 
 struct Query<'a> {
     bounds: Bounds<'a>,
     reverse: bool,
-    /// Members that are left out at the beginning, and how many are wanted then.
+    /// The offset and count of LIMIT. A negative count means all.
     offset: i64,
     limit: i64,
     with_scores: bool,
 }
 
 impl<'a> Query<'a> {
-    /// `args`: two bounds and options; `by` and `reverse`: what the command's name says, if it does.
+    /// Parses two bounds and the options. `by` and `reverse` are set if the command name already
+    /// decides them.
     fn parse(args: &'a [Bytes], by: Option<By>, reverse: Option<bool>) -> Result<Query<'a>, Reply> {
         let (mut found_by, mut backwards) = (by.unwrap_or(By::Place), reverse.unwrap_or(false));
         let (mut limited, mut with_scores, mut offset, mut limit) = (false, false, 0, -1);
@@ -373,7 +376,8 @@ impl<'a> Query<'a> {
                 "ERR syntax error, WITHSCORES not supported in combination with BYLEX",
             ));
         }
-        // Places count from the end that is answered first; otherwise the higher bound comes first.
+        // In reverse order, the higher score or name is given first. Ranks just count from the
+        // other end.
         let (low, high) = match backwards && found_by != By::Place {
             true => (&args[1], &args[0]),
             false => (&args[0], &args[1]),
@@ -407,7 +411,7 @@ fn range(view: &View, args: &[Bytes], by: Option<By>, reverse: Option<bool>) -> 
         Some(set) => query.members(&set)?,
         None => Vec::new(),
     };
-    Ok(answer(members, query.with_scores))
+    Ok(members_reply(members, query.with_scores))
 }
 
 fn zrange(view: &View, args: &[Bytes]) -> Outcome {
@@ -467,7 +471,7 @@ fn zrangestore(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     store(keyspace, &args[1], &members, "zrangestore")
 }
 
-/// Puts members where whatever a key holds is.
+/// Stores members as a sorted set at a key, replacing any existing value.
 pub(in crate::command) fn store(
     keyspace: &mut Keyspace,
     key: &Bytes,

@@ -1,10 +1,10 @@
-//! How commands are sorted: by group in the documentation, by category for access rules.
+//! Documentation groups and ACL categories of commands.
 
 use super::{Flag, Kind, Spec, named};
 
 named! {
-    /// A chapter of the documentation.
-    #[expect(missing_docs, reason = "their names say it")]
+    /// A section of the command documentation.
+    #[expect(missing_docs, reason = "the names are self-explanatory")]
     Group {
         Arakoon = "arakoon",
         Bitmap = "bitmap",
@@ -28,7 +28,7 @@ named! {
 }
 
 impl Group {
-    /// The category of its commands, unless their rows state others.
+    /// Returns the default category of the group's commands.
     fn category(self) -> Option<Category> {
         match self {
             Group::Arakoon | Group::Generic => Some(Category::Keyspace),
@@ -50,8 +50,9 @@ impl Group {
 }
 
 named! {
-    /// What access rules can allow or forbid together. In Redis' order.
-    #[expect(missing_docs, reason = "their names say it")]
+    /// An ACL category, which access rules can allow or deny as a whole. The order is that of
+    /// Redis.
+    #[expect(missing_docs, reason = "the names are self-explanatory")]
     Category {
         Keyspace = "keyspace",
         Read = "read",
@@ -78,7 +79,7 @@ named! {
 }
 
 impl Spec {
-    /// Whether access rules for a category are about it.
+    /// Returns whether the command belongs to an ACL category.
     pub fn is_in(&self, category: Category) -> bool {
         let stated = |category| self.more.categories.contains(&category);
         let admin = self.has(Flag::Admin) || stated(Category::Admin);
@@ -91,7 +92,7 @@ impl Spec {
             Category::Fast => self.has(Flag::Fast),
             Category::Slow => !self.has(Flag::Fast),
             category if !self.more.categories.is_empty() => stated(category),
-            // A container is in none: its subcommands are.
+            // A container belongs to no group's category; only its subcommands do.
             category => self.more.subcommands.is_empty() && self.group.category() == Some(category),
         }
     }

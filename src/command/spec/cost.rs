@@ -1,36 +1,37 @@
-//! Upper bound for the size of a command's result; limits the memory that one entry can take.
+//! Describes what makes a command's result large, so that the memory of one entry can be limited.
 
 use bytes::Bytes;
 
-/// What a result takes, in the row that is written and in the reply, beyond about the length of the
-/// command's arguments. [`super::super::size_estimate`] works it out.
+/// The factors that can make a command's written row and reply larger than its arguments.
+/// [`super::super::size_estimate`] turns them into a number of bytes.
 #[derive(Clone, Copy)]
 pub struct Cost {
-    /// Bytes that the arguments ask for, as in `SETRANGE key 1000000 x`.
+    /// Returns the size that the arguments request, as in `SETRANGE key 1000000 x`.
     pub asked: fn(&[Bytes]) -> usize,
-    /// Which stored values come into it.
+    /// Returns which stored values are part of the result.
     pub values: fn(&[Bytes]) -> Values,
 }
 
-/// Stored values that are in a result.
+/// The stored values that are part of a command's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Values {
-    /// None, or a few bytes of them.
+    /// No stored value, or only a few bytes of one.
     Nothing,
-    /// That of the first key: it is answered, or written anew.
+    /// The first key's value is returned or rewritten.
     First,
-    /// That of the first key, which stays as well.
+    /// The first key's value is copied.
     Copied,
-    /// That of the first key: it is answered and written anew.
+    /// The first key's value is both returned and rewritten.
     FirstTwice,
-    /// The longest of the keys from this argument on; those stay as well.
+    /// The result is as long as the longest value among the keys from this argument on.
     LongestFrom(usize),
-    /// Those of many keys. Reads only: a write must be bounded when it is applied.
+    /// The values of many keys or elements are returned. Only reads may use this, because a write
+    /// must be bounded when it is applied.
     Many,
 }
 
 impl Cost {
-    /// Nothing but the arguments.
+    /// The result is about as large as the arguments.
     pub const ARGUMENTS: Cost = Cost { asked: |_| 0, values: |_| Values::Nothing };
     /// See [`Values::First`].
     pub const VALUE: Cost = Cost { values: |_| Values::First, ..Cost::ARGUMENTS };
@@ -39,7 +40,7 @@ impl Cost {
     /// See [`Values::Many`].
     pub const MANY: Cost = Cost { values: |_| Values::Many, ..Cost::ARGUMENTS };
 
-    /// Whether the result of a call can be long because of what is stored at its keys.
+    /// Returns whether the values at a call's keys can make its result large.
     pub fn depends_on_values(&self, args: &[Bytes]) -> bool {
         !matches!((self.values)(args), Values::Nothing | Values::Many)
     }

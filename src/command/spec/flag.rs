@@ -1,83 +1,87 @@
-//! What is special about a command: for clients, and for the server.
+//! Command flags and tips, which clients see, and behaviours, which only the server uses.
 
 use super::named;
 
 named! {
-    /// What clients are told of a command. In Redis' order, in which rows state them.
+    /// A flag that COMMAND INFO reports. Specs list their flags in this order, which is that of
+    /// Redis.
     Flag {
-        /// Implied by [`super::Kind::Write`]; no row states it.
+        /// Implied by [`super::Kind::Write`]; no spec lists it.
         Write = "write",
-        /// Implied by [`super::Kind::Read`]; stated where the session answers.
+        /// Implied by [`super::Kind::Read`]; only session commands list it.
         ReadOnly = "readonly",
-        /// Refused when memory is short.
+        /// The command may add data, so it is refused when space is short.
         DenyOom = "denyoom",
-        /// An administrator's: MONITOR does not show it.
+        /// The command is administrative, and MONITOR does not show it.
         Admin = "admin",
-        /// About channels.
+        /// The command belongs to publish/subscribe.
         PubSub = "pubsub",
-        /// Not from scripts.
+        /// Scripts may not call the command.
         NoScript = "noscript",
-        /// Waits for data.
+        /// The command may block until data arrives.
         Blocking = "blocking",
-        /// Answered while the node loads its state.
+        /// The command is allowed while the node loads its state.
         Loading = "loading",
-        /// Answered by a node whose state is old.
+        /// The command is allowed on a node whose state is stale.
         Stale = "stale",
-        /// Not in SLOWLOG.
+        /// The command is never recorded in SLOWLOG.
         SkipSlowlog = "skip_slowlog",
-        /// Takes constant time, or nearly so.
+        /// The command takes constant or logarithmic time.
         Fast = "fast",
-        /// Before AUTH, too.
+        /// The command is allowed before AUTH.
         NoAuth = "no_auth",
-        /// Not while state is loaded beside the old one.
+        /// Redis refuses the command while it loads a data set in the background.
         NoAsyncLoading = "no_async_loading",
-        /// Only where the config file enables it.
+        /// The command must be enabled in the config file.
         Protected = "protected",
-        /// Not in transactions.
+        /// The command is not allowed in a transaction.
         NoMulti = "no_multi",
-        /// While a script takes long, too.
+        /// The command is allowed while a long script runs.
         AllowBusy = "allow_busy",
-        /// Implied by [`super::Spec::keys`] that have no fixed positions; no row states it.
+        /// Implied by [`super::Spec::keys`] without fixed positions; no spec lists it.
         MovableKeys = "movablekeys",
     }
 }
 
-/// What the server does differently for a command.
+/// A property that makes the server treat a command specially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Behaviour {
-    /// It may look at many keys in their order, also when it runs from the log.
+    /// The command may scan many keys in order, even when it runs from the log.
     Scans,
-    /// Its first argument is a cursor, for which the session puts the position that it stands for.
+    /// The first argument is a cursor, which the session replaces with the position that it stands
+    /// for.
     HasCursor,
-    /// Its answer may come only after its entry: the session must wait for it.
+    /// The reply may be known only after a later entry, so the session must wait for it.
     AnswersLater,
-    /// Its first argument is a script,
+    /// The first argument is the source of a script.
     RunsScript,
-    /// or the name of one,
+    /// The first argument is the SHA1 of a script.
     RunsNamedScript,
-    /// or that of a function.
+    /// The first argument is the name of a function.
     RunsFunction,
-    /// It answers of each name whether there is such a script; the session adds those that only this node has seen.
+    /// The command reports which scripts exist. The session adds those that only this node has
+    /// cached.
     AsksForScripts,
-    /// The first field of its reply is the function that runs on this node, which the session fills in.
+    /// The session fills the first field of the reply with the function that is running on this
+    /// node.
     ShowsRunningFunction,
-    /// It may give the name of a function to other code.
+    /// The command loads libraries, so a function name may then refer to different code.
     LoadsFunctions,
-    /// It compiles its last argument.
+    /// The command compiles its last argument.
     LoadsScript,
-    /// It only deletes data, although its key specs do not say so.
+    /// The command only deletes data, although its key specs do not say so.
     Deletes,
-    /// It forgets all scripts.
+    /// The command empties the script cache.
     ForgetsScripts,
-    /// Nodes of the first version do not know it, unlike others of its group.
-    IsNewInGroup,
-    /// It may let the commands of one transaction write the same key in two databases.
+    /// The command needs cluster version 1, although other commands of its group do not.
+    NeedsV1,
+    /// The command lets one transaction write the same key name in two databases.
     ChangesDatabase,
 }
 
 named! {
-    /// What clients that spread commands over several servers should know: where to send a command,
-    /// how to make one answer of several, and whether the same call always answers the same.
+    /// A hint for cluster clients: where to send a command, how to combine the replies, and whether
+    /// the output is deterministic.
     #[expect(missing_docs, reason = "Redis' documentation explains them by these names")]
     Tip {
         NondeterministicOutput = "nondeterministic_output",

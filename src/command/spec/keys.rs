@@ -1,5 +1,4 @@
-//! Which arguments of a call are keys, and what becomes of them: the key specs that Redis has had
-//! since version 7.
+//! Key specs, as in Redis 7: which arguments of a call are keys, and how the command accesses them.
 
 use std::iter::StepBy;
 use std::ops::Range;
@@ -10,99 +9,100 @@ use super::super::parse::{integer, is};
 use super::named;
 
 named! {
-    /// What a command does with a key.
+    /// How a command accesses a key.
     KeyFlag {
-        /// It changes nothing.
+        /// The key is only read.
         ReadOnly = "RO",
-        /// It changes what is there.
+        /// The existing value is modified.
         ReadWrite = "RW",
-        /// It sets the key, whatever is there.
+        /// The key is overwritten, whatever it held.
         Overwrite = "OW",
-        /// It deletes the key.
+        /// The key is deleted.
         Remove = "RM",
-        /// The value, or a part of it, is answered or copied; not only its length or type.
+        /// Data from the value is returned or copied, not only its length or type.
         Access = "access",
-        /// The value may change.
+        /// Existing data may change.
         Update = "update",
-        /// Something may be added; nothing that is there changes.
+        /// Data may be added, but existing data does not change.
         Insert = "insert",
-        /// Something may be deleted.
+        /// Data may be deleted.
         Delete = "delete",
-        /// It is none, but is sent to the node that has its slot.
+        /// The argument is not a key, but is routed by its hash slot like one.
         NotKey = "not_key",
     }
 }
 
-/// One of the first four, and what else holds; or the last one alone.
+/// One of the first four flags followed by any that refine it, or [`KeyFlag::NotKey`] alone.
 pub type KeyFlags = &'static [KeyFlag];
 
-/// What commands do with keys for the most part.
+/// The common combinations of key flags.
 pub mod access {
     use super::KeyFlag::{
         Access, Delete, Insert, NotKey, Overwrite, ReadOnly, ReadWrite, Remove, Update,
     };
     use super::KeyFlags;
 
-    /// Answers the value.
+    /// Returns the value.
     pub const READ: KeyFlags = &[ReadOnly, Access];
-    /// Answers whether it is there, its type or its length.
-    pub const LOOK: KeyFlags = &[ReadOnly];
-    /// Answers the value, or what became of it.
+    /// Returns only the key's existence, type or length.
+    pub const INSPECT: KeyFlags = &[ReadOnly];
+    /// Modifies the value, and returns the old or new data.
     pub const CHANGE: KeyFlags = &[ReadWrite, Access, Update];
-    /// Changes the value without telling it.
-    pub const CHANGE_UNSEEN: KeyFlags = &[ReadWrite, Update];
+    /// Modifies the value without returning it.
+    pub const UPDATE: KeyFlags = &[ReadWrite, Update];
     /// Adds to the value.
     pub const ADD: KeyFlags = &[ReadWrite, Insert];
-    /// Sets a key that is not there.
+    /// Creates a key that does not exist.
     pub const INSERT: KeyFlags = &[Overwrite, Insert];
-    /// Sets a key.
+    /// Overwrites a key.
     pub const OVERWRITE: KeyFlags = &[Overwrite, Update];
     /// Deletes the key.
     pub const REMOVE: KeyFlags = &[Remove, Delete];
     /// Deletes a part of the value.
     pub const DROP: KeyFlags = &[ReadWrite, Delete];
-    /// Changes and deletes parts of the value without telling them.
+    /// Modifies and deletes parts of the value without returning them.
     pub const EDIT: KeyFlags = &[ReadWrite, Update, Delete];
-    /// Answers or copies the value, and deletes it.
+    /// Returns or copies data, and deletes it.
     pub const TAKE: KeyFlags = &[ReadWrite, Access, Delete];
     /// Names a shard channel.
     pub const SHARD_CHANNEL: KeyFlags = &[NotKey];
 }
 
-/// Some keys of a command.
+/// Describes a group of a command's keys.
 #[derive(Clone, Copy)]
 pub struct KeySpec {
-    /// What becomes of them.
+    /// How the keys are accessed.
     pub flags: KeyFlags,
-    /// The same for one call, where it depends on the options.
+    /// Returns the flags of one call, if they depend on its options.
     pub flags_of_call: Option<fn(&[Bytes]) -> KeyFlags>,
-    /// Where to look for them.
+    /// Where the keys start.
     pub begin: Begin,
-    /// Which arguments they are from there on.
+    /// Which arguments from there on are keys.
     pub find: Find,
 }
 
-/// Where keys begin. Positions count from the command's name, which is at 0.
+/// Where the keys start. The command name is at position 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begin {
     /// At this position.
     Index(usize),
-    /// Behind the first argument from `start` on that is this word.
+    /// After the first occurrence of a keyword.
     Keyword {
-        /// In capitals.
+        /// The keyword in upper case.
         word: &'static str,
-        /// Where it may stand first.
+        /// The position at which the search starts.
         start: usize,
     },
-    /// Nowhere: their names are made of stored elements.
+    /// The keys are not among the arguments; their names are derived from stored elements.
     Derived,
-    /// Behind an option that may stand among others. The last one counts.
+    /// After an option that may appear among other options. The last occurrence wins.
     Option {
-        /// In capitals.
+        /// The option in upper case.
         word: &'static str,
-        /// Where options begin.
+        /// The position of the first option.
         start: usize,
-        /// Other options whose values could be taken for this one, and how many they have.
+        /// The other options whose values could be mistaken for this one, with their numbers of
+        /// values.
         others: &'static [(&'static str, usize)],
     },
 }
@@ -110,41 +110,41 @@ pub enum Begin {
 /// Which arguments are keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Find {
-    /// Every `step`th one up to a last one.
+    /// Every `step`th argument up to a last one.
     Range {
-        /// Counts from the first key; if negative, from the end.
+        /// The offset of the last key from the first, or from the end of the call if negative.
         last: i32,
-        /// From one key to the next.
+        /// The distance from one key to the next.
         step: usize,
-        /// The keys are in the first of so many equal parts of what is left; 0: it is all one part.
+        /// If above 1, the keys are in the first `1/limit` of the remaining arguments, as in XREAD.
         limit: usize,
     },
-    /// The first one says how many keys there are; they follow it.
+    /// The first argument is the number of keys, and the keys follow it.
     Counted {
-        /// From one key to the next.
+        /// The distance from one key to the next.
         step: usize,
     },
 }
 
 impl KeySpec {
-    /// One key.
+    /// Describes a single key.
     pub const fn at(index: usize, flags: KeyFlags) -> KeySpec {
         KeySpec::range(index, 0, flags)
     }
 
-    /// All arguments from a first to a last one, see [`Find::Range`].
+    /// Describes consecutive keys; see [`Find::Range`] for the meaning of `last`.
     pub const fn range(first: usize, last: i32, flags: KeyFlags) -> KeySpec {
         let find = Find::Range { last, step: 1, limit: 0 };
         KeySpec { flags, flags_of_call: None, begin: Begin::Index(first), find }
     }
 
-    /// The argument at `index` says how many follow it.
+    /// Describes keys that follow their count, which is at `index`.
     pub const fn counted(index: usize, flags: KeyFlags) -> KeySpec {
         let find = Find::Counted { step: 1 };
         KeySpec { flags, flags_of_call: None, begin: Begin::Index(index), find }
     }
 
-    /// The same keys, each followed by a value.
+    /// Describes the same keys when each is followed by a value.
     pub const fn with_values(self) -> KeySpec {
         let find = match self.find {
             Find::Range { last, limit, .. } => Find::Range { last, step: 2, limit },
@@ -153,7 +153,7 @@ impl KeySpec {
         KeySpec { find, ..self }
     }
 
-    /// Positions of these keys in a call whose arity is right.
+    /// Returns the positions of these keys in a call. The arity must be valid.
     pub fn positions(&self, call: &[Bytes]) -> StepBy<Range<usize>> {
         let begin = self.begin.position(call).filter(|begin| *begin < call.len());
         let (keys, step) = match (begin, self.find) {
@@ -204,16 +204,16 @@ mod tests {
     use super::access::{CHANGE, OVERWRITE, READ};
     use super::*;
 
-    const fn behind(begin: Begin, last: i32, limit: usize) -> KeySpec {
+    const fn key_spec(begin: Begin, last: i32, limit: usize) -> KeySpec {
         let find = Find::Range { last, step: 1, limit };
         KeySpec { flags: READ, flags_of_call: None, begin, find }
     }
 
     #[test]
     fn keys_are_found_by_all_patterns_of_redis() {
-        let streams = |start| behind(Begin::Keyword { word: "STREAMS", start }, -1, 2);
+        let streams = |start| key_spec(Begin::Keyword { word: "STREAMS", start }, -1, 2);
         let others = &[("BY", 1), ("GET", 1), ("LIMIT", 2)];
-        let store = behind(Begin::Option { word: "STORE", start: 2, others }, 0, 0);
+        let store = key_spec(Begin::Option { word: "STORE", start: 2, others }, 0, 0);
         let sort = [KeySpec::at(1, READ), store];
         let zunionstore = [KeySpec::at(1, OVERWRITE), KeySpec::counted(2, READ)];
         for (specs, call, keys) in [

@@ -1,7 +1,7 @@
-//! What a command is, as data.
+//! The command spec, which describes a command as data.
 //!
-//! One row says all that the program has to know of a command: whoever treats some commands
-//! differently asks a field of their rows, never their names.
+//! A spec holds everything that the rest of the program needs to know about a command. Code that
+//! treats some commands differently tests a field of their specs, never their names.
 
 mod category;
 mod cost;
@@ -21,120 +21,121 @@ use super::outcome::{Apply, Check, Idle, Read};
 use super::parse;
 use crate::keyspace::V1;
 
-/// Who runs a command.
+/// Where a command runs, and its handler.
 #[derive(Clone, Copy)]
 pub enum Kind {
-    /// The master, on a view of the applied state.
+    /// Runs on a view of the applied state, normally on the master.
     Read(Read),
-    /// Every node, from the log.
+    /// Runs from the log on every node.
     Write {
-        /// Before it enters the log.
+        /// Validates the arguments before the command enters the log.
         check: Check,
-        /// When it is applied.
+        /// Applies the command.
         apply: Apply,
     },
-    /// The connection's session, on this node alone.
+    /// Runs in the client's session, on this node only.
     Connection(Connection),
 }
 
-/// A command, or a subcommand of one.
+/// The description of a command or subcommand.
 #[derive(Clone, Copy)]
 pub struct Spec {
-    /// In lower case. A subcommand's begins with its container's: `config|get`.
+    /// The name in lower case. A subcommand's name includes its container: `config|get`.
     pub name: &'static str,
-    /// Number of arguments, the name included; negative: at least as many.
+    /// The number of arguments, including the name. A negative number is a minimum.
     pub arity: i32,
-    /// Who runs it, and how.
+    /// Where the command runs, and its handler.
     pub kind: Kind,
-    /// What its result takes in memory.
+    /// How to estimate the size of the result.
     pub cost: Cost,
-    /// Which arguments are keys, and what becomes of them.
+    /// Which arguments are keys, and how they are accessed.
     pub keys: &'static [KeySpec],
-    /// Those that neither its kind nor its keys imply.
+    /// The flags that `kind` and `keys` do not imply.
     pub flags: &'static [Flag],
-    /// The chapter of the documentation.
+    /// The section of the documentation.
     pub group: Group,
-    /// The version of Redis that introduced it.
+    /// The version of Redis, or of Arakoon for an AK command, that introduced the command.
     pub since: &'static str,
-    /// Its arguments, as `describe::syntax` reads them.
+    /// The arguments, in the notation of `describe::syntax`.
     pub syntax: &'static str,
-    /// One sentence.
+    /// A description in one sentence.
     pub summary: &'static str,
-    /// How long it takes.
+    /// The time complexity, for the documentation.
     pub complexity: &'static str,
-    /// What few commands have.
+    /// The optional properties.
     pub more: More,
 }
 
-/// The row that a call has instead of its command's, if it has one.
-pub type OtherRow = fn(&[Bytes]) -> Option<&'static Spec>;
+/// Returns the spec to use for a call instead of its command's, or `None` to keep that one.
+pub type SelectVariant = fn(&[Bytes]) -> Option<&'static Spec>;
 
-/// What a call waits for; `None`: it does not wait.
+/// Returns what a call blocks on, or `None` if it does not block.
 pub type WaitsOf = fn(&[Bytes]) -> Option<Waits>;
 
-/// What few commands have.
+/// The optional properties of a command. Most commands use [`More::NONE`].
 #[derive(Clone, Copy)]
 pub struct More {
-    /// What the first argument may ask for, if it says which command it is. Each has a kind, keys and
-    /// flags of its own; the container's are for a call without arguments.
+    /// The subcommands, one of which the first argument selects. Each has its own kind, keys and
+    /// flags. Those of the container apply to a call without arguments.
     pub subcommands: &'static [Spec],
-    /// What the server does differently for it.
+    /// The ways in which the server treats the command specially.
     pub behaviours: &'static [Behaviour],
-    /// Categories that its flags do not imply; none: that of its group.
+    /// The ACL categories that the flags do not imply. If empty, the command is in its group's
+    /// category.
     pub categories: &'static [Category],
-    /// Where options decide whether a call is a write: the row of one that is not, or is, unlike this row. Its name,
-    /// arity and keys are the same but for what is written.
-    pub other_row: Option<OtherRow>,
-    /// For clients that spread commands over several servers.
+    /// For a command whose options decide whether it writes, selects the spec of the other kind.
+    /// That spec has the same name, arity and keys, apart from the keys that are written.
+    pub variant: Option<SelectVariant>,
+    /// Hints for cluster clients.
     pub tips: &'static [Tip],
-    /// Another command does it better.
+    /// Set if the command is deprecated.
     pub deprecated: Option<Deprecated>,
-    /// The level that a node must know to apply a call, see [`batch`]: above 1 where calls came to mean
-    /// something else than in an earlier version.
+    /// Returns the item level that a node must support to apply a call; see [`batch`]. It is above
+    /// 1 for calls that an earlier release would interpret differently.
     pub level: fn(&[Bytes]) -> u8,
-    /// The cluster version that introduced the command, or the newest option in the call. Given only the command's
-    /// name it returns the command's version. See [`Spec::min_version`].
+    /// Returns the cluster version that introduced the command, or the newest option in the call.
+    /// Given only the command name, it returns the command's version. See [`Spec::min_version`].
     pub min_version: fn(&[Bytes]) -> u16,
-    /// Of an assertion: refuses one that is malformed before its transaction is run.
+    /// Marks an assertion, and validates its arguments before its transaction runs.
     pub assertion: Option<Check>,
-    /// Of a write that often finds nothing to do.
+    /// For a write that often changes nothing, tries it on a view so that it can skip the log.
     pub idle: Option<Idle>,
-    /// Of a command that waits for keys while it finds nothing; without waiting, as in a transaction, it answers
-    /// null.
+    /// For a blocking command, returns what a call blocks on. Where blocking is impossible, as in a
+    /// transaction, the command returns null.
     pub waits: Option<WaitsOf>,
 }
 
-/// What a call waits for.
+/// What a blocking call waits for.
 #[derive(Clone, Debug)]
 pub struct Waits<'a> {
-    /// Any of these.
+    /// The call is retried when any of these keys receives data.
     pub keys: &'a [Bytes],
-    /// The longest time.
+    /// The timeout argument.
     pub timeout: &'a Bytes,
-    /// The same in ms; 0: for ever.
+    /// Parses the timeout into milliseconds. 0 means no timeout.
     pub timeout_ms: fn(&Bytes) -> Result<u64, Reply>,
-    /// Who else gets what comes.
+    /// How new data is shared with other blocked clients.
     pub sharing: Sharing,
 }
 
-/// What several clients get who wait for one key.
+/// How the clients that block on one key share new data.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sharing {
-    /// Each element goes to one of them.
+    /// Each element goes to one client.
     Queue,
-    /// Each goes to one of this group.
+    /// Each entry goes to one consumer of this group.
     Group(Bytes),
-    /// All read the same.
+    /// Every client reads every entry.
     Readers,
 }
 
 impl More {
-    /// Nothing of it.
+    /// The defaults: no optional property is set.
     pub const NONE: More = More {
         subcommands: &[],
         behaviours: &[],
         categories: &[],
-        other_row: None,
+        variant: None,
         tips: &[],
         deprecated: None,
         level: |_| 1,
@@ -145,17 +146,17 @@ impl More {
     };
 }
 
-/// Why a command should not be used in new programs.
+/// Since when a command is deprecated, and what replaces it.
 #[derive(Clone, Copy, Debug)]
 pub struct Deprecated {
-    /// The version of Redis.
+    /// The version of Redis that deprecated the command.
     pub since: &'static str,
-    /// In Markdown.
+    /// The replacement, in Markdown.
     pub instead: &'static str,
 }
 
 impl Spec {
-    /// A command that the session answers: without keys, in constant time.
+    /// Returns the spec of a command that the session handles, with no keys and O(1) complexity.
     pub const fn of_session(
         name: &'static str,
         arity: i32,
@@ -181,37 +182,38 @@ impl Spec {
         }
     }
 
-    /// The same with other flags.
+    /// Replaces the flags.
     pub const fn flags(self, flags: &'static [Flag]) -> Spec {
         Spec { flags, ..self }
     }
 
-    /// The same with another complexity.
+    /// Replaces the complexity.
     pub const fn complexity(self, complexity: &'static str) -> Spec {
         Spec { complexity, ..self }
     }
 
-    /// The same with subcommands.
-    pub const fn containing(self, subcommands: &'static [Spec]) -> Spec {
+    /// Sets [`More::subcommands`].
+    pub const fn with_subcommands(self, subcommands: &'static [Spec]) -> Spec {
         Spec { more: More { subcommands, ..self.more }, ..self }
     }
 
-    /// The same with [`More::categories`].
+    /// Sets [`More::categories`].
     pub const fn in_categories(self, categories: &'static [Category]) -> Spec {
         Spec { more: More { categories, ..self.more }, ..self }
     }
 
-    /// The same with [`More::tips`].
+    /// Sets [`More::tips`].
     pub const fn tips(self, tips: &'static [Tip]) -> Spec {
         Spec { more: More { tips, ..self.more }, ..self }
     }
 
-    /// Whether it changes the keyspace.
+    /// Returns whether the command goes through the log.
     pub fn is_write(&self) -> bool {
         matches!(self.kind, Kind::Write { .. })
     }
 
-    /// Whether it publishes a message: outside of the log, or once the entry that it is in is applied.
+    /// Returns whether the command publishes a message, either directly or when its entry is
+    /// applied.
     pub fn publishes(&self) -> bool {
         matches!(self.kind, Kind::Connection(Connection::Publish | Connection::SPublish))
     }
@@ -228,17 +230,17 @@ impl Spec {
         )
     }
 
-    /// Whether it has a flag that is stated in its row.
+    /// Returns whether the spec lists this flag. Implied flags do not count.
     pub fn has(&self, flag: Flag) -> bool {
         self.flags.contains(&flag)
     }
 
-    /// Whether the server treats it so.
+    /// Returns whether the spec lists this behaviour.
     pub fn does(&self, behaviour: Behaviour) -> bool {
         self.more.behaviours.contains(&behaviour)
     }
 
-    /// Whether it runs a client's Lua: a script or a function.
+    /// Returns whether the command runs a script or a function.
     pub fn runs_lua(&self) -> bool {
         use Behaviour::{RunsFunction, RunsNamedScript, RunsScript};
         self.more
@@ -247,20 +249,21 @@ impl Spec {
             .any(|it| matches!(it, RunsScript | RunsNamedScript | RunsFunction))
     }
 
-    /// Whether it undoes its transaction when it answers an error, whatever error it is.
+    /// Returns whether any error from the command rolls back its transaction.
     pub fn is_assertion(&self) -> bool {
         self.more.assertion.is_some()
     }
 
-    /// What this call waits for while it finds nothing; `None`: it does not wait.
+    /// Returns what this call blocks on, or `None` if it does not block.
     pub fn waits<'a>(&self, args: &'a [Bytes]) -> Option<Waits<'a>> {
         self.more.waits.and_then(|waits| waits(args))
     }
 
-    /// The lowest cluster version at which every node knows this call. It enters the log only from that version on.
+    /// Returns the lowest cluster version in which every node knows this call. The call may enter
+    /// the log only from that version on.
     pub fn min_version(&self, args: &[Bytes]) -> u16 {
         use Group::{Geo, Hash, HyperLogLog, List, Scripting, Set, SortedSet, Stream};
-        let is_of_v1 = self.does(Behaviour::IsNewInGroup)
+        let is_of_v1 = self.does(Behaviour::NeedsV1)
             || matches!(
                 self.group,
                 Geo | Hash | HyperLogLog | List | Scripting | Set | SortedSet | Stream
@@ -268,18 +271,19 @@ impl Spec {
         (self.more.min_version)(args).max(if is_of_v1 { V1 } else { 0 })
     }
 
-    /// Refuses an assertion that is malformed, before its transaction is run. Other commands pass.
+    /// Validates an assertion's arguments before its transaction runs. Other commands always pass.
     pub fn check_assertion(&self, args: &[Bytes]) -> Result<(), Reply> {
         self.more.assertion.map_or(Ok(()), |check| check(args))
     }
 
-    /// Whether a short call can make or answer a long value, over and over: its results are bounded when
-    /// it is applied. A view from before cannot tell, since others' updates are on their way.
+    /// Returns whether a short call can write or return a large stored value. The size of such a
+    /// result is limited when the call is applied. An earlier view cannot predict it, because other
+    /// writes may be applied first.
     pub fn is_bounded(&self, args: &[Bytes]) -> bool {
         self.is_write() && self.cost.depends_on_values(args)
     }
 
-    /// The level that a node must know to apply this call, see [`batch`].
+    /// Returns the item level that a node must support to apply this call; see [`batch`].
     pub fn level(&self, args: &[Bytes]) -> u8 {
         match self.is_bounded(args) || self.does(Behaviour::AnswersLater) || self.runs_lua() {
             true => batch::LEVEL_BOUNDED,
@@ -287,13 +291,13 @@ impl Spec {
         }
     }
 
-    /// Whether it may have so many arguments, the name included.
+    /// Returns whether the arity allows this many arguments, including the name.
     fn takes(&self, count: usize) -> bool {
         let wanted = self.arity.unsigned_abs() as usize;
         if self.arity < 0 { count >= wanted } else { count == wanted }
     }
 
-    /// Refuses a wrong number of arguments, and a subcommand that there is not.
+    /// Returns an error for a wrong number of arguments or an unknown subcommand.
     pub fn check_arity(&self, args: &[Bytes]) -> Result<(), Reply> {
         if !self.takes(args.len()) {
             return Err(parse::wrong_arity(self.name));
@@ -307,15 +311,16 @@ impl Spec {
         }
     }
 
-    /// The subcommand with this name in any case.
+    /// Finds a subcommand by name, ignoring case.
     pub fn subcommand(&self, name: &[u8]) -> Option<&'static Spec> {
-        self.more.subcommands.iter().find(|it| parse::is(name, it.own_name()))
+        self.more.subcommands.iter().find(|it| parse::is(name, it.short_name()))
     }
 
-    /// The row of what a call asks for: its subcommand's, if it has any, or [`More::other_row`].
+    /// Returns the spec that applies to a call: its subcommand's, the one from [`More::variant`],
+    /// or this one.
     pub fn of_call<'a>(&'a self, args: &[Bytes]) -> &'a Spec {
-        if let Some(other_row) = self.more.other_row.filter(|_| self.takes(args.len())) {
-            return other_row(args).unwrap_or(self);
+        if let Some(variant) = self.more.variant.filter(|_| self.takes(args.len())) {
+            return variant(args).unwrap_or(self);
         }
         if self.more.subcommands.is_empty() {
             return self;
@@ -324,20 +329,20 @@ impl Spec {
         subcommand.map_or(self, |subcommand| subcommand.of_call(args))
     }
 
-    /// The name without a container's.
-    pub fn own_name(&self) -> &'static str {
+    /// Returns the name without the container's prefix.
+    pub fn short_name(&self) -> &'static str {
         self.name.split_once('|').map_or(self.name, |(_, name)| name)
     }
 
-    /// The keys among the arguments of a call whose arity is right.
+    /// Returns the keys among a call's arguments. The arity must be valid.
     pub fn keys_of<'a>(&self, args: &'a [Bytes]) -> impl Iterator<Item = &'a Bytes> + use<'a> {
         let keys = self.keys.iter().flat_map(|keys| keys.positions(args));
         keys.map(|position| &args[position])
     }
 }
 
-/// A write's kind from its parser and what runs on what was parsed: one parser for check and
-/// application, so that they cannot disagree.
+/// Builds a [`Kind::Write`] from a parser and a handler for the parsed call. The check and the
+/// handler share the parser, so they cannot disagree.
 macro_rules! write_kind {
     ($parse:path, $run:path) => {
         $crate::command::spec::Kind::Write {
@@ -351,7 +356,7 @@ macro_rules! write_kind {
 }
 pub(crate) use write_kind;
 
-/// A read's kind from its function.
+/// Builds a [`Kind::Read`] from a handler.
 macro_rules! read_kind {
     ($run:path) => {
         $crate::command::spec::Kind::Read(|view, args| {
@@ -361,7 +366,7 @@ macro_rules! read_kind {
 }
 pub(crate) use read_kind;
 
-/// An enum whose variants clients see by these names.
+/// Defines an enum whose variants have names that clients see.
 macro_rules! named {
     (
         $(#[$about:meta])* $name:ident { $($(#[$meaning:meta])* $variant:ident = $text:literal,)* }
@@ -373,10 +378,10 @@ macro_rules! named {
         }
 
         impl $name {
-            /// All of them, in this order.
+            /// All variants, in declaration order.
             pub const ALL: &[$name] = &[$($name::$variant),*];
 
-            /// As clients see it.
+            /// Returns the name that clients see.
             pub const fn name(self) -> &'static str {
                 match self {
                     $($name::$variant => $text,)*

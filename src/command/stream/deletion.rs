@@ -5,7 +5,7 @@ use resp::Reply;
 
 use super::references::References;
 use super::{id_argument, stream};
-use crate::command::collection::Work;
+use crate::command::collection::WorkLimit;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, all_arguments, integer, is};
@@ -170,13 +170,13 @@ struct Deletion<'k, 'a> {
     state: StreamState,
     references: References,
     readers: Readers,
-    work: Work,
+    work: WorkLimit,
     deleted: bool,
 }
 
 impl<'k, 'a> Deletion<'k, 'a> {
     fn new(stream: Collection<'k, 'a>, references: References) -> Result<Self, Failure> {
-        let (state, work) = (stream.state()?, Work::new());
+        let (state, work) = (stream.state()?, WorkLimit::new());
         let readers = match references {
             References::Keep => Readers::default(),
             References::Delete | References::OnlyAcknowledged => stream.readers()?,

@@ -2,7 +2,7 @@
 
 use resp::Reply;
 
-use crate::command::collection::Work;
+use crate::command::collection::WorkLimit;
 use crate::keyspace::{Keyspace, V2};
 
 /// A command stops delivering after the entry that brings its total to this size. All nodes must
@@ -17,7 +17,7 @@ const PART_BYTES: usize = 64;
 /// The size of a command's delivery so far.
 pub(super) enum Delivery {
     /// Cluster version 1 rejects a command that exceeds the bound.
-    Refusing(Work),
+    Refusing(WorkLimit),
     /// Later versions end the command early. The next command can read the remaining entries.
     Stopping { bytes: usize },
 }
@@ -26,7 +26,7 @@ impl Delivery {
     pub fn new(keyspace: &Keyspace) -> Delivery {
         match keyspace.is_at_least(V2) {
             true => Delivery::Stopping { bytes: 0 },
-            false => Delivery::Refusing(Work::new()),
+            false => Delivery::Refusing(WorkLimit::new()),
         }
     }
 

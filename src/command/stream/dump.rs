@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::collection::{Work, check_elements};
+use crate::command::collection::{WorkLimit, check_elements};
 use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::Failure;
 use crate::keyspace::{
@@ -89,7 +89,7 @@ fn consumer_of(
 /// Stores a stream at a key, replacing any existing value.
 pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
     // Cluster version 1 has a lower limit, which it checks record by record.
-    let mut work = (!keyspace.is_at_least(V2)).then(Work::new);
+    let mut work = (!keyspace.is_at_least(V2)).then(WorkLimit::new);
     if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
         return Err(too_large_to_restore(EXPANDED_LIMIT).into());
     }

@@ -11,7 +11,7 @@ use super::{
 use crate::command::collection::{check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is, wrong_arity};
-use crate::command::spec::access::{ADD, CHANGE_UNSEEN, LOOK, READ};
+use crate::command::spec::access::{ADD, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, StreamState, Type, View};
 
@@ -36,7 +36,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(length),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Stream,
         since: "5.0.0",
@@ -78,7 +78,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -3,
         kind: write_kind!(SetId::parse, set_id),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::Stream,
         since: "5.0.0",

@@ -7,10 +7,10 @@ use super::{
     first_id, id_argument, id_or_edge, id_reply, last_id, no_group, now_ms, now_ms_of, stream,
     wrong_options,
 };
-use crate::command::collection::{Work, check_elements, collection, elements};
+use crate::command::collection::{WorkLimit, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{SYNTAX, all_arguments, integer_argument, is};
-use crate::command::spec::access::{CHANGE_UNSEEN, DROP, INSERT, READ};
+use crate::command::spec::access::{DROP, INSERT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::command::v1_texts;
 use crate::keyspace::{
@@ -140,7 +140,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: -5,
         kind: write_kind!(SetGroup::parse_set_id, set_id),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(2, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(2, UPDATE)],
         flags: &[],
         group: Group::Stream,
         since: "5.0.0",
@@ -317,7 +317,7 @@ fn delete_pending_singly(
     group: StreamGroup,
     name: &[u8],
 ) -> Result<u64, Failure> {
-    let (mut all, mut work, mut refused) = (Vec::new(), Work::new(), Ok(()));
+    let (mut all, mut work, mut refused) = (Vec::new(), WorkLimit::new(), Ok(()));
     stream.all_pending(group, Some(name), StreamId::MIN, &mut |pending| {
         refused = work.change(name.len());
         all.push(pending);

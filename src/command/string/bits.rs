@@ -5,7 +5,9 @@ use resp::Reply;
 
 use super::values::{STRING_BYTES_MAX, string_of};
 use crate::command::outcome::Outcome;
-use crate::command::parse::{SYNTAX, check_pair, clamped_places, integer, integer_argument, is};
+use crate::command::parse::{
+    SYNTAX, check_pair, clamped_offset_range, integer, integer_argument, is,
+};
 use crate::command::spec::access::{CHANGE, OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Values, read_kind, write_kind};
 use crate::keyspace::{EventClass, Keyspace, View};
@@ -159,8 +161,10 @@ fn counts_bits(unit: &[u8]) -> Result<bool, Reply> {
 fn bit_range(value: &[u8], (first, last, in_bits): (i64, i64, bool)) -> Option<(u64, u64)> {
     let bytes = value.len() as u64;
     match in_bits {
-        true => clamped_places(first, last, bytes * 8),
-        false => clamped_places(first, last, bytes).map(|(first, last)| (first * 8, last * 8 + 7)),
+        true => clamped_offset_range(first, last, bytes * 8),
+        false => {
+            clamped_offset_range(first, last, bytes).map(|(first, last)| (first * 8, last * 8 + 7))
+        }
     }
 }
 

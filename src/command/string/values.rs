@@ -6,9 +6,9 @@ use resp::Reply;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{
     SYNTAX, Time, TimeForm, WRONG_TYPE, check_pair, integer, integer_argument, is, next_time,
-    places,
+    offset_range,
 };
-use crate::command::spec::access::{ADD, CHANGE, CHANGE_UNSEEN, LOOK, READ, TAKE};
+use crate::command::spec::access::{ADD, CHANGE, INSPECT, READ, TAKE, UPDATE};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, Values, read_kind, write_kind,
 };
@@ -91,7 +91,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 2,
         kind: read_kind!(strlen),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, LOOK)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::String,
         since: "2.2.0",
@@ -136,7 +136,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 4,
         kind: write_kind!(SetrangeCall::parse, setrange),
         cost: Cost { asked: bytes_of_setrange, ..Cost::VALUE },
-        keys: &[KeySpec::at(1, CHANGE_UNSEEN)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
         group: Group::String,
         since: "2.2.0",
@@ -273,7 +273,7 @@ fn getrange(view: &View, args: &[Bytes]) -> Outcome {
     let (first, last) = (integer_argument(&args[2])?, integer_argument(&args[3])?);
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Bulk(Bytes::new())) };
     let value = string_of(&stored)?;
-    Ok(Reply::Bulk(match places(first, last, value.len() as u64) {
+    Ok(Reply::Bulk(match offset_range(first, last, value.len() as u64) {
         Some((first, last)) => part_of(&value, first as usize..last as usize + 1),
         None => Bytes::new(),
     }))

@@ -13,7 +13,7 @@ use crate::lua::Program;
 /// The flag `no-writes`.
 const NO_WRITES: u8 = 1;
 
-/// A call of a function.
+/// A parsed call of FCALL or FCALL_RO.
 pub(in super::super) struct Call<'a> {
     function: &'a Bytes,
     keys: &'a [Bytes],
@@ -33,7 +33,7 @@ impl<'a> Call<'a> {
     }
 }
 
-/// A function that is there.
+/// An installed function, with the code of its library.
 struct Found {
     name: String,
     library: Bytes,
@@ -66,7 +66,7 @@ pub(in super::super) fn fcall(keyspace: &mut Keyspace, call: Call) -> Outcome {
     run_from_log(keyspace, &found.job(&call))
 }
 
-/// See [`crate::command::outcome::Idle`].
+/// Tries FCALL on a view. Returns `None` if the function writes.
 pub(in super::super) fn writes_nothing(
     view: &View,
     args: &[Bytes],

@@ -1,4 +1,4 @@
-//! What adds and removes libraries.
+//! The FUNCTION subcommands that install and remove libraries.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -34,7 +34,7 @@ pub(super) fn load(keyspace: &mut Keyspace, Load { library, replace }: Load) -> 
     Ok(Reply::Bulk(library.name))
 }
 
-/// Puts a library in place of the one with its name.
+/// Installs a library, replacing any with the same name.
 fn put(keyspace: &mut Keyspace, library: &Library) -> Result<(), Failure> {
     keyspace.delete_library(&library.name)?;
     for function in &library.functions {
@@ -93,7 +93,7 @@ pub(super) fn flush(keyspace: &mut Keyspace, (): ()) -> Outcome {
     Ok(Reply::OK)
 }
 
-/// What becomes of libraries that are there already.
+/// How FUNCTION RESTORE treats the libraries that are already installed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Policy {
     Flush,
@@ -130,7 +130,7 @@ impl Restore {
     }
 }
 
-/// The codes of a dump's libraries, which may be compressed there.
+/// Returns the total size of the libraries in a payload after decompression.
 pub(super) fn bytes_of_dump(args: &[Bytes]) -> usize {
     let codes = args.get(2).and_then(|dump| rdb::decode_libraries(dump).ok());
     codes.iter().flatten().map(Bytes::len).sum()

@@ -1,4 +1,5 @@
-//! A library: what its first line says, and the functions that its code registers.
+//! Loads a library: parses its shebang line, and runs its code to collect the functions that it
+//! registers.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -8,14 +9,14 @@ use crate::command::scripting::run::with_engine;
 use crate::keyspace::Function;
 use crate::lua::{Engine, Limits, Registered, Stop};
 
-/// What a library's code may use to register its functions. All nodes must have the same numbers. The code runs again
-/// before each call.
+/// The limits for running a library's code to register its functions. All nodes must use the same
+/// values. The code runs again before each call.
 const INSTRUCTIONS: u64 = 10_000_000;
 const MEMORY_BYTES: usize = 64 << 20;
-/// What the codes of libraries that come together may take.
+/// The instruction limit that all libraries of one FUNCTION RESTORE share.
 const INSTRUCTIONS_TOGETHER: u64 = 200_000_000;
 
-/// A library that can be loaded.
+/// A library whose code has registered its functions successfully.
 pub(super) struct Library {
     pub name: Bytes,
     pub code: Bytes,
@@ -23,7 +24,8 @@ pub(super) struct Library {
 }
 
 impl Library {
-    /// Has the code register its functions. Such a call has `count` libraries.
+    /// Runs a library's code to register its functions. `count` is the number of libraries in the
+    /// same command.
     pub fn load(code: &Bytes, count: usize) -> Result<Library, Reply> {
         let (name, body) = header_of(code)?;
         check_pair(&name, code.len())?;
@@ -55,13 +57,14 @@ fn function(registered: Registered) -> Function {
     }
 }
 
-/// What runs of a library's code: all but its first line, with that line's end.
+/// Returns the code after the shebang line. It starts with the line break, so that line numbers
+/// stay correct.
 pub(super) fn body_of(code: &[u8]) -> &[u8] {
     let end = code.iter().position(|byte| *byte == b'\n');
     &code[end.unwrap_or(code.len())..]
 }
 
-/// The library's name, and what runs.
+/// Parses the shebang line, and returns the library's name and body.
 fn header_of(code: &[u8]) -> Result<(Bytes, &[u8]), Reply> {
     let invalid = || Reply::error("ERR Invalid library metadata");
     if !code.starts_with(b"#!") {
@@ -73,7 +76,7 @@ fn header_of(code: &[u8]) -> Result<(Bytes, &[u8]), Reply> {
     }
     let line = &code[2..code.len() - body.len()];
     let words = resp::split_words(line).map_err(|_| invalid())?;
-    // Before a blank there is an engine without a name.
+    // A space directly after `#!` means an empty engine name.
     let (engine, words) = match words.split_first() {
         Some((engine, words)) if !line[0].is_ascii_whitespace() => (&engine[..], words),
         _ => (&b""[..], &words[..]),

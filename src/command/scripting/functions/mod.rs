@@ -1,6 +1,7 @@
-//! Functions: libraries that all nodes have, and calls of what is in them.
+//! Function libraries, which are replicated to all nodes, and the commands FUNCTION and FCALL.
 //!
-//! A call goes the way of a script. The library's code runs before each, so that every node begins from the same.
+//! A function call runs like a script. The library's code runs again before each call, so that
+//! every node starts from the same Lua state.
 
 mod call;
 mod change;
@@ -25,7 +26,7 @@ use crate::command::v1_texts;
 use crate::keyspace::{Function, V2, View};
 use crate::rdb;
 
-/// The rows of this file.
+/// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "fcall",
