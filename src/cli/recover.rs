@@ -41,14 +41,24 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let no_data = || format!("{}: no data is here to go on with", dir.display());
     let surveyed = dir.is_dir().then_some(()).with_context(no_data).and_then(|()| {
         let lock = data_directory::lock(dir)?;
-        Ok((lock, disaster::survey(&disk, dir, &config.cluster.id, name)?.with_context(no_data)?))
+        let usable =
+            disaster::salvage(&disk, dir, &config.cluster.id, name).map_err(survivors::explain)?;
+        let own = disaster::survey(&usable.disk, dir, &config.cluster.id, name)?;
+        Ok(((lock, usable), own.with_context(no_data)?))
     });
     if let (Err(_), Ok((_, own))) = (&beside_master, &surveyed) {
         // The operator compares the rank of a node that has turned up late.
         print(&describe(name, own))?;
     }
     beside_master?;
-    let (_lock, own) = surveyed?;
+    let ((_lock, usable), own) = surveyed?;
+    if let Some((file, offset)) = &usable.ends_at {
+        print(&format!(
+            "The log of {name} is damaged in {} at byte {offset}. Only the entries before that count; later writes \
+             are lost unless another survivor has them.\n",
+            file.display()
+        ))?;
+    }
     let stored = ClusterIdentity::read(dir)?;
     let next = format!(
         "Now start {name}, and the others with empty directories: they fetch all from it, and the cluster \
@@ -74,7 +84,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         ))?;
         return Ok(ExitCode::FAILURE);
     }
-    let opened = open::open_offline(&options)?;
+    let opened = open::open_offline(&options, &usable.disk)?;
     let cluster = new_cluster(&options, members, args.skip_failed_commands);
     let kept = disaster::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
         .context(

@@ -35,6 +35,35 @@ pub fn is_limit_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if PREFIXES.iter().any(|it| text.starts_with(it)))
 }
 
+/// Whether a reply may report a limit, including those of scripts. A script can return the same text by itself.
+pub fn may_be_limit_error(reply: &Reply) -> bool {
+    let of_script =
+        ["ERR the script took more than ", "ERR the script's commands wrote more than "];
+    is_limit_error(reply)
+        || matches!(reply, Reply::Error(text) if of_script.iter().any(|it| text.starts_with(it)))
+}
+
+/// Returns the error for the commands that were not proposed because the replies before them in the same submission
+/// take too much memory.
+pub fn held_replies_too_large() -> Reply {
+    limit_error("the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)")
+}
+
+/// Replaces the command's position, counted from 0, in an error from [`rolled_back`]. Other replies stay as they are.
+pub fn reposition(reply: Reply, position_of: impl FnOnce(usize) -> Option<usize>) -> Reply {
+    const BEFORE: &str = " the transaction was rolled back at its command ";
+    let changed = |text: &str| {
+        let (code, rest) = text.split_once(BEFORE).filter(|(code, _)| !code.contains(' '))?;
+        let (number, rest) = rest.split_once(' ')?;
+        let position = position_of(number.parse::<usize>().ok()?.checked_sub(1)?)?;
+        Some(Reply::error(format!("{code}{BEFORE}{} {rest}", position + 1)))
+    };
+    match &reply {
+        Reply::Error(text) => changed(text).unwrap_or(reply),
+        _ => reply,
+    }
+}
+
 /// Returns a limit error that names its cause.
 pub fn limit_error(cause: impl std::fmt::Display) -> Reply {
     Reply::error(format!("ERR limit exceeded: {cause}; nothing was changed"))

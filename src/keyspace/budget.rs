@@ -8,6 +8,8 @@
 //! the caller rolls the item back.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::ops::Bound::{Excluded, Included};
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -44,7 +46,6 @@ struct Usage {
     steps_max: u64,
     bytes: u64,
     bytes_max: u64,
-    deleted_rows: u64,
 }
 
 /// Counts the steps of an entry, and enforces the limits of its running item.
@@ -56,6 +57,10 @@ pub struct Budget {
     usage: Cell<Option<Usage>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
+    is_transaction: bool,
+    is_in_script: Cell<bool>,
+    /// The rows that the running transaction has deleted, recorded only if it scans keys.
+    deleted_rows: Option<BTreeSet<Vec<u8>>>,
     /// The size of the latest write to each row, by the row's hash. The entry keeps only that write in memory.
     row_bytes: foldhash::HashMap<u64, u64>,
 }
@@ -70,17 +75,34 @@ impl Budget {
     /// Starts to enforce the limits for a new item.
     pub(super) fn begin_item(&mut self) {
         let (first_step, steps_max, bytes_max) = (self.steps(), ITEM_STEPS_MAX, ITEM_BYTES_MAX);
-        self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max, deleted_rows: 0 }));
+        self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max }));
     }
 
     /// Stops enforcing limits, and returns the bytes that the item held.
     pub(super) fn end_item(&mut self) -> u64 {
         self.exceeded.set(None);
         self.has_stopped_script.set(false);
+        (self.is_transaction, self.deleted_rows) = (false, None);
         if !self.row_bytes.is_empty() {
             self.row_bytes = foldhash::HashMap::default();
         }
         self.usage.take().map_or(0, |usage| usage.bytes)
+    }
+
+    /// Marks the running item as a transaction. `scans` says whether one of its commands scans keys.
+    pub(super) fn begin_transaction(&mut self, scans: bool) {
+        (self.is_transaction, self.deleted_rows) = (true, scans.then(BTreeSet::new));
+    }
+
+    /// Records whether the command that starts now is a script.
+    pub fn begin_command(&self, is_script: bool) {
+        self.is_in_script.set(is_script);
+    }
+
+    /// Whether the running command is part of a transaction or script, whose later commands may rely on its
+    /// complete result.
+    pub fn is_in_compound_item(&self) -> bool {
+        self.is_enforced() && (self.is_transaction || self.is_in_script.get())
     }
 
     /// Raises the limits of the running item to at least these values.
@@ -142,9 +164,15 @@ impl Budget {
         }
     }
 
-    /// Charges a scan of the keys for the rows that the item has deleted, which it may have to step over.
-    pub fn spend_for_scan(&self) {
-        self.spend(self.usage.get().map_or(0, |usage| usage.deleted_rows));
+    /// Charges a scan of the rows `from..to` for those among them that the transaction has deleted, because it has to
+    /// step over them. Scripts pay for that in instructions.
+    pub(super) fn spend_for_scan(&self, from: &[u8], to: &[u8]) {
+        if let Some(deleted) = &self.deleted_rows
+            && !self.is_in_script.get()
+            && from < to
+        {
+            self.spend(deleted.range::<[u8], _>((Included(from), Excluded(to))).count() as u64);
+        }
     }
 
     /// Counts bytes that stay in memory until the entry ends.
@@ -174,8 +202,9 @@ impl Budget {
     /// A deletion always passes it, because earlier cluster versions could write larger rows.
     pub(super) fn write_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
         let Some(usage) = self.usage.get() else { return };
-        let deleted_rows = usage.deleted_rows + u64::from(value_bytes.is_none());
-        self.usage.set(Some(Usage { deleted_rows, ..usage }));
+        if let (Some(deleted), None) = (&mut self.deleted_rows, value_bytes) {
+            deleted.insert(row.to_vec());
+        }
         let size = row.len() + value_bytes.unwrap_or(0);
         if value_bytes.is_some() && size > ROW_BYTES_MAX {
             self.exceed(Limit::RowSize(size));

@@ -218,6 +218,7 @@ impl Keyspace<'_> {
     ) -> Result<FoundRows, StoreError> {
         let mut found = FoundRows { rows: Vec::new(), next: None };
         let Some((from, to)) = range.rows(space) else { return Ok(found) };
+        self.rows.budget.spend_for_scan(&from, &to);
         let (mut looks, mut bytes, mut last) = (0, 0, Vec::new());
         let mut damage = None;
         self.rows.scan(&from, Some(&to), false, &mut |row, value| {

@@ -388,6 +388,7 @@ impl<'a> View<'a> {
         visit: &mut VisitRow,
     ) -> Result<(), ReadError> {
         let Some((from, to)) = range.rows(self.database.space) else { return Ok(()) };
+        self.item_budget().inspect(|budget| budget.spend_for_scan(&from, &to));
         let mut failure = None;
         self.rows.scan_with_removed(&from, Some(&to), reverse, &mut |row, value| {
             let key = &row[PREFIX_BYTES..];

@@ -300,6 +300,11 @@ impl<'a> Keyspace<'a> {
         self.begin_part();
     }
 
+    /// Marks the running item as a transaction. `scans` says whether one of its commands scans keys.
+    pub fn begin_transaction(&mut self, scans: bool) {
+        self.rows.budget.begin_transaction(scans);
+    }
+
     /// Keeps or undoes what was done since [`Keyspace::begin_item`]. Returns the bytes that the item held.
     pub fn end_item(&mut self, keep: bool) -> u64 {
         if keep {

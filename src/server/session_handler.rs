@@ -67,6 +67,9 @@ impl SessionHandler {
                 }
                 connection::Step::Wait(Ticket::Outcome(outcome))
             }
+            Step::Park(_) if self.client.must_finish() && self.awaits_outcome() => {
+                connection::Step::Wait(Ticket::Pop(self.client.clone()))
+            }
             Step::Park(longest) => {
                 let call = self.client.clone();
                 connection::Step::Wait(Ticket::Call(
@@ -84,6 +87,8 @@ pub enum Ticket {
     Outcome(oneshot::Receiver<Outcome>),
     /// Whoever calls the client, or the end of this time.
     Call(Arc<Client>, Option<Pin<Box<Sleep>>>),
+    /// The outcome of a blocking command that was proposed. A graceful close waits for it.
+    Pop(Arc<Client>),
 }
 
 impl Future for Ticket {
@@ -96,6 +101,14 @@ impl Future for Ticket {
                 // Dropped unanswered: the driver ended in between, and nobody knows.
                 let uncertain = |_| Err(node::Refusal::Uncertain);
                 Pin::new(outcome).poll(context).map(|it| Some(it.unwrap_or_else(uncertain)))
+            }
+            Ticket::Pop(client) => {
+                client.wakes(context.waker());
+                if client.is_called() || client.must_go() {
+                    Poll::Ready(None)
+                } else {
+                    Poll::Pending
+                }
             }
             Ticket::Call(client, longest) => {
                 // In this order: a call between the two wakes us.
@@ -137,6 +150,10 @@ impl ConnectionHandler for SessionHandler {
 
     fn ends_when_closed(&self) -> bool {
         self.session.is_idle_in_line()
+    }
+
+    fn awaits_outcome(&self) -> bool {
+        self.session.has_pop_in_flight() && !self.client.must_go()
     }
 
     fn keepalive(&self) -> Option<Duration> {

@@ -25,6 +25,7 @@ mod encoding;
 mod error;
 mod index;
 mod log;
+mod partial;
 mod prepare;
 mod reader;
 mod recovery;
@@ -39,6 +40,7 @@ mod tests;
 
 pub use error::LogError;
 pub use log::TransactionLog;
+pub use partial::PartialLog;
 pub use prepare::SegmentPreparer;
 pub use reader::Reader;
 pub use segment::CLUSTER_VERSION_MAX;

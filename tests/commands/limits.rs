@@ -251,3 +251,47 @@ fn the_distance_to_the_antipode_is_a_number() {
         assert_eq!(client.run("ZCOUNT near 20020 20021"), Reply::Integer(1));
     }
 }
+
+#[test]
+fn a_transaction_or_script_that_reads_a_group_gets_every_entry() {
+    let mut client = Client::new();
+    for _ in 0..9 {
+        client.run_with("XADD stream * field", &[vec![b'x'; 10 * MIB]]);
+    }
+    client.run("XGROUP CREATE stream first 0");
+    client.run("XGROUP CREATE stream second 0");
+    let script =
+        "return #redis.call('xreadgroup','group','first','c','streams','stream','>')[1][2]";
+    assert_eq!(client.run(&format!("EVAL \"{script}\" 0")), Reply::Integer(9));
+    exec(&mut client, ["XREADGROUP GROUP second c STREAMS stream >", "XTRIM stream MAXLEN 0"]);
+    let Reply::Array(pending) = client.run("XPENDING stream second") else { panic!() };
+    assert_eq!(pending[0], Reply::Integer(9));
+}
+
+#[test]
+fn a_scan_is_charged_only_for_deletions_in_its_range() {
+    let mut client = Client::new();
+    for prefix in 0..1000 {
+        let pairs = (0..50).flat_map(|key| [format!("{prefix}:{key}"), "value".to_owned()]);
+        client.run_with("MSET", &pairs.collect::<Vec<_>>());
+    }
+    let reply = exec(&mut client, (0..1000).map(|prefix| format!("AK.DELPREFIX {prefix}:")));
+    assert_eq!(reply, Reply::Array(vec![Reply::Integer(50); 1000]));
+}
+
+#[test]
+fn a_limit_stops_a_script_that_has_not_written_yet() {
+    let script =
+        "EVAL \"redis.pcall('set','key',string.rep(string.rep('x',1024),17408)) return 1\" 0";
+    assert_error(&Client::new().run(script), &["ERR key and value are"]);
+    let reply =
+        exec(&mut Client::new(), ["EVAL \"return redis.call('publish','news','x')\" 0", script]);
+    assert_error(&reply, &["rolled back at its command 2 (EVAL)"]);
+}
+
+#[test]
+fn a_rollback_names_the_command_by_its_position_in_the_transaction() {
+    let reply =
+        exec(&mut Client::new(), ["PING", "SELECT 1", "SET a b", "SETRANGE key 20000000 x"]);
+    assert_error(&reply, &["rolled back at its command 4 (SETRANGE)"]);
+}

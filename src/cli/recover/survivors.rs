@@ -154,6 +154,18 @@ impl Others {
     }
 }
 
+/// Replaces the usual advice for a damaged log, which assumes a running majority.
+pub(super) fn explain(error: StartError) -> anyhow::Error {
+    match error {
+        StartError::Log(LogError::Damaged { file, .. }) => anyhow::anyhow!(
+            "the log is damaged from its beginning ({}); to go on with the node's snapshot alone, move the log \
+             directory away, which gives up the writes after that snapshot",
+            file.display()
+        ),
+        error => error.into(),
+    }
+}
+
 fn nothing(reason: &str) -> Found {
     Found::Nothing(reason.to_owned())
 }
@@ -191,14 +203,12 @@ fn read_directory(
         Ok(lock) => lock,
         Err(error) => return (Found::Unclear(format!("{error:#}")), None),
     };
-    let found = match disaster::survey(&disk, &node.dir, cluster_id, &node.name) {
+    let surveyed = disaster::salvage(&disk, &node.dir, cluster_id, &node.name)
+        .and_then(|usable| disaster::survey(&usable.disk, &node.dir, cluster_id, &node.name));
+    let found = match surveyed {
         Ok(Some(survivor)) => Found::Log(survivor.rank),
         Ok(None) => nothing("no data"),
-        Err(StartError::Log(LogError::Damaged { file, .. })) => Found::Unclear(format!(
-            "its log is damaged in {}; move its directory log away so that its snapshot can be compared",
-            file.display()
-        )),
-        Err(error) => Found::Unclear(error.to_string()),
+        Err(error) => Found::Unclear(explain(error).to_string()),
     };
     let stored = ClusterIdentity::read(&node.dir).ok().flatten();
     (found, stored.map(|stored| stored.identity.to_string()))

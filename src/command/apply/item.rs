@@ -41,6 +41,8 @@ impl Applying<'_> {
         calls: &[Call],
     ) -> Result<Reply, ApplyError> {
         self.atomically(|applying| {
+            let scans = |call| spec_of(call).is_some_and(|spec| spec.does(Behaviour::Scans));
+            applying.keyspace.begin_transaction(calls.iter().any(scans));
             match applying.watches_hold(watches) {
                 Ok(true) => {}
                 Ok(false) => return Ok(Ok(Reply::NullArray)),
@@ -96,9 +98,7 @@ impl Applying<'_> {
         if spec.does(Behaviour::LoadsFunctions) {
             keyspace.budget().spend(LIBRARY_LOAD_STEPS);
         }
-        if spec.does(Behaviour::Scans) {
-            keyspace.budget().spend_for_scan();
-        }
+        keyspace.budget().begin_command(is_script);
         let result = match admitted.action() {
             Action::Write { apply, .. } => apply(keyspace, &call.args),
             Action::Read(read) => {

@@ -329,26 +329,7 @@ impl<'v, 'a> OnView<'v, 'a> {
         }
     }
 
-    fn stop(&mut self, stop_reason: StopReason) -> Stopped {
-        self.stop_reason = Some(stop_reason);
-        Stopped
-    }
-}
-
-impl Host for OnView<'_, '_> {
-    fn knows(&self, args: &[Bytes]) -> bool {
-        is_known(&admit_on_view(self.view, args))
-    }
-
-    fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
-        self.view.take_kill_flag()
-    }
-
-    fn seed(&self) -> u64 {
-        self.view.seed()
-    }
-
-    fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+    fn run(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
         let call = match admit_on_view(self.view, &args) {
             Ok(call) => call,
             Err(rejection) => return Ok(rejection.reply),
@@ -388,6 +369,35 @@ impl Host for OnView<'_, '_> {
                 self.view.publish(message);
                 Ok(NOT_COUNTED)
             }
+        }
+    }
+
+    fn stop(&mut self, stop_reason: StopReason) -> Stopped {
+        self.stop_reason = Some(stop_reason);
+        Stopped
+    }
+}
+
+impl Host for OnView<'_, '_> {
+    fn knows(&self, args: &[Bytes]) -> bool {
+        is_known(&admit_on_view(self.view, args))
+    }
+
+    fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
+        self.view.take_kill_flag()
+    }
+
+    fn seed(&self) -> u64 {
+        self.view.seed()
+    }
+
+    /// From cluster version 2 on, a limit error stops the script, as it does when the script runs from the log.
+    fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+        match self.run(args)? {
+            reply if self.view.is_at_least(V2) && is_limit_error(&reply) => {
+                Err(self.stop(StopReason::Failed(reply.into())))
+            }
+            reply => Ok(reply),
         }
     }
 }

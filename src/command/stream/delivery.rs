@@ -3,7 +3,8 @@
 use resp::Reply;
 
 use crate::command::collection::WorkLimit;
-use crate::keyspace::{Keyspace, V2};
+use crate::command::limits::over_budget;
+use crate::keyspace::{ITEM_BYTES_MAX, Keyspace, Limit, V2};
 
 /// A command stops delivering after the entry that brings its total to this size. All nodes must
 /// use the same value.
@@ -20,11 +21,17 @@ pub(super) enum Delivery {
     Refusing(WorkLimit),
     /// Later versions end the command early. The next command can read the remaining entries.
     Stopping { bytes: usize },
+    /// In a transaction or script, a later command may delete what this one was asked to return. It therefore
+    /// delivers everything, or fails at the item's budget and rolls the item back.
+    Complete { bytes_left: u64 },
 }
 
 impl Delivery {
     pub fn new(keyspace: &Keyspace) -> Delivery {
         match keyspace.is_at_least(V2) {
+            true if keyspace.budget().is_in_compound_item() => {
+                Delivery::Complete { bytes_left: keyspace.budget().bytes_left() }
+            }
             true => Delivery::Stopping { bytes: 0 },
             false => Delivery::Refusing(WorkLimit::new()),
         }
@@ -35,6 +42,10 @@ impl Delivery {
         match self {
             Delivery::Refusing(work) => return work.change(size),
             Delivery::Stopping { bytes } => *bytes += size + PART_BYTES,
+            Delivery::Complete { bytes_left } => {
+                let left = bytes_left.checked_sub((size + PART_BYTES) as u64);
+                *bytes_left = left.ok_or_else(|| over_budget(Limit::Bytes(ITEM_BYTES_MAX)))?;
+            }
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use resp::Reply;
 
 use crate::command::apply::CountedLater;
 use crate::command::batch::Items;
-use crate::command::limits::limit_error;
+use crate::command::limits::held_replies_too_large;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Answers, Outcome, Remainder, Respond, Submission, Waiter};
 use crate::planted::{Bug, plants};
@@ -42,9 +42,7 @@ pub(super) fn next_piece(waiter: Waiter, done: Answers) -> Option<Submission> {
     rest.held_bytes += done.replies.iter().map(Reply::memory_bytes).sum::<usize>();
     append(&mut rest.answers.lock(), done);
     if rest.held_bytes > HELD_BYTES_MAX {
-        let cause =
-            "the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)";
-        let replies = vec![limit_error(cause); rest.count as usize];
+        let replies = vec![held_replies_too_large(); rest.count as usize];
         respond(Ok(Answers { replies, ..Answers::default() }));
         return None;
     }

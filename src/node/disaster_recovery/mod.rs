@@ -6,6 +6,7 @@
 //!
 //! The node's old log and snapshots stay valid until `switch.rs` replaces them in one atomic step.
 
+mod salvage;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,7 @@ use crate::planted::{Bug, plants};
 use crate::store::{DrainProgress, FrozenView, Store, StoreError};
 use crate::transaction_log::{self, LogError, Reader, TransactionLog};
 
+pub use self::salvage::{Salvaged, salvage};
 pub use crate::node::startup::{CLUSTER_FILE, STAGING, finish_switch};
 
 /// Bytes of entries read at a time.

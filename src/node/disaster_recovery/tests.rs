@@ -72,6 +72,10 @@ impl Machine {
     }
 
     fn open(&self) -> Result<OpenedNode, StartError> {
+        self.open_on(&self.disk())
+    }
+
+    fn open_on(&self, disk: &Arc<dyn Disk>) -> Result<OpenedNode, StartError> {
         let place = StorePlace {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
@@ -95,7 +99,7 @@ impl Machine {
             versions: VersionSettings { highest: CLUSTER_VERSION, raise_after_us: None },
             early_stop: EarlyStop::default(),
         };
-        open(&self.disk(), directory(), place, settings, Incarnation(5), Incarnation(0), 1, 0)
+        open(disk, directory(), place, settings, Incarnation(5), Incarnation(0), 1, 0)
     }
 
     fn recover(
@@ -214,4 +218,32 @@ fn a_later_ballot_outranks_a_longer_log() {
     assert!(!outranks(deposed_master, deposed_master));
     assert_eq!(Rank::decode(&deposed_master.encode()), Some(deposed_master));
     assert_eq!(Rank::decode("1.0.5"), None);
+}
+
+#[test]
+fn the_entries_before_damage_in_the_log_are_recovered() {
+    let log = directory().join("log");
+    for (from_end, offset) in [(1, 5000), (2, 9000), (2, 20)] {
+        let machine = Machine::with_log(1, 40, 40);
+        let names = machine.disk.list(&log).unwrap();
+        let names: Vec<_> = names.iter().filter(|name| name.ends_with(".log")).collect();
+        let file = log.join(names[names.len() - from_end]);
+        let mut bytes = machine.disk.contents(&file).unwrap();
+        bytes[offset] ^= 1;
+        machine.disk.put(&file, bytes.clone());
+        assert!(machine.open().is_err());
+
+        let salvaged = salvage(&machine.disk(), directory(), "demo", "n1").unwrap();
+        assert_eq!(salvaged.ends_at.as_ref().map(|(file, _)| file), Some(&file));
+        let last = survey(&salvaged.disk, directory(), "demo", "n1").unwrap().unwrap().rank.index.0;
+        assert!((25..40).contains(&last), "the log ends at {last}");
+        let opened = machine.open_on(&salvaged.disk).unwrap();
+        assert_eq!(machine.disk.contents(&file).unwrap(), bytes, "the damaged log is unchanged");
+        machine.recover(opened, &mut |_| ()).unwrap();
+        let opened = machine.open().unwrap();
+        let rows = opened.store.read();
+        let view = View::open(&rows, 0, 0, 0).unwrap();
+        let has = |index: u64| view.find(format!("k{index}").as_bytes()).unwrap().is_some();
+        assert!((2..=last).all(has) && !has(last + 1));
+    }
 }

@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::phases::{Access, Phases};
+use crate::command::limits::held_replies_too_large;
 use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::{Group, Sharing, Spec};
 use crate::command::{batch, table};
@@ -379,6 +380,11 @@ impl Blocked {
             }
             // It may have gone meanwhile.
             let Some(waiter) = waiter else { continue };
+            // Other clients' replies used up the submission's memory, so this command has not run yet.
+            let was_left_out =
+                matches!(&reply, Some(it @ Reply::Error(_)) if *it == held_replies_too_large());
+            waiter.passed_over |= was_left_out;
+            let reply = reply.filter(|_| !was_left_out);
             waiter.found = match (reply, &outcome) {
                 (Some(Reply::Null | Reply::NullArray) | None, Ok(_)) => Found::Nothing,
                 (Some(reply), _) => Found::Answer(reply),
@@ -474,6 +480,18 @@ mod tests {
         refuse(&proposed);
         assert_eq!(blocked.look(one), Found::Nothing);
         assert!(proposed.lock().is_empty());
+    }
+
+    #[test]
+    fn a_waiter_left_out_for_the_size_of_other_replies_is_proposed_again() {
+        let (blocked, proposed) = blocked();
+        let waiter = enter(&blocked, "a");
+        fill(&blocked, "a", 1);
+        let (_, respond) = proposed.lock().remove(0);
+        respond(Ok(Answers { replies: vec![held_replies_too_large()], ..Answers::default() }));
+        assert_eq!(blocked.look(waiter), Found::Proposed);
+        answer(&proposed, &[Some("a")]);
+        assert!(matches!(blocked.look(waiter), Found::Answer(Reply::Array(_))));
     }
 
     #[test]

@@ -171,6 +171,11 @@ impl Client {
         self.must_finish() || self.called.load(Ordering::SeqCst)
     }
 
+    /// Whether [`Client::call`] was called.
+    pub(in crate::server) fn is_called(&self) -> bool {
+        self.called.load(Ordering::SeqCst)
+    }
+
     /// Whether [`Client::kill`] was called.
     pub(in crate::server) fn must_go(&self) -> bool {
         self.leaving.load(Ordering::SeqCst) >= KILL

@@ -57,6 +57,11 @@ pub trait ConnectionHandler: Send + 'static {
         false
     }
 
+    /// Whether the first queued request has started and must get its outcome before a graceful close.
+    fn awaits_outcome(&self) -> bool {
+        false
+    }
+
     /// How long the connection may be silent before TCP probes the other side; `None`: for ever.
     /// Asked once, at the start.
     fn keepalive(&self) -> Option<Duration> {

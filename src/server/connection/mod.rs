@@ -250,7 +250,8 @@ impl<H: ConnectionHandler> Connection<H> {
                     if state.registration.client().take_call() {
                         state.handler.deliver(&mut state.out);
                     }
-                    if state.registration.client().must_finish() {
+                    if state.registration.client().must_finish() && !state.handler.awaits_outcome()
+                    {
                         // Only what was begun is answered.
                         state.intake.requests.clear();
                     }

@@ -22,7 +22,7 @@ pub fn new_incarnation() -> Incarnation {
 
 /// Opens a stopped node with the members that its data names, whichever nodes the config lists now. The caller holds
 /// the lock on the directory.
-pub fn open_offline(options: &ServerOptions) -> anyhow::Result<OpenedNode> {
+pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Result<OpenedNode> {
     let own = options.node();
     let open_with = |members: &[String]| {
         let mut options = options.clone();
@@ -30,12 +30,12 @@ pub fn open_offline(options: &ServerOptions) -> anyhow::Result<OpenedNode> {
         options.config.nodes = members.iter().map(node).collect();
         options.seat =
             options.config.seat(&own.name).context("the data belongs to another node")?;
-        open(&options, Incarnation(0), &EarlyStop::default())
+        open_on(disk, &options, Incarnation(0), &EarlyStop::default())
     };
     if let Some(stored) = ClusterIdentity::read(&own.dir)? {
         return open_with(&stored.members);
     }
-    match open(options, Incarnation(0), &EarlyStop::default()) {
+    match open_on(disk, options, Incarnation(0), &EarlyStop::default()) {
         // Cluster version 0 stores only the number of members, so the other names are placeholders.
         Err(error) => match error.downcast_ref() {
             Some(StartError::OtherMembers { known, .. }) => {
@@ -74,9 +74,17 @@ pub(super) fn open(
     above: Incarnation,
     early_stop: &EarlyStop,
 ) -> anyhow::Result<OpenedNode> {
+    open_on(&(Arc::new(RealDisk) as Arc<dyn Disk>), options, above, early_stop)
+}
+
+fn open_on(
+    disk: &Arc<dyn Disk>,
+    options: &ServerOptions,
+    above: Incarnation,
+    early_stop: &EarlyStop,
+) -> anyhow::Result<OpenedNode> {
     let node = options.node();
     let caches = CacheSizes::of(node, options.config.nodes_on_machine(options.seat));
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
@@ -89,7 +97,7 @@ pub(super) fn open(
     };
     let settings = settings(options, &caches, early_stop);
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
-    Ok(recovery::open(&disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
+    Ok(recovery::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
 }
 
 fn engine(node: &NodeConfig, caches: &CacheSizes) -> EngineChoice {

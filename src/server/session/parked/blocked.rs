@@ -49,6 +49,12 @@ impl Session {
         matches!(&self.parked, Some(Parked::Blocked(line)) if is_idle(line))
     }
 
+    /// Whether the client's blocking command is in the log and has no outcome yet.
+    pub fn has_pop_in_flight(&self) -> bool {
+        let is_proposed = |line: &Line| self.shared.blocked.look(line.number) == Found::Proposed;
+        matches!(&self.parked, Some(Parked::Blocked(line)) if is_proposed(line))
+    }
+
     /// Whether the client waits for elements.
     pub fn is_blocked(&self) -> bool {
         matches!(self.parked, Some(Parked::Blocked(_)))

@@ -7,6 +7,7 @@ use super::super::own_replies::{OwnReplies, TOO_LONG};
 use super::super::{Session, local, subscribing};
 use super::{Queued, Transaction};
 use crate::command::connection::Connection;
+use crate::command::limits::reposition;
 use crate::command::spec::{Behaviour, Kind};
 use crate::keyspace::ChannelMessage;
 use crate::server::Backend;
@@ -123,7 +124,11 @@ impl Session {
         let Reply::Array(applied) = reply else {
             // A watched key had changed, or an assertion failed: nothing was run or selected.
             self.unselect(&layout);
-            return reply;
+            // The log numbers only its own commands.
+            let mut logged = layout.sources.iter().enumerate().filter(|(_, source)| {
+                matches!(source, Source::Applied | Source::AppliedScan | Source::Received(_))
+            });
+            return reposition(reply, |position| logged.nth(position).map(|(queued, _)| queued));
         };
         if layout.sources.is_empty() {
             return Reply::Array(applied);

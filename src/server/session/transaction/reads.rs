@@ -10,6 +10,7 @@ use resp::Reply;
 
 use super::{Queued, Transaction};
 use crate::command::connection::Connection;
+use crate::command::limits::may_be_limit_error;
 use crate::command::outcome::run_read;
 use crate::command::parse::parse_db;
 use crate::command::scripting::trace;
@@ -211,7 +212,14 @@ impl Reader<'_> {
                 break;
             }
         }
-        Ok(Viewed::Parts(parts))
+        // Only the log can roll a transaction back, so a script in one that hits a limit has to run there.
+        let hit_limit =
+            parts.iter().any(|part| part.reply.as_ref().is_some_and(may_be_limit_error));
+        let is_read_again = allowance == BRIEF && views.met.exceeded.is_some();
+        match self.queue.iter().position(|queued| queued.spec.is_write()) {
+            Some(script) if hit_limit && !is_read_again => Ok(Viewed::Writes(script)),
+            _ => Ok(Viewed::Parts(parts)),
+        }
     }
 }
 

@@ -1,0 +1,128 @@
+//! A view of a damaged log that shows only its readable part, for disaster recovery.
+//!
+//! The view hides segments and ends one segment early. It never changes the log's files, so the node
+//! still refuses to start from them: it may have forgotten what it promised.
+
+use std::io;
+use std::ops::RangeBounds;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::segment::SEGMENT_HEADER_BYTES;
+use crate::disk::{Disk, DiskFile, Open};
+
+/// A disk on which one log directory is read-only and shows a part of its segments.
+pub struct PartialLog {
+    disk: Arc<dyn Disk>,
+    directory: PathBuf,
+    /// The names of the visible segments. Their order is that of the log.
+    names: Vec<String>,
+    /// This segment reads as zeros from this offset on.
+    cut: Option<(PathBuf, u64)>,
+}
+
+impl PartialLog {
+    /// Returns the records before `offset` of the segment `file`, or `None` if there are none.
+    pub fn before(disk: &Arc<dyn Disk>, file: &Path, offset: u64) -> Option<PartialLog> {
+        let name = name_of(file)?;
+        // A segment is of no use without its first record, the checkpoint.
+        if offset <= SEGMENT_HEADER_BYTES as u64 {
+            return PartialLog::of(disk, file, ..name);
+        }
+        let cut = Some((file.to_owned(), offset));
+        Some(PartialLog { cut, ..PartialLog::of(disk, file, ..=name)? })
+    }
+
+    /// Returns the segments after `file`, or `None` if there are none.
+    pub fn after(disk: &Arc<dyn Disk>, file: &Path) -> Option<PartialLog> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        PartialLog::of(disk, file, (Excluded(name_of(file)?), Unbounded))
+    }
+
+    fn of(disk: &Arc<dyn Disk>, file: &Path, shown: impl RangeBounds<String>) -> Option<Self> {
+        let directory = file.parent()?.to_owned();
+        let mut names = disk.list(&directory).ok()?;
+        names.retain(|name| name.ends_with(".log") && shown.contains(name));
+        (!names.is_empty()).then(|| PartialLog { disk: disk.clone(), directory, names, cut: None })
+    }
+
+    fn holds(&self, path: &Path) -> bool {
+        path.parent() == Some(&self.directory)
+    }
+
+    fn refuse_within(&self, path: &Path) -> io::Result<()> {
+        match self.holds(path) {
+            true => Err(io::Error::other("a damaged log is only read")),
+            false => Ok(()),
+        }
+    }
+}
+
+fn name_of(file: &Path) -> Option<String> {
+    Some(file.file_name()?.to_str()?.to_owned())
+}
+
+impl Disk for PartialLog {
+    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn DiskFile>> {
+        if !self.holds(path) {
+            return self.disk.open(path, how);
+        }
+        let end = self.cut.as_ref().filter(|(file, _)| file == path).map(|(_, offset)| *offset);
+        Ok(Arc::new(PartialSegment { file: self.disk.open(path, Open::Read)?, end }))
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.refuse_within(from)?;
+        self.disk.rename(from, to)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        self.refuse_within(path)?;
+        self.disk.remove(path)
+    }
+
+    fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
+        if directory == self.directory { Ok(self.names.clone()) } else { self.disk.list(directory) }
+    }
+
+    fn create_directory(&self, directory: &Path) -> io::Result<()> {
+        self.disk.create_directory(directory)
+    }
+
+    fn sync_directory(&self, directory: &Path) -> io::Result<()> {
+        self.disk.sync_directory(directory)
+    }
+
+    fn bytes_free(&self, directory: &Path) -> io::Result<u64> {
+        self.disk.bytes_free(directory)
+    }
+}
+
+/// A segment that discards writes. Opening a log rewrites its tail, which recovery does not need.
+struct PartialSegment {
+    file: Arc<dyn DiskFile>,
+    /// From this offset on, the segment reads as zeros without end.
+    end: Option<u64>,
+}
+
+impl DiskFile for PartialSegment {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        let Some(end) = self.end else { return self.file.read_at(buffer, offset) };
+        let intact = end.saturating_sub(offset).min(buffer.len() as u64) as usize;
+        let count = self.file.read_at(&mut buffer[..intact], offset)?;
+        buffer[count..].fill(0);
+        Ok(buffer.len())
+    }
+
+    fn write_at(&self, _: &[u8], _: u64) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn length(&self) -> io::Result<u64> {
+        if self.end.is_some() { Ok(u64::MAX) } else { self.file.length() }
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
