@@ -1,10 +1,12 @@
-//! The cluster's config file, and the settings of a node that runs alone.
+//! The cluster's config file, and the settings of a node that runs without one.
 //!
-//! The order of the `[[node]]` tables gives each node its seat, so every node must have the same
-//! file up to its own settings (`cache`, `engine`, `io_threads`); [`Membership::fingerprint`] lets peers compare.
-//! Every mistake is refused with file, line and what to write instead; nothing is guessed.
+//! The file has one `[cluster]` table and one `[[node]]` table for each member. All nodes must list
+//! the same members; only per-node tuning such as `cache`, `engine` and `io_threads` may differ
+//! between their files. The order of the tables determines the member ids when the cluster is
+//! bootstrapped.
 //!
-//! Left out: reloading while running; a change needs a restart of the node.
+//! Every mistake is refused with the file, the line and a suggested fix. The file is read only at
+//! startup, so a change requires a restart.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -23,31 +25,31 @@ mod text;
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use text::path_without_shell;
 
-/// The lease when the file does not say.
+/// The default for [`ClusterConfig::lease`].
 pub const LEASE_DEFAULT: Duration = Duration::from_millis(500);
-/// The shortest lease that the file may ask for.
+/// The shortest allowed lease.
 pub const LEASE_MIN: Duration = Duration::from_millis(100);
-/// The longest lease that the file may ask for.
+/// The longest allowed lease.
 pub const LEASE_MAX: Duration = Duration::from_secs(60);
-/// [`ClusterConfig::upgrade_after`] when the file does not say.
+/// The default for [`ClusterConfig::upgrade_after`].
 pub const UPGRADE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 /// The most nodes that a cluster may have.
 pub const NODES_MAX: usize = 7;
 
 const MIB: u64 = 1024 * 1024;
-/// [`ClusterConfig::head_every_bytes`] when the file does not say.
+/// The default for [`ClusterConfig::head_every_bytes`].
 pub const HEAD_EVERY_BYTES_DEFAULT: u64 = 256 * MIB;
-/// [`ClusterConfig::log_segment_bytes`] when the file does not say.
+/// The default for [`ClusterConfig::log_segment_bytes`].
 pub const LOG_SEGMENT_BYTES_DEFAULT: u64 = 64 * MIB;
-/// [`ClusterConfig::log_keep_bytes`] when the file does not say.
+/// The default for [`ClusterConfig::log_keep_bytes`].
 pub const LOG_KEEP_BYTES_DEFAULT: u64 = 256 * MIB;
-/// [`ClusterConfig::disk_reserve_bytes`] when the file does not say.
+/// The default for [`ClusterConfig::disk_reserve_bytes`].
 pub const DISK_RESERVE_BYTES_DEFAULT: u64 = 256 * MIB;
 
-/// A checked config: at least one node, names and addresses distinct.
+/// A validated config. It has at least one node, and all names and addresses are distinct.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// What holds for all nodes.
+    /// The settings that apply to all nodes.
     pub cluster: ClusterConfig,
     /// The nodes by seat: `nodes[0]` is [`NodeId`] 0.
     pub nodes: Vec<NodeConfig>,
@@ -56,73 +58,76 @@ pub struct Config {
 /// The `[cluster]` table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterConfig {
-    /// Nodes of another id are refused.
+    /// The cluster's name. Nodes with a different one are refused.
     pub id: String,
-    /// How long followers promise not to elect another; bounds the pause after a master's death.
+    /// How long followers promise not to elect another leader. This determines the pause after a
+    /// master fails.
     pub lease: Duration,
-    /// Log bytes between two heads.
+    /// How many bytes the log grows between snapshots (`snapshot_every`).
     pub head_every_bytes: u64,
-    /// Size of one preallocated log file.
+    /// The size of one preallocated log file.
     pub log_segment_bytes: u64,
-    /// Log bytes kept below the droppable point for nodes that lag; one further behind is sent a
-    /// head.
+    /// How many bytes of log are kept for lagging nodes although they could be compacted. A node
+    /// that lags further receives a snapshot.
     pub log_keep_bytes: u64,
-    /// Bytes that must stay free on a node's disk; below it, it refuses updates as master.
+    /// The free disk space below which a master refuses writes.
     pub disk_reserve_bytes: u64,
-    /// How long all nodes must support a higher cluster version before the cluster takes it by itself. `None`: it
-    /// never does.
+    /// How long all nodes must have supported a higher cluster version before the cluster upgrades
+    /// automatically. `None` disables automatic upgrades.
     pub upgrade_after: Option<Duration>,
-    /// Who may use DEBUG.
+    /// Which clients may use DEBUG.
     pub debug_command: Allowed,
-    /// Clients are told of a Redis cluster: those that know what it is use database 0 only.
+    /// Whether nodes present themselves as a Redis Cluster. Cluster-aware clients then use only
+    /// database 0.
     pub redis_cluster: bool,
-    /// Which events of keys subscribers are told of, until a client changes that.
+    /// The keyspace notifications that are enabled until CONFIG SET changes them.
     pub events: EventClasses,
-    /// How much output may wait for a client, until CONFIG SET changes that on a node.
+    /// The limits on a client's pending output, until CONFIG SET changes them on a node.
     pub output_limits: OutputLimits,
 }
 
 /// One `[[node]]` table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeConfig {
-    /// Unique in the cluster.
+    /// The node's name, which is unique in the cluster.
     pub name: String,
-    /// `host:port` where the node listens for Redis clients.
+    /// The `host:port` on which the node listens for Redis clients.
     pub client: String,
-    /// `host:port` that clients are told, if it is another: behind NAT, or in a container.
+    /// The `host:port` that is advertised to clients if it differs from `client`, as behind NAT or
+    /// in a container.
     pub advertise: Option<String>,
-    /// `host:port` where the other nodes connect; empty only in [`Config::single`].
+    /// The `host:port` that other nodes connect to. It is empty only in [`Config::single`].
     pub peer: String,
-    /// Where the node keeps its log, heads and store.
+    /// The directory for the node's log, snapshots and store.
     pub dir: PathBuf,
-    /// Its data center. Some on all nodes, or on none; if some, an update is acknowledged only
-    /// when it is on disk in every zone.
+    /// The node's data center. Either all nodes have a zone or none has. With zones, a write is
+    /// acknowledged only once it is on disk in every zone.
     pub zone: Option<String>,
-    /// Memory for single rows, in bytes; the engine's own cache and the layers are of sizes that follow.
-    /// `None`: a part of the machine's.
+    /// The size of the row cache in bytes, from which the engine's cache and the memtables are
+    /// sized. `None` uses a share of the machine's memory.
     pub cache_bytes: Option<u64>,
-    /// What keeps the rows.
+    /// The storage engine.
     pub engine: EngineKind,
-    /// See `server::io_threads`; `None`: as many as the machine is good for.
+    /// The number of I/O threads for clients. `None` derives it from the number of processors.
     pub io_threads: Option<u8>,
-    /// The key `keep_awake` of cluster version 0 is there, which does nothing any more.
+    /// Whether the obsolete key `keep_awake` is present. It has no effect.
     pub has_keep_awake: bool,
 }
 
-/// Who may use a command that is dangerous.
+/// Which clients may use a dangerous command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Allowed {
-    /// Nobody.
+    /// No client.
     #[default]
     No,
-    /// Everybody.
+    /// Every client.
     Yes,
-    /// Clients on this machine.
+    /// Only clients on the same machine.
     Local,
 }
 
 impl Allowed {
-    /// As it is written.
+    /// Returns the value as it is written in the config file.
     pub fn name(self) -> &'static str {
         match self {
             Allowed::No => "no",
@@ -133,13 +138,13 @@ impl Allowed {
 }
 
 impl NodeConfig {
-    /// `host:port` where clients reach it: what MOVED and all tables name.
+    /// Returns the `host:port` that is advertised to clients, for example in MOVED replies.
     pub fn advertised(&self) -> &str {
         self.advertise.as_deref().unwrap_or(&self.client)
     }
 }
 
-/// The store's engines.
+/// The available storage engines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EngineKind {
     /// sled 0.34.
@@ -148,14 +153,14 @@ pub enum EngineKind {
     Fjall,
 }
 
-/// A config that cannot be used: where, and what to write instead.
+/// An error in a config file, with its location and a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    /// As it was given.
+    /// The file's path as the user gave it.
     pub file: PathBuf,
-    /// From 1; none when the file as a whole is meant.
+    /// The line number, starting at 1, or `None` if the error concerns the whole file.
     pub line: Option<usize>,
-    /// One sentence, or two.
+    /// The problem and how to fix it.
     pub message: String,
 }
 
@@ -171,7 +176,8 @@ impl fmt::Display for ConfigError {
 impl std::error::Error for ConfigError {}
 
 impl Config {
-    /// Reads and checks a config file. Relative directories in it are relative to the file.
+    /// Reads and validates a config file. Relative directories are resolved against the file's
+    /// directory.
     pub fn load(file: &Path) -> Result<Config, ConfigError> {
         let wrong = |line, message| ConfigError { file: file.to_path_buf(), line, message };
         let bytes =
@@ -180,13 +186,13 @@ impl Config {
         Config::parse(file, &text)
     }
 
-    /// Checks the text of a config file; `file` names it in errors and is where relative
-    /// directories start.
+    /// Parses and validates the text of a config file. `file` appears in errors and is the base for
+    /// relative directories.
     pub fn parse(file: &Path, text: &str) -> Result<Config, ConfigError> {
         reader::read(file, text)
     }
 
-    /// A cluster of one node that has no config file.
+    /// Returns the config of a single node that runs without a config file.
     pub fn single(bind: IpAddr, port: u16, dir: &Path) -> Config {
         Config {
             cluster: ClusterConfig {
@@ -246,18 +252,21 @@ impl Config {
         Membership::new(self.cluster.id.clone(), self.nodes.iter().map(member).collect(), own_id)
     }
 
-    /// What is allowed but probably not meant; one line each, for the log at start.
+    /// Returns warnings about settings that are valid but probably unintended, to be logged at
+    /// startup.
     pub fn warnings(&self) -> Vec<String> {
         let nodes = self.nodes.len();
         let mut warnings = Vec::new();
         if nodes.is_multiple_of(2) {
             warnings.push(format!(
-                "{nodes} nodes bear the loss of no more nodes than {} would; use an odd number",
+                "{nodes} nodes tolerate no more failures than {} would; use an odd number of nodes",
                 nodes - 1
             ));
         }
         if self.nodes.iter().any(|node| node.has_keep_awake) {
-            warnings.push("keep_awake does nothing any more; remove it".to_owned());
+            warnings.push(
+                "keep_awake is obsolete and has no effect; remove it from the config".to_owned(),
+            );
         }
         warnings
     }

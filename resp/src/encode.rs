@@ -1,7 +1,7 @@
-//! Values to bytes, as Redis 7 sends them.
+//! Encodes replies and requests in the same form as Redis 7.
 //!
-//! Lengths and integers are written through a buffer on the stack and appended once: this runs for
-//! every command, and `format!` would cost more than all the rest.
+//! Lengths and integers are formatted in a stack buffer and appended once. This runs for every
+//! command, and `format!` would dominate the cost.
 
 use bytes::{BufMut, BytesMut};
 
@@ -9,7 +9,7 @@ use crate::number::format_double;
 use crate::reply::{Protocol, Reply};
 
 impl Reply {
-    /// Appends this answer to `out`, in the form of the protocol.
+    /// Appends this reply to `out`, encoded for the given protocol version.
     pub fn encode(&self, protocol: Protocol, out: &mut BytesMut) {
         let resp3 = protocol == Protocol::Resp3;
         match self {
@@ -81,7 +81,7 @@ impl Reply {
     }
 }
 
-/// Appends a request in the form every server takes: an array of bulk strings.
+/// Appends a request as an array of bulk strings, which every server accepts.
 pub fn encode_request<A: AsRef<[u8]>>(arguments: &[A], out: &mut BytesMut) {
     put_length(out, b'*', arguments.len());
     for argument in arguments {
@@ -97,7 +97,7 @@ fn put_items(out: &mut BytesMut, kind: u8, items: &[Reply], protocol: Protocol) 
 }
 
 fn put_length(out: &mut BytesMut, kind: u8, length: usize) {
-    put_number(out, kind, i64::try_from(length).expect("nothing in memory is 2^63 long"));
+    put_number(out, kind, i64::try_from(length).expect("a length in memory fits an i64"));
 }
 
 fn put_number(out: &mut BytesMut, kind: u8, value: i64) {
@@ -114,12 +114,13 @@ fn put_number(out: &mut BytesMut, kind: u8, value: i64) {
 
 fn put_bulk(out: &mut BytesMut, kind: u8, bytes: &[u8]) {
     out.reserve(bytes.len() + 25);
-    put_number(out, kind, i64::try_from(bytes.len()).expect("nothing in memory is 2^63 long"));
+    put_number(out, kind, i64::try_from(bytes.len()).expect("a length in memory fits an i64"));
     out.extend_from_slice(bytes);
     out.extend_from_slice(b"\r\n");
 }
 
-/// A line break inside would end the line early and desynchronize the client: it becomes a blank.
+/// Appends a single-line value. Line breaks in `text` become spaces, because they would end the
+/// line early and desynchronize the client.
 fn put_line(out: &mut BytesMut, kind: u8, text: &[u8]) {
     out.reserve(text.len() + 3);
     out.put_u8(kind);
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn each_type_has_its_form_in_both_protocols() {
+    fn every_type_is_encoded_in_both_protocols() {
         let bulk = |text: &'static str| Reply::bulk(text);
         let pair = || vec![(bulk("k"), Reply::Integer(1))];
         let items = || vec![Reply::Integer(-1), Reply::Null];

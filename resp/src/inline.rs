@@ -1,15 +1,15 @@
-//! Inline commands: a line of words, as a person types it into telnet. Quoting follows Redis'
+//! Parses inline commands: a line of words, as typed into telnet. Quoting follows Redis'
 //! `sdssplitargs`.
 
 use bytes::{Bytes, BytesMut};
 
-/// A quote is left open, or something other than a blank follows a closing one.
+/// A quote is not closed, or a closing quote is not followed by whitespace.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UnbalancedQuotes;
 
-/// Splits a line, without its line break, into words. Double quotes take the escapes `\n` `\r`
-/// `\t` `\b` `\a` and `\xHH`, any other escaped character stands for itself; single quotes take
-/// only `\'`.
+/// Splits a line, without its line break, into words. Double quotes support the escapes `\n`, `\r`,
+/// `\t`, `\b`, `\a` and `\xHH`; any other escaped character is taken literally. Single quotes
+/// support only `\'`.
 pub fn split_words(line: &[u8]) -> Result<Vec<Bytes>, UnbalancedQuotes> {
     let mut words = Vec::new();
     let mut rest = line;
@@ -28,7 +28,7 @@ pub fn split_words(line: &[u8]) -> Result<Vec<Bytes>, UnbalancedQuotes> {
     }
 }
 
-/// What C's `isspace` takes.
+/// Matches C's `isspace`.
 fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | 0x0b | 0x0c)
 }
@@ -36,7 +36,7 @@ fn is_blank(byte: u8) -> bool {
 fn take_word<'a>(mut rest: &'a [u8], word: &mut BytesMut) -> Result<&'a [u8], UnbalancedQuotes> {
     loop {
         match rest {
-            // Redis' strings end at a zero byte here.
+            // Redis treats the line as a C string, so a zero byte ends it.
             [] | [0, ..] => return Ok(&[]),
             [b'"', tail @ ..] => return after_quotes(take_double_quoted(tail, word)?),
             [b'\'', tail @ ..] => return after_quotes(take_single_quoted(tail, word)?),
@@ -104,7 +104,7 @@ fn take_single_quoted<'a>(
     }
 }
 
-/// The value of a character that is known to be a hexadecimal digit.
+/// Returns the value of a character that is known to be a hexadecimal digit.
 fn hex_value(digit: u8) -> u8 {
     match digit {
         b'0'..=b'9' => digit - b'0',

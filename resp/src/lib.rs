@@ -1,13 +1,14 @@
-//! RESP, the Redis serialization protocol, versions 2 and 3: bytes <-> values, no sockets.
+//! Encoding and decoding of RESP2 and RESP3, the Redis serialization protocol. This crate performs
+//! no IO.
 //!
-//! A server decodes requests ([`RequestDecoder`]) and encodes answers ([`Reply::encode`]); a client
-//! writes requests ([`encode_request`]) and decodes answers ([`ReplyDecoder`]). Both decoders take
-//! bytes as they arrive, remember how far they have looked, and hold no more memory than a small
-//! multiple of what has been received, whatever lengths the headers announce.
+//! A server decodes requests with [`RequestDecoder`] and encodes replies with [`Reply::encode`]. A
+//! client uses [`encode_request`] and [`ReplyDecoder`]. Both decoders are incremental: they accept
+//! bytes as they arrive and do not rescan them. Their memory use is a small multiple of the bytes
+//! received, whatever lengths the headers announce.
 //!
-//! Single RESP3 values are parsed by `redis-protocol`. Requests and the frame of aggregates are
-//! parsed here, because that crate starts over whenever bytes are missing, recurses without bound
-//! and loses the order of maps.
+//! The `redis-protocol` crate parses scalar RESP3 values. Requests and aggregates are parsed here,
+//! because that crate starts over whenever the input is incomplete, recurses without a limit, and
+//! loses the order of maps.
 
 mod encode;
 mod inline;

@@ -1,7 +1,7 @@
-//! Numbers as text, the way Redis reads and writes them.
+//! Parses and formats numbers as Redis does.
 
-/// Parses what Redis' `string2ll` takes: decimal digits with an optional minus, no plus sign, no
-/// blanks, no leading zeros. `None` for anything else, also when it does not fit.
+/// Parses an integer like Redis' `string2ll`: decimal digits with an optional minus sign, without a
+/// plus sign, spaces or leading zeros. Returns `None` for other input and on overflow.
 pub(crate) fn parse_integer(text: &[u8]) -> Option<i64> {
     let (negative, digits) = match text {
         [b'-', rest @ ..] => (true, rest),
@@ -18,20 +18,21 @@ pub(crate) fn parse_integer(text: &[u8]) -> Option<i64> {
         if !byte.is_ascii_digit() {
             return None;
         }
-        // Counted downwards, because i64::MIN has no positive counterpart.
+        // Accumulate a negative value, because i64::MIN has no positive counterpart.
         value = value.checked_mul(10)?.checked_sub(i64::from(byte - b'0'))?;
     }
     if negative { Some(value) } else { value.checked_neg() }
 }
 
-/// Whole numbers up to this one have no exponent.
+/// Whole numbers up to this value are printed without an exponent.
 const PLAIN_MAX: f64 = (1u64 << 62) as f64;
 
-/// A double as Redis 7.2 replies with it in both protocols: the shortest digits that read back the
-/// same, plain where that is short, else with an exponent (`1e+21`); `inf`, `-inf`, `nan`.
+/// Formats a double as Redis 7.2 does in both protocols. It uses the fewest digits that parse back
+/// to the same value, with an exponent (`1e+21`) if the plain form would be long. The special
+/// values are `inf`, `-inf` and `nan`.
 ///
-/// Of one number in a thousand Redis prints a 17th digit that is not needed, or another one that
-/// reads back the same as well.
+/// For about one number in a thousand, Redis prints an unnecessary 17th digit or a different last
+/// digit. Both forms parse to the same value.
 pub fn format_double(value: f64) -> String {
     if value.is_nan() {
         return "nan".to_owned();
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn doubles_look_as_in_redis() {
+    fn doubles_are_formatted_as_in_redis() {
         for (value, text) in [
             (0.0, "0"),
             (-0.0, "-0"),
@@ -123,7 +124,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_formatted_double_reads_back_the_same(bits in any::<u64>()) {
+        fn formatted_doubles_round_trip(bits in any::<u64>()) {
             let value = f64::from_bits(bits);
             prop_assume!(!value.is_nan());
             let back: f64 = format_double(value).parse().expect("a number");

@@ -1,54 +1,55 @@
-//! What a server answers.
+//! The reply type and the protocol versions.
 
 use std::borrow::Cow;
 
 use bytes::Bytes;
 
-/// The version of the protocol that a connection speaks.
+/// The protocol version of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// The default of every connection.
+    /// The default for a new connection.
     Resp2,
-    /// Chosen by `HELLO 3`.
+    /// Selected with `HELLO 3`.
     Resp3,
 }
 
-/// One answer. RESP3 types have a RESP2 form, chosen when the reply is encoded.
+/// A server's reply. Each RESP3 type has a RESP2 fallback, which is selected during encoding.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
-    /// `+OK` and the like.
+    /// A simple string, such as `+OK`.
     Simple(Cow<'static, str>),
-    /// `-ERR ...`; the first word is the error's code.
+    /// An error, such as `-ERR ...`. The first word is the error code.
     Error(Cow<'static, str>),
-    /// `:1`
+    /// An integer, such as `:1`.
     Integer(i64),
-    /// A string of bytes.
+    /// A bulk string of arbitrary bytes.
     Bulk(Bytes),
-    /// No value: `$-1` in RESP2, `_` in RESP3.
+    /// A missing value: `$-1` in RESP2, `_` in RESP3.
     Null,
-    /// No array (EXEC of a failed WATCH): `*-1` in RESP2, `_` in RESP3.
+    /// A missing array, as from EXEC after a watched key changed: `*-1` in RESP2, `_` in RESP3.
     NullArray,
-    /// Replies in order.
+    /// An ordered list of replies.
     Array(Vec<Reply>),
-    /// Pairs; a flat array in RESP2.
+    /// A map in RESP3, and a flat array in RESP2.
     Map(Vec<(Reply, Reply)>),
-    /// Pairs in order; a flat array in RESP2, arrays of two in RESP3.
+    /// An array of two-element arrays in RESP3, and a flat array in RESP2.
     Pairs(Vec<(Reply, Reply)>),
-    /// Pairs; arrays of two in RESP2, a map in RESP3.
+    /// A map in RESP3, and an array of two-element arrays in RESP2.
     Keyed(Vec<(Reply, Reply)>),
-    /// Without order; an array in RESP2.
+    /// A set in RESP3, and an array in RESP2.
     Set(Vec<Reply>),
-    /// A floating point number; a bulk string in RESP2.
+    /// A double in RESP3, and a bulk string in RESP2.
     Double(f64),
-    /// A floating point number with these digits; a bulk string in RESP2.
+    /// Like [`Reply::Double`], but already formatted.
     Decimal(String),
-    /// `#t`; an integer in RESP2.
+    /// A boolean in RESP3, and the integer 0 or 1 in RESP2.
     Boolean(bool),
-    /// Text with a three-letter format (`txt`, `mkd`); a bulk string in RESP2.
+    /// Text with a three-letter format (`txt`, `mkd`) in RESP3, and a bulk string in RESP2.
     Verbatim([u8; 3], Bytes),
-    /// An integer of any size, by its digits; a bulk string in RESP2.
+    /// The digits of an arbitrarily large integer: a big number in RESP3, and a bulk string in
+    /// RESP2.
     BigNumber(String),
-    /// Out-of-band data; an array in RESP2.
+    /// An out-of-band message in RESP3, and an array in RESP2.
     Push(Vec<Reply>),
 }
 
@@ -58,17 +59,17 @@ impl Reply {
     /// `+QUEUED`
     pub const QUEUED: Reply = Reply::Simple(Cow::Borrowed("QUEUED"));
 
-    /// An error with this text, its code included.
+    /// Creates an error reply. `text` must begin with the error code.
     pub fn error(text: impl Into<Cow<'static, str>>) -> Reply {
         Reply::Error(text.into())
     }
 
-    /// A bulk string.
+    /// Creates a bulk string reply.
     pub fn bulk(bytes: impl Into<Bytes>) -> Reply {
         Reply::Bulk(bytes.into())
     }
 
-    /// About what it takes in memory.
+    /// Returns an estimate of the reply's size in memory.
     pub fn memory_bytes(&self) -> usize {
         const PART_BYTES: usize = 64;
         let all = |replies: &[Reply]| replies.iter().map(Reply::memory_bytes).sum();

@@ -1,8 +1,8 @@
-//! Bytes from a server to values: the client's side, for both versions of the protocol.
+//! Decodes a server's replies in RESP2 and RESP3, for clients.
 //!
-//! Aggregates are kept on a stack of their own while their items arrive, so nesting is bounded and
-//! nothing is parsed twice. Left out: streamed strings and aggregates, which Redis never sends.
-//! Attributes are dropped.
+//! Incomplete aggregates are kept on an explicit stack, so nesting is bounded and nothing is parsed
+//! twice. Attributes are discarded. Streamed strings and streamed aggregates are not supported,
+//! because Redis never sends them.
 
 use std::borrow::Cow;
 
@@ -13,18 +13,18 @@ use redis_protocol::resp3::types::BytesFrame;
 use crate::number::parse_integer;
 use crate::reply::Reply;
 
-/// How deep aggregates may nest.
+/// The deepest allowed nesting of aggregates.
 const DEPTH_MAX: usize = 32;
-/// The longest line without a length of its own, in bytes.
+/// The longest allowed line without a length prefix, in bytes.
 const LINE_BYTES_MAX: usize = 1024 * 1024;
 
-/// The server does not speak the protocol, or sends too much.
+/// The server sent invalid RESP or exceeded a limit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplyDecodeError {
-    /// A value of no type we know, or one that is not formed as its type asks.
+    /// A value has an unknown type or is malformed.
     #[error("malformed reply: {0}")]
     Malformed(&'static str),
-    /// More bytes, items or levels than allowed.
+    /// The reply has too many bytes, items or levels of nesting.
     #[error("reply too big: more than {0}")]
     TooBig(&'static str),
 }
@@ -42,41 +42,41 @@ enum Aggregate {
 
 /// An aggregate whose items are still arriving.
 #[derive(Debug)]
-struct Open {
+struct OpenAggregate {
     kind: Aggregate,
     remaining: usize,
     items: Vec<Reply>,
 }
 
-/// Turns bytes as they arrive into replies.
+/// An incremental decoder of replies.
 #[derive(Debug)]
 pub struct ReplyDecoder {
     bulk_bytes_max: usize,
     items_max: usize,
-    open: Vec<Open>,
-    /// Values decoded so far in the reply that `open` belongs to.
+    open: Vec<OpenAggregate>,
+    /// The number of values decoded so far in the current reply.
     items: usize,
-    /// No line break was found before this place in the buffer.
+    /// The buffer has no line break before this offset.
     scanned: usize,
 }
 
 impl Default for ReplyDecoder {
-    /// Strings up to 512 MiB, as Redis; 64 Mi values in one reply.
+    /// Accepts strings of up to 512 MiB, like Redis, and 64 Mi values in one reply.
     fn default() -> ReplyDecoder {
         ReplyDecoder::new(512 * 1024 * 1024, 64 * 1024 * 1024)
     }
 }
 
 impl ReplyDecoder {
-    /// A decoder that takes strings of up to `bulk_bytes_max` bytes and replies of up to
-    /// `items_max` values, nested ones counted.
+    /// Creates a decoder that accepts strings of up to `bulk_bytes_max` bytes and replies of up to
+    /// `items_max` values, including nested ones.
     pub fn new(bulk_bytes_max: usize, items_max: usize) -> ReplyDecoder {
         ReplyDecoder { bulk_bytes_max, items_max, open: Vec::new(), items: 0, scanned: 0 }
     }
 
-    /// Cuts the next whole reply off the front of `buffer`; `None`: more bytes are needed. Bytes of
-    /// a reply that is not whole yet may already be taken from the buffer. After an error the
-    /// decoder is of no further use.
+    /// Removes the next complete reply from the front of `buffer`, or returns `None` if more bytes
+    /// are needed. It may consume the bytes of an incomplete reply. The decoder must not be used
+    /// after an error.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Result<Option<Reply>, ReplyDecodeError> {
         while let Some(end) = self.find_line_end(buffer)? {
             let Some(mut value) = self.decode_value(end, buffer)? else {
@@ -84,7 +84,7 @@ impl ReplyDecoder {
             };
             self.items += 1;
             if self.items > self.items_max {
-                return Err(TooBig("the values allowed"));
+                return Err(TooBig("the allowed number of values"));
             }
             // Close every aggregate that this value completes.
             while let Some(reply) = value.take() {
@@ -106,7 +106,7 @@ impl ReplyDecoder {
         Ok(None)
     }
 
-    /// The place of the `\r\n` that ends the first line.
+    /// Returns the offset of the `\r\n` that ends the first line.
     fn find_line_end(&mut self, buffer: &BytesMut) -> Result<Option<usize>, ReplyDecodeError> {
         match memchr::memchr(b'\r', &buffer[self.scanned..]) {
             Some(offset) => {
@@ -117,7 +117,7 @@ impl ReplyDecoder {
                     Some(_) => Err(Malformed("a carriage return inside a line")),
                 }
             }
-            None if buffer.len() > LINE_BYTES_MAX => Err(TooBig("the length of a line")),
+            None if buffer.len() > LINE_BYTES_MAX => Err(TooBig("the allowed line length")),
             None => {
                 self.scanned = buffer.len();
                 Ok(None)
@@ -125,8 +125,8 @@ impl ReplyDecoder {
         }
     }
 
-    /// Takes the value or the header whose first line ends at `end`. The inner `None` stands for a
-    /// header: its items follow. The outer one: more bytes are needed.
+    /// Consumes the value or aggregate header whose first line ends at `end`. Returns `None` if
+    /// more bytes are needed, and `Some(None)` for a header whose items follow.
     #[allow(clippy::option_option)]
     fn decode_value(
         &mut self,
@@ -141,7 +141,7 @@ impl ReplyDecoder {
             b'-' => Reply::Error(take_text(&self.take_line(end, buffer)[1..])),
             b':' => {
                 let line = self.take_line(end, buffer);
-                Reply::Integer(parse_integer(&line[1..]).ok_or(Malformed("an integer"))?)
+                Reply::Integer(parse_integer(&line[1..]).ok_or(Malformed("an invalid integer"))?)
             }
             b'$' | b'=' | b'!' => {
                 if &buffer[..end] == b"$-1" {
@@ -150,7 +150,7 @@ impl ReplyDecoder {
                 }
                 let length = parse_length(&buffer[1..end])?;
                 if length > self.bulk_bytes_max {
-                    return Err(TooBig("the length of a string"));
+                    return Err(TooBig("the allowed string length"));
                 }
                 let whole = end + 2 + length + 2;
                 if buffer.len() < whole {
@@ -171,12 +171,12 @@ impl ReplyDecoder {
                         buffer.split_to(whole).freeze().slice(end + 6..whole - 2),
                     )
                 } else {
-                    decode_single(&buffer.split_to(whole).freeze())?
+                    decode_scalar(&buffer.split_to(whole).freeze())?
                 }
             }
             b'_' | b'#' | b',' | b'(' => {
                 self.scanned = 0;
-                decode_single(&buffer.split_to(end + 2).freeze())?
+                decode_scalar(&buffer.split_to(end + 2).freeze())?
             }
             b'*' | b'~' | b'>' | b'%' | b'|' => return self.open(kind, end, buffer).map(Some),
             _ => return Err(Malformed("an unknown type")),
@@ -184,7 +184,8 @@ impl ReplyDecoder {
         Ok(Some(Some(reply)))
     }
 
-    /// Takes the header of an aggregate; an empty one is a value at once.
+    /// Consumes an aggregate's header. Returns the value immediately if the aggregate is empty or
+    /// null.
     fn open(
         &mut self,
         kind: u8,
@@ -197,7 +198,7 @@ impl ReplyDecoder {
         }
         let count = parse_length(&line[1..])?;
         if count > self.items_max {
-            return Err(TooBig("the values allowed"));
+            return Err(TooBig("the allowed number of values"));
         }
         let (kind, remaining) = match kind {
             b'*' => (Aggregate::Array, count),
@@ -206,12 +207,12 @@ impl ReplyDecoder {
             b'%' => (Aggregate::Map, count * 2),
             _ => (Aggregate::Attribute, count * 2),
         };
-        let open = Open { kind, remaining, items: Vec::new() };
+        let open = OpenAggregate { kind, remaining, items: Vec::new() };
         if remaining == 0 {
             return Ok(close(open));
         }
         if self.open.len() == DEPTH_MAX {
-            return Err(TooBig("the levels allowed"));
+            return Err(TooBig("the allowed nesting depth"));
         }
         self.open.push(open);
         Ok(None)
@@ -225,8 +226,8 @@ impl ReplyDecoder {
     }
 }
 
-/// `None`: an attribute, which is not a value.
-fn close(open: Open) -> Option<Reply> {
+/// Converts a complete aggregate to a reply. Returns `None` for an attribute.
+fn close(open: OpenAggregate) -> Option<Reply> {
     match open.kind {
         Aggregate::Array => Some(Reply::Array(open.items)),
         Aggregate::Set => Some(Reply::Set(open.items)),
@@ -246,7 +247,7 @@ fn close(open: Open) -> Option<Reply> {
 fn parse_length(digits: &[u8]) -> Result<usize, ReplyDecodeError> {
     parse_integer(digits)
         .and_then(|length| usize::try_from(length).ok())
-        .ok_or(Malformed("a length"))
+        .ok_or(Malformed("an invalid length"))
 }
 
 fn take_text(text: &[u8]) -> Cow<'static, str> {
@@ -256,11 +257,11 @@ fn take_text(text: &[u8]) -> Cow<'static, str> {
     }
 }
 
-/// One whole value that is no aggregate.
-fn decode_single(bytes: &Bytes) -> Result<Reply, ReplyDecodeError> {
+/// Decodes one complete scalar value.
+fn decode_scalar(bytes: &Bytes) -> Result<Reply, ReplyDecodeError> {
     let frame = match resp3::decode::complete::decode_bytes(bytes) {
         Ok(Some((frame, length))) if length == bytes.len() => frame,
-        _ => return Err(Malformed("a value of RESP3")),
+        _ => return Err(Malformed("an invalid RESP3 value")),
     };
     match frame {
         BytesFrame::Null => Ok(Reply::Null),
@@ -268,6 +269,6 @@ fn decode_single(bytes: &Bytes) -> Result<Reply, ReplyDecodeError> {
         BytesFrame::Double { data, .. } => Ok(Reply::Double(data)),
         BytesFrame::BigNumber { data, .. } => Ok(Reply::BigNumber(take_text(&data).into_owned())),
         BytesFrame::BlobError { data, .. } => Ok(Reply::Error(take_text(&data))),
-        _ => Err(Malformed("a value of RESP3")),
+        _ => Err(Malformed("an invalid RESP3 value")),
     }
 }

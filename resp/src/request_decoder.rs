@@ -1,10 +1,12 @@
-//! Bytes from a client to requests.
+//! Decodes a client's requests.
 //!
-//! Works on the caller's buffer: whole requests are cut off its front without copying, and an
-//! incomplete one stays there, while the decoder remembers its place in it, so that a large value
-//! arriving in small pieces is looked at once. Invariants: `position` never passes the end of the
-//! buffer, and nothing before it is read again; the same bytes give the same requests and the same
-//! error however they are split.
+//! The decoder works on the caller's buffer and splits complete requests off its front without
+//! copying. An incomplete request stays in the buffer, and the decoder remembers its offset, so a
+//! large value that arrives in small pieces is scanned only once.
+//!
+//! Invariants:
+//! - `position` never passes the end of the buffer, and bytes before it are not read again.
+//! - The same bytes yield the same requests and the same error, however they are split.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -12,43 +14,44 @@ use crate::inline::split_words;
 use crate::number::parse_integer;
 use crate::reply::Reply;
 
-/// The longest line (inline command, or header) in bytes, as in Redis.
+/// The longest inline command or header line in bytes, as in Redis.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// One command: its name and its arguments, never empty. They are slices of the connection's
-/// buffer: copy what is kept for long, or it keeps the whole buffer in memory.
+/// A command's name and arguments. They are slices of the connection's buffer, so copy any that are
+/// kept for long; otherwise the whole buffer stays in memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The name first.
+    /// The command's name, followed by its arguments. The list is never empty.
     pub arguments: Vec<Bytes>,
 }
 
 impl Request {
-    /// The command's name, as sent.
+    /// Returns the command's name as the client sent it.
     pub fn name(&self) -> &[u8] {
         &self.arguments[0]
     }
 
-    /// The bytes of all arguments together.
+    /// Returns the total length of the name and all arguments.
     pub fn byte_count(&self) -> usize {
         self.arguments.iter().map(Bytes::len).sum()
     }
 }
 
-/// What a client may send.
+/// Limits on the size of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestLimits {
     /// The longest argument, in bytes.
     pub argument_bytes_max: usize,
-    /// The longest request with its headers, in bytes.
+    /// The longest request, including its headers, in bytes.
     pub request_bytes_max: usize,
-    /// The most arguments in a request, the name included.
+    /// The most arguments in a request, including the name.
     pub arguments_max: usize,
 }
 
 impl Default for RequestLimits {
-    /// A value of 16 MiB with room to spare, so that the command itself can refuse what is a little
-    /// too large and the connection lives on; 64 MiB in all; Redis' 1024 * 1024 arguments.
+    /// Allows arguments slightly above 16 MiB, so that a command can refuse a slightly oversized
+    /// value without closing the connection. A request may have 64 MiB and, as in Redis, 1024 *
+    /// 1024 arguments.
     fn default() -> RequestLimits {
         RequestLimits {
             argument_bytes_max: 16 * 1024 * 1024 + 64 * 1024,
@@ -58,52 +61,52 @@ impl Default for RequestLimits {
     }
 }
 
-/// The client does not speak the protocol, or sends too much. Nothing after it can be understood:
-/// answer with [`DecodeError::reply`], then close.
+/// The client sent invalid RESP or exceeded a limit. No further input can be decoded, so send
+/// [`DecodeError::reply`] and close the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// A line without end that does not start with `*`.
+    /// An inline command is too long.
     #[error("Protocol error: too big inline request")]
     InlineTooBig,
-    /// An inline command whose quotes do not match.
+    /// An inline command has unbalanced quotes.
     #[error("Protocol error: unbalanced quotes in request")]
     UnbalancedQuotes,
-    /// A line without end that starts with `*`.
+    /// The line with the argument count is too long.
     #[error("Protocol error: too big mbulk count string")]
     CountLineTooBig,
-    /// Not a number, or too many arguments.
+    /// The argument count is not a number or exceeds the limit.
     #[error("Protocol error: invalid multibulk length")]
     InvalidCount,
-    /// A line without end that starts with `$`.
+    /// The line with an argument's length is too long.
     #[error("Protocol error: too big bulk count string")]
     LengthLineTooBig,
-    /// An argument that does not start with `$`.
+    /// An argument does not start with `$`.
     #[error("Protocol error: expected '$', got '{}'", printable(*.0))]
     ExpectedDollar(u8),
-    /// The length of an argument is not a number, or negative.
+    /// An argument's length is negative or not a number.
     #[error("Protocol error: invalid bulk length")]
     InvalidLength,
-    /// An argument longer than its header says.
+    /// An argument is not followed by a line break at its announced length.
     #[error("Protocol error: invalid bulk length, no line break after the argument")]
     MissingLineBreak,
-    /// An argument above the limit. Found in its header, before its bytes are taken.
+    /// An argument exceeds the limit. This is detected from its header, before its bytes arrive.
     #[error("Protocol error: invalid bulk length, {length} bytes are more than the {max} allowed")]
     ArgumentTooBig {
-        /// In bytes, as announced.
+        /// The announced length in bytes.
         length: u64,
-        /// In bytes.
+        /// The limit in bytes.
         max: usize,
     },
-    /// A request above the limit. Found in a header, before the bytes are taken.
+    /// A request exceeds the limit. This is detected from a header, before the bytes arrive.
     #[error("Protocol error: request too big, more than {max} bytes")]
     RequestTooBig {
-        /// In bytes.
+        /// The limit in bytes.
         max: usize,
     },
 }
 
 impl DecodeError {
-    /// What the client is told before the connection is closed.
+    /// Returns the error reply to send before closing the connection.
     pub fn reply(&self) -> Reply {
         Reply::error(format!("ERR {self}"))
     }
@@ -113,27 +116,28 @@ fn printable(byte: u8) -> char {
     if byte.is_ascii_graphic() || byte == b' ' { char::from(byte) } else { '?' }
 }
 
-/// Where the decoder stands inside a multibulk request.
+/// The part of a request that the decoder expects next.
 #[derive(Debug)]
 enum Expect {
     /// The first byte of a request.
     Start,
-    /// The header of an argument; with this many arguments to come, at least one.
+    /// An argument's header. `remaining` counts the arguments still to come and is at least 1.
     Length { remaining: usize },
-    /// This many bytes and a line break; with this many arguments to come, this one included.
+    /// `length` bytes and a line break. `remaining` counts the arguments still to come, including
+    /// this one.
     Argument { remaining: usize, length: usize },
 }
 
-/// Turns bytes as they arrive into requests.
+/// An incremental decoder of requests.
 #[derive(Debug)]
 pub struct RequestDecoder {
     limits: RequestLimits,
     expect: Expect,
-    /// Everything before it belongs to the current request and is done.
+    /// The bytes before this offset are the decoded part of the current request.
     position: usize,
-    /// No line break was found before it.
+    /// The search for the next line break resumes at this offset.
     scanned: usize,
-    /// The finished arguments of the current request, as start and end in the buffer.
+    /// The start and end offsets of the current request's complete arguments.
     arguments: Vec<(usize, usize)>,
 }
 
@@ -144,7 +148,7 @@ impl Default for RequestDecoder {
 }
 
 impl RequestDecoder {
-    /// A decoder at the start of a connection.
+    /// Creates a decoder for a new connection.
     pub fn new(limits: RequestLimits) -> RequestDecoder {
         RequestDecoder {
             limits,
@@ -155,9 +159,9 @@ impl RequestDecoder {
         }
     }
 
-    /// Cuts the next whole request off the front of `buffer`; `None`: more bytes are needed.
-    /// Between calls the caller only appends to the buffer. After an error the decoder and the
-    /// buffer are of no further use.
+    /// Removes the next complete request from the front of `buffer`, or returns `None` if more
+    /// bytes are needed. Between calls, the caller may only append to the buffer. Neither the
+    /// decoder nor the buffer may be used after an error.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Result<Option<Request>, DecodeError> {
         loop {
             match self.expect {
@@ -198,7 +202,8 @@ impl RequestDecoder {
         }
     }
 
-    /// How many bytes are known to be still to come for the argument at hand; 0: none is announced.
+    /// Returns how many bytes of the current argument are still missing, or 0 if no length has been
+    /// announced.
     pub fn missing_bytes(&self, buffer: &BytesMut) -> usize {
         match self.expect {
             Expect::Argument { length, .. } => {
@@ -208,7 +213,7 @@ impl RequestDecoder {
         }
     }
 
-    /// `*3\r\n`. False: more bytes are needed.
+    /// Decodes an argument count such as `*3\r\n`. Returns false if more bytes are needed.
     fn decode_count(&mut self, buffer: &mut BytesMut) -> Result<bool, DecodeError> {
         let too_big = DecodeError::CountLineTooBig;
         let Some(end) = self.find_header_end(buffer, too_big, DecodeError::InvalidCount)? else {
@@ -216,7 +221,7 @@ impl RequestDecoder {
         };
         let count = parse_integer(&buffer[1..end]).ok_or(DecodeError::InvalidCount)?;
         match usize::try_from(count) {
-            // As in Redis, a request of nothing is no request.
+            // As in Redis, a request without arguments is ignored.
             Err(_) | Ok(0) => {
                 buffer.advance(end + 2);
                 self.advance_to(0);
@@ -232,7 +237,7 @@ impl RequestDecoder {
         Ok(true)
     }
 
-    /// `$5\r\n`. False: more bytes are needed.
+    /// Decodes an argument length such as `$5\r\n`. Returns false if more bytes are needed.
     fn decode_length(&mut self, remaining: usize, buffer: &BytesMut) -> Result<bool, DecodeError> {
         match buffer.get(self.position) {
             None => return Ok(false),
@@ -259,7 +264,7 @@ impl RequestDecoder {
         Ok(true)
     }
 
-    /// The words of a line; none for an empty line.
+    /// Decodes an inline command into words, or returns `None` if the line is incomplete.
     fn decode_inline(&mut self, buffer: &mut BytesMut) -> Result<Option<Vec<Bytes>>, DecodeError> {
         let end = match self.find(b'\n', buffer) {
             Some(end) if end <= LINE_BYTES_MAX => end,
@@ -274,7 +279,7 @@ impl RequestDecoder {
         Ok(Some(words))
     }
 
-    /// The place of the `\r\n` that ends the header at `position`.
+    /// Returns the offset of the `\r\n` that ends the header at `position`.
     fn find_header_end(
         &mut self,
         buffer: &BytesMut,
@@ -308,7 +313,7 @@ impl RequestDecoder {
         let bytes = buffer.split_to(self.position).freeze();
         let arguments =
             self.arguments.drain(..).map(|(start, end)| bytes.slice(start..end)).collect();
-        // One request of many arguments must not leave its room to an idle connection.
+        // An idle connection must not keep the capacity that one large request needed.
         self.arguments.shrink_to(16);
         self.advance_to(0);
         self.expect = Expect::Start;

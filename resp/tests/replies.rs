@@ -1,4 +1,4 @@
-//! Replies survive the way from server to client, in both versions of the protocol.
+//! Tests that replies round-trip through the encoder and decoder in both protocol versions.
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
@@ -19,9 +19,10 @@ fn decode_pieces<'a>(
     Ok(replies)
 }
 
-/// What a client sees of a reply in that protocol.
-fn seen(reply: &Reply, protocol: Protocol) -> Reply {
-    let all = |items: &[Reply]| items.iter().map(|item| seen(item, protocol)).collect::<Vec<_>>();
+/// Returns the value that a client decodes when `reply` is sent in this protocol version.
+fn as_decoded(reply: &Reply, protocol: Protocol) -> Reply {
+    let all =
+        |items: &[Reply]| items.iter().map(|item| as_decoded(item, protocol)).collect::<Vec<_>>();
     if protocol == Protocol::Resp3 {
         return match reply {
             Reply::NullArray => Reply::Null,
@@ -29,7 +30,10 @@ fn seen(reply: &Reply, protocol: Protocol) -> Reply {
             Reply::Set(items) => Reply::Set(all(items)),
             Reply::Push(items) => Reply::Push(all(items)),
             Reply::Map(pairs) => Reply::Map(
-                pairs.iter().map(|(k, v)| (seen(k, protocol), seen(v, protocol))).collect(),
+                pairs
+                    .iter()
+                    .map(|(k, v)| (as_decoded(k, protocol), as_decoded(v, protocol)))
+                    .collect(),
             ),
             other => other.clone(),
         };
@@ -37,7 +41,10 @@ fn seen(reply: &Reply, protocol: Protocol) -> Reply {
     match reply {
         Reply::Array(items) | Reply::Set(items) | Reply::Push(items) => Reply::Array(all(items)),
         Reply::Map(pairs) => Reply::Array(
-            pairs.iter().flat_map(|(k, v)| [seen(k, protocol), seen(v, protocol)]).collect(),
+            pairs
+                .iter()
+                .flat_map(|(k, v)| [as_decoded(k, protocol), as_decoded(v, protocol)])
+                .collect(),
         ),
         Reply::Double(value) => Reply::bulk(resp::format_double(*value)),
         Reply::Boolean(value) => Reply::Integer(i64::from(*value)),
@@ -71,7 +78,7 @@ fn any_reply() -> impl Strategy<Value = Reply> {
 }
 
 #[test]
-fn attributes_big_numbers_and_blob_errors_are_understood() {
+fn attributes_big_numbers_and_blob_errors_are_decoded() {
     let bytes = b"|1\r\n+ttl\r\n:3\r\n*2\r\n(123456789012345678901234567890\r\n!5\r\nERR x\r\n";
     let expected = Reply::Array(vec![
         Reply::BigNumber("123456789012345678901234567890".to_owned()),
@@ -92,7 +99,7 @@ fn nesting_and_lengths_are_bounded() {
 
 proptest! {
     #[test]
-    fn what_is_encoded_is_decoded(
+    fn replies_round_trip(
         replies in prop::collection::vec(any_reply(), 1..5),
         resp3 in any::<bool>(),
         piece in 1usize..40,
@@ -102,14 +109,14 @@ proptest! {
         for reply in &replies {
             reply.encode(protocol, &mut bytes);
         }
-        let expected: Vec<Reply> = replies.iter().map(|reply| seen(reply, protocol)).collect();
+        let expected: Vec<Reply> = replies.iter().map(|reply| as_decoded(reply, protocol)).collect();
         prop_assert_eq!(decode_pieces(bytes.chunks(piece)), Ok(expected));
     }
 
-    /// A decoder that is not ours agrees about where a reply ends. In RESP2 only: in RESP3 that one
-    /// refuses aggregates as keys of maps.
+    /// Checks that an independent decoder agrees on where a reply ends. This covers only RESP2,
+    /// because that decoder refuses aggregates as map keys in RESP3.
     #[test]
-    fn another_decoder_takes_what_we_encode(reply in any_reply()) {
+    fn an_independent_decoder_accepts_encoded_replies(reply in any_reply()) {
         let mut bytes = BytesMut::new();
         reply.encode(Protocol::Resp2, &mut bytes);
         let bytes = bytes.freeze();
@@ -119,7 +126,7 @@ proptest! {
     }
 
     #[test]
-    fn garbage_gives_an_answer_and_splitting_changes_nothing(
+    fn garbage_decodes_the_same_however_it_is_split(
         fragments in prop::collection::vec(prop_oneof![
             Just(b"*2\r\n".to_vec()),
             Just(b"%1\r\n".to_vec()),

@@ -1,10 +1,10 @@
-//! What the request decoder takes and refuses.
+//! Tests which input the request decoder accepts and refuses.
 
 use bytes::BytesMut;
 use proptest::prelude::*;
 use resp::{DecodeError, Request, RequestDecoder, RequestLimits, encode_request};
 
-/// Feeds the pieces one after another; all requests up to the end or the first error.
+/// Feeds the pieces to a decoder in turn. Returns the decoded requests and the first error.
 fn decode_pieces<'a>(
     limits: RequestLimits,
     pieces: impl IntoIterator<Item = &'a [u8]>,
@@ -48,7 +48,7 @@ fn pipelined_requests_of_both_forms_come_out_in_order() {
 }
 
 #[test]
-fn refusals_say_what_redis_says() {
+fn error_texts_match_redis() {
     let long = |first: &str| [first.as_bytes(), &vec![b'1'; 65 * 1024]].concat();
     for (bytes, text) in [
         (b"set \"a\n".to_vec(), "ERR Protocol error: unbalanced quotes in request"),
@@ -92,7 +92,7 @@ fn a_request_above_the_limit_is_refused_by_its_header() {
 }
 
 #[test]
-fn a_header_reserves_nothing() {
+fn a_header_allocates_no_memory() {
     let mut decoder = RequestDecoder::default();
     let mut buffer = BytesMut::from(&b"*1048576\r\n$16777216\r\nabc"[..]);
     let capacity = buffer.capacity();
@@ -110,7 +110,7 @@ fn arguments_are_not_copied() {
     }
 }
 
-/// With a scan from the start at each piece this takes minutes.
+/// This would take minutes if the decoder rescanned the buffer for each piece.
 #[test]
 fn a_large_value_in_small_pieces_takes_linear_time() {
     let value = vec![b'v'; 16 * 1024 * 1024];
@@ -121,7 +121,7 @@ fn a_large_value_in_small_pieces_takes_linear_time() {
     assert_eq!(requests[0].arguments[2], value);
 }
 
-/// Bytes that often make sense: fragments of the protocol between random ones.
+/// Generates almost valid input: protocol fragments mixed with random bytes.
 fn nearly_valid() -> impl Strategy<Value = Vec<u8>> {
     let fragment = prop_oneof![
         Just(b"*1\r\n".to_vec()),
@@ -140,7 +140,7 @@ fn nearly_valid() -> impl Strategy<Value = Vec<u8>> {
 
 proptest! {
     #[test]
-    fn garbage_gives_an_answer_and_splitting_changes_nothing(
+    fn garbage_decodes_the_same_however_it_is_split(
         bytes in nearly_valid(),
         piece in 1usize..9,
     ) {
@@ -151,7 +151,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_encoded_is_decoded(
+    fn requests_round_trip(
         requests in prop::collection::vec(
             prop::collection::vec(prop::collection::vec(any::<u8>(), 0..50), 1..8), 0..10),
         piece in 1usize..200,

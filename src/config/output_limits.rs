@@ -1,26 +1,27 @@
-//! `client-output-buffer-limit`, in Redis' syntax: groups of a class, a hard limit, a soft limit and its seconds.
+//! Parses `client-output-buffer-limit` in Redis' syntax: groups of `<class> <hard limit> <soft
+//! limit> <soft seconds>`.
 
 use std::fmt;
 
-/// When a client is disconnected because too much output waits for it. A limit of 0 is off.
+/// The limits on a client's pending output. A limit of 0 is disabled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OutputLimit {
-    /// It is disconnected as soon as more than this waits.
+    /// The client is disconnected as soon as its pending output exceeds this.
     pub hard_bytes: u64,
-    /// It is disconnected when more than this has waited for `soft_seconds`.
+    /// The client is disconnected once its pending output has exceeded this for `soft_seconds`.
     pub soft_bytes: u64,
-    /// See `soft_bytes`.
+    /// How long the soft limit may be exceeded.
     pub soft_seconds: u64,
 }
 
-/// The limits of all classes of clients.
+/// The output limits for each class of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OutputLimits {
-    /// Applies to replies.
+    /// The limit on replies.
     pub normal: OutputLimit,
-    /// Is only stored: replicas are not clients here.
+    /// This limit is stored but unused, because replicas do not connect as clients.
     pub replica: OutputLimit,
-    /// Applies to published messages and invalidations.
+    /// The limit on published messages and invalidations.
     pub pubsub: OutputLimit,
 }
 
@@ -33,7 +34,8 @@ impl Default for OutputLimits {
 }
 
 impl OutputLimits {
-    /// Returns these limits with the classes that `text` names replaced, or Redis' reason for refusing it.
+    /// Returns these limits with the classes named in `text` replaced, or Redis' error text if
+    /// `text` is invalid.
     pub fn with(mut self, text: &str) -> Result<OutputLimits, &'static str> {
         let words: Vec<String> = text.split_whitespace().map(str::to_ascii_lowercase).collect();
         let (groups, []) = words.as_chunks::<4>() else {

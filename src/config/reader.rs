@@ -1,6 +1,7 @@
-//! From the text of a config file to a [`Config`], with an error for each mistake.
+//! Parses and validates the text of a config file.
 //!
-//! The tables are walked by hand, not derived: so every error has its line and says what to write.
+//! The tables are read by hand instead of through serde, so that every error has a line number and
+//! a suggested fix.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -54,10 +55,10 @@ const MIB: u64 = 1024 * KIB;
 const GIB: u64 = 1024 * MIB;
 const TIB: u64 = 1024 * GIB;
 
-/// As in Redis.
+/// The same limit as in Redis.
 const IO_THREADS_MAX: u8 = 128;
 
-/// Bytes of name, id and zone at most.
+/// The longest node name, cluster id or zone, in bytes.
 const NAME_BYTES_MAX: usize = 64;
 
 pub(super) fn read(file: &Path, text: &str) -> Result<Config, ConfigError> {
@@ -69,7 +70,7 @@ struct Reader<'a> {
     text: &'a str,
 }
 
-/// A table with the place where its keys would have to be written.
+/// A TOML table. Errors about missing keys point to its span.
 struct Table<'a> {
     title: &'static str,
     entries: &'a DeTable<'a>,
@@ -86,13 +87,13 @@ type Checked<T> = Result<T, ConfigError>;
 
 impl<'a> Reader<'a> {
     fn config(&self) -> Checked<Config> {
-        let document = DeTable::parse(self.text).map_err(|error| self.not_toml(&error))?;
+        let document = DeTable::parse(self.text).map_err(|error| self.syntax_error(&error))?;
         let top = Table { title: "the file", entries: document.get_ref(), span: 0..0 };
         self.refuse_unknown(&top, TOP_KEYS)?;
 
         let cluster = match top.get("cluster") {
             None => {
-                return Err(self.whole_file(
+                return Err(self.file_error(
                     "no [cluster] table; write [cluster] and below it id = \"demo\"".to_string(),
                 ));
             }
@@ -100,7 +101,7 @@ impl<'a> Reader<'a> {
         };
         let nodes = match top.get("node") {
             None => {
-                return Err(self.whole_file(
+                return Err(self.file_error(
                     "no nodes; write one [[node]] table for each, with name, client, peer and dir"
                         .to_string(),
                 ));
@@ -110,16 +111,16 @@ impl<'a> Reader<'a> {
         Ok(Config { cluster, nodes })
     }
 
-    fn not_toml(&self, error: &toml::de::Error) -> ConfigError {
+    fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
         let Some(span) = error.span() else {
-            return self.whole_file(format!("not TOML: {}", error.message()));
+            return self.file_error(format!("invalid TOML: {}", error.message()));
         };
         let line = self.text.lines().nth(self.line(&span) - 1);
-        let why = match line.and_then(Lookalike::that_spoils) {
+        let why = match line.and_then(Lookalike::causing_syntax_error) {
             Some(character) => character.to_string(),
             None => error.message().to_owned(),
         };
-        self.error(span, format!("not TOML: {why}"))
+        self.error(span, format!("invalid TOML: {why}"))
     }
 
     fn cluster(&self, table: &Table<'a>) -> Checked<ClusterConfig> {
@@ -165,7 +166,10 @@ impl<'a> Reader<'a> {
         if tables.is_empty() || tables.len() > NODES_MAX {
             return Err(self.error(
                 value.span(),
-                format!("{} nodes; write 1 to {NODES_MAX}, best 3 or 5", tables.len()),
+                format!(
+                    "{} nodes are listed; write 1 to {NODES_MAX} (3 or 5 are recommended)",
+                    tables.len()
+                ),
             ));
         }
         let mut seen = Seen::default();
@@ -195,12 +199,12 @@ impl<'a> Reader<'a> {
     fn node(&self, table: &Table<'a>, seen: &mut Seen) -> Checked<NodeConfig> {
         self.refuse_unknown(table, NODE_KEYS)?;
         let (name, span) = self.name(table, "name", "n1")?;
-        self.once(seen, "name", &name, span)?;
+        self.require_unique(seen, "name", &name, span)?;
         let advertise = match table.get("advertise") {
             None => None,
             Some(_) => {
                 let (advertise, span) = self.address(table, "advertise", "db1.example:4000")?;
-                self.once(seen, "address", &advertise, span)?;
+                self.require_unique(seen, "address", &advertise, span)?;
                 Some(advertise)
             }
         };
@@ -208,12 +212,12 @@ impl<'a> Reader<'a> {
             None => self.address(table, "client", "127.0.0.1:4000")?,
             Some(_) => self.listening_address(table, "client", "0.0.0.0:4000")?,
         };
-        // Nodes on machines of their own may all listen on 0.0.0.0:4000.
+        // Nodes on separate machines may all listen on 0.0.0.0:4000.
         if !is_unspecified(&client) && advertise.as_ref() != Some(&client) {
-            self.once(seen, "address", &client, span)?;
+            self.require_unique(seen, "address", &client, span)?;
         }
         let (peer, span) = self.address(table, "peer", "127.0.0.1:4500")?;
-        self.once(seen, "address", &peer, span)?;
+        self.require_unique(seen, "address", &peer, span)?;
         let (dir, span) = self.required(table, "dir", "data/n1")?;
         if dir.is_empty() {
             return Err(self.error(span, "dir is empty; write for example \"data/n1\"".into()));
@@ -221,7 +225,7 @@ impl<'a> Reader<'a> {
         if let Err(why) = path_without_shell(dir) {
             return Err(self.error(span, format!("dir \"{dir}\" {why}")));
         }
-        self.once(seen, "dir", dir, span)?;
+        self.require_unique(seen, "dir", dir, span)?;
         let zone = match table.get("zone") {
             None => None,
             Some(_) => Some(self.name(table, "zone", "dc1")?.0),
@@ -232,7 +236,8 @@ impl<'a> Reader<'a> {
                 ("sled", _) => EngineKind::Sled,
                 ("fjall", _) => EngineKind::Fjall,
                 (other, span) => {
-                    let message = format!("no engine \"{other}\"; write \"sled\" or \"fjall\"");
+                    let message =
+                        format!("unknown engine \"{other}\"; write \"sled\" or \"fjall\"");
                     return Err(self.error(span, message));
                 }
             },
@@ -267,7 +272,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Whether a key is there that does nothing any more.
+    /// Returns whether an obsolete flag is present. Its value must still be a boolean.
     fn has_flag(&self, table: &Table<'a>, key: &str) -> Checked<bool> {
         self.flag(table, key, false)?;
         Ok(table.get(key).is_some())
@@ -283,16 +288,16 @@ impl<'a> Reader<'a> {
 
     fn lease(&self, table: &Table<'a>) -> Checked<Duration> {
         let Some(value) = table.get("lease") else { return Ok(LEASE_DEFAULT) };
-        let wrong = |what: String| {
+        let invalid = |what: String| {
             self.error(value.span(), format!("lease {what}; write for example \"500ms\" or \"2s\""))
         };
-        let Some(text) = self.text_of("lease", value)? else {
-            return Err(wrong("must be text with a unit".to_string()));
+        let Some(text) = self.string_value("lease", value)? else {
+            return Err(invalid("must be a string with a unit".to_string()));
         };
         let lease = humantime::parse_duration(text)
-            .map_err(|error| wrong(format!("\"{text}\" is not a duration ({error})")))?;
+            .map_err(|error| invalid(format!("\"{text}\" is not a duration ({error})")))?;
         if lease < LEASE_MIN || lease > LEASE_MAX {
-            return Err(wrong(format!("\"{text}\" is not between 100ms and 60s")));
+            return Err(invalid(format!("\"{text}\" is not between 100ms and 60s")));
         }
         Ok(lease)
     }
@@ -309,7 +314,7 @@ impl<'a> Reader<'a> {
             Ok(after) if after <= YEAR => Ok(Some(after)),
             _ => {
                 let advice = "write a duration of at most a year, such as \"10m\", or \"never\"";
-                Err(self.error(span, format!("{KEY} \"{text}\"; {advice}")))
+                Err(self.error(span, format!("invalid {KEY} \"{text}\"; {advice}")))
             }
         }
     }
@@ -323,7 +328,10 @@ impl<'a> Reader<'a> {
         let all = [Allowed::No, Allowed::Yes, Allowed::Local];
         let found = all.into_iter().find(|allowed| allowed.name() == word);
         found.ok_or_else(|| {
-            self.error(span, format!("{KEY} \"{word}\"; write \"no\", \"yes\" or \"local\""))
+            self.error(
+                span,
+                format!("invalid {KEY} \"{word}\"; write \"no\", \"yes\" or \"local\""),
+            )
         })
     }
 
@@ -345,11 +353,11 @@ impl<'a> Reader<'a> {
             return Ok(EventClasses::NONE);
         }
         let (letters, span) = self.required(table, KEY, "KEA")?;
-        let wrong = || {
+        let invalid = || {
             let known = EventClasses::LETTERS;
-            self.error(span, format!("{KEY} \"{letters}\"; write letters of \"{known}\""))
+            self.error(span, format!("invalid {KEY} \"{letters}\"; use letters from \"{known}\""))
         };
-        EventClasses::parse(letters.as_bytes()).ok_or_else(wrong)
+        EventClasses::parse(letters.as_bytes()).ok_or_else(invalid)
     }
 
     fn bytes(
@@ -360,17 +368,17 @@ impl<'a> Reader<'a> {
         allowed: std::ops::RangeInclusive<u64>,
     ) -> Checked<u64> {
         let Some(value) = table.get(key) else { return Ok(default) };
-        let wrong = |what: String| {
+        let invalid = |what: String| {
             self.error(value.span(), format!("{key} {what}; write for example \"64MiB\""))
         };
-        let Some(text) = self.text_of(key, value)? else {
-            return Err(wrong("must be text with a unit".to_string()));
+        let Some(text) = self.string_value(key, value)? else {
+            return Err(invalid("must be a string with a unit".to_string()));
         };
         let Some(bytes) = parse_bytes(text) else {
-            return Err(wrong(format!("\"{text}\" is not a size in B, KiB, MiB or GiB")));
+            return Err(invalid(format!("\"{text}\" is not a size in B, KiB, MiB or GiB")));
         };
         if !allowed.contains(&bytes) {
-            return Err(wrong(format!(
+            return Err(invalid(format!(
                 "\"{text}\" is not between {} and {}",
                 format_bytes(*allowed.start()),
                 format_bytes(*allowed.end())
@@ -379,7 +387,8 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
-    /// A required word of letters, digits, `-`, `_` and `.`: it appears in logs, tables and INFO.
+    /// Reads a required name. It may contain only letters, digits, `-`, `_` and `.`, because it
+    /// appears in logs, tables and INFO.
     fn name(&self, table: &Table<'a>, key: &str, example: &str) -> Checked<(String, Range<usize>)> {
         let (text, span) = self.required(table, key, example)?;
         let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
@@ -395,7 +404,7 @@ impl<'a> Reader<'a> {
         Ok((text.to_string(), span))
     }
 
-    /// One that a node may listen on.
+    /// Reads a required address to listen on, which may be 0.0.0.0 or `::`.
     fn listening_address(
         &self,
         table: &Table<'a>,
@@ -403,14 +412,14 @@ impl<'a> Reader<'a> {
         example: &str,
     ) -> Checked<(String, Range<usize>)> {
         let (text, span) = self.required(table, key, example)?;
-        let wrong = |why: &str| {
+        let invalid = |why: &str| {
             self.error(
                 span.clone(),
                 format!("{key} \"{text}\" {why}; write host:port, for example \"{example}\""),
             )
         };
         let Some((host, port)) = text.rsplit_once(':') else {
-            return Err(wrong("has no port"));
+            return Err(invalid("has no port"));
         };
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let host_is_well_formed = match bare {
@@ -421,15 +430,15 @@ impl<'a> Reader<'a> {
             }
         };
         if !host_is_well_formed {
-            return Err(wrong("has no valid host"));
+            return Err(invalid("has no valid host"));
         }
         if !port.parse::<u16>().is_ok_and(|port| port > 0) {
-            return Err(wrong("has no port between 1 and 65535"));
+            return Err(invalid("has no port between 1 and 65535"));
         }
         Ok((text.to_string(), span))
     }
 
-    /// One that others connect to.
+    /// Reads a required address that clients or peers can connect to.
     fn address(
         &self,
         table: &Table<'a>,
@@ -439,7 +448,7 @@ impl<'a> Reader<'a> {
         let (text, span) = self.listening_address(table, key, example)?;
         if is_unspecified(&text) {
             let why = format!(
-                "{key} \"{text}\" is no address that others can connect to; write host:port, for \
+                "{key} \"{text}\" is a wildcard address, which cannot be connected to; write host:port, for \
                  example \"{example}\""
             );
             return Err(self.error(span, why));
@@ -459,25 +468,25 @@ impl<'a> Reader<'a> {
                 format!("{} has no {key}; write for example {key} = \"{example}\"", table.title),
             ));
         };
-        match self.text_of(key, value)? {
+        match self.string_value(key, value)? {
             Some(text) => Ok((text, value.span())),
             None => Err(self.error(
                 value.span(),
-                format!("{key} must be text; write for example {key} = \"{example}\""),
+                format!("{key} must be a string; write for example {key} = \"{example}\""),
             )),
         }
     }
 
-    /// The value, if it is text.
-    fn text_of(&self, key: &str, value: &'a Spanned<DeValue<'a>>) -> Checked<Option<&'a str>> {
+    /// Returns the value if it is a string. A string with an invisible character is an error.
+    fn string_value(&self, key: &str, value: &'a Spanned<DeValue<'a>>) -> Checked<Option<&'a str>> {
         let text = value.get_ref().as_str();
-        match text.and_then(Lookalike::unseen) {
-            Some(character) => Err(self.error(value.span(), format!("{key} has {character}"))),
+        match text.and_then(Lookalike::first_invisible) {
+            Some(character) => Err(self.error(value.span(), format!("{key} contains {character}"))),
             None => Ok(text),
         }
     }
 
-    fn once(
+    fn require_unique(
         &self,
         seen: &mut Seen,
         what: &'static str,
@@ -489,7 +498,7 @@ impl<'a> Reader<'a> {
             None => Ok(()),
             Some(first) => Err(self.error(
                 span,
-                format!("{what} \"{text}\" is used on line {first} already; write another one"),
+                format!("{what} \"{text}\" is used on line {first} already; it must be unique"),
             )),
         }
     }
@@ -497,7 +506,7 @@ impl<'a> Reader<'a> {
     fn table(&self, title: &'static str, value: &'a Spanned<DeValue<'a>>) -> Checked<Table<'a>> {
         match value.get_ref().as_table() {
             Some(entries) => Ok(Table { title, entries, span: value.span() }),
-            None => Err(self.error(value.span(), format!("write a table: {title}"))),
+            None => Err(self.error(value.span(), format!("{title} must be a table"))),
         }
     }
 
@@ -532,7 +541,7 @@ impl<'a> Reader<'a> {
             .filter(|(distance, _)| *distance <= 2);
         let hint = match nearest {
             Some((_, nearest)) => format!("write \"{nearest}\""),
-            None => format!("known are {}", known.join(", ")),
+            None => format!("valid keys are {}", known.join(", ")),
         };
         Err(self.error(name.span(), format!("unknown key \"{key}\" in {}; {hint}", table.title)))
     }
@@ -541,7 +550,7 @@ impl<'a> Reader<'a> {
         ConfigError { file: self.file.to_path_buf(), line: Some(self.line(&span)), message }
     }
 
-    fn whole_file(&self, message: String) -> ConfigError {
+    fn file_error(&self, message: String) -> ConfigError {
         ConfigError { file: self.file.to_path_buf(), line: None, message }
     }
 
@@ -551,14 +560,14 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether a well-formed address is that of no host: 0.0.0.0 or ::.
+/// Returns whether a well-formed address has the wildcard host 0.0.0.0 or `::`.
 fn is_unspecified(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');
     host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified())
 }
 
-/// Names, addresses and directories met so far, with their lines.
+/// The names, addresses and directories seen so far, with their line numbers.
 #[derive(Default)]
 struct Seen(HashMap<(&'static str, String), usize>);
 
@@ -588,7 +597,7 @@ fn format_bytes(bytes: u64) -> String {
     format!("{bytes}B")
 }
 
-/// Levenshtein's distance: how many letters to add, drop or change.
+/// Returns the Levenshtein distance: the fewest characters to insert, delete or replace.
 fn edit_distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();

@@ -33,7 +33,7 @@ fn refused(change: (&str, &str), message: &str) {
 
 #[test]
 fn the_documented_file_is_read() {
-    let config = parse(DEMO).expect("the demo is right");
+    let config = parse(DEMO).expect("the demo is valid");
     assert_eq!(config.cluster.id, "demo");
     assert_eq!(config.cluster.lease, Duration::from_millis(500));
     assert_eq!(config.cluster.head_every_bytes, HEAD_EVERY_BYTES_DEFAULT);
@@ -44,7 +44,7 @@ fn the_documented_file_is_read() {
     assert_eq!(config.seat("n3"), None);
     assert_eq!(
         config.warnings(),
-        ["2 nodes bear the loss of no more nodes than 1 would; use an odd number"]
+        ["2 nodes tolerate no more failures than 1 would; use an odd number of nodes"]
     );
 }
 
@@ -63,7 +63,7 @@ fn optional_keys_are_read() {
     assert_eq!(config.nodes[0].zone.as_deref(), Some("dc1"));
     assert_eq!(config.nodes[0].cache_bytes, Some(1 << 30));
     assert_eq!(config.nodes[0].io_threads, Some(3));
-    assert!(config.warnings().iter().any(|it| it.contains("keep_awake does nothing")));
+    assert!(config.warnings().iter().any(|it| it.contains("keep_awake is obsolete")));
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn leases_out_of_bounds_or_without_unit_are_refused() {
     for (lease, message) in [
         ("\"99ms\"", "lease \"99ms\" is not between 100ms and 60s"),
         ("\"61s\"", "lease \"61s\" is not between 100ms and 60s"),
-        ("500", "lease must be text with a unit"),
+        ("500", "lease must be a string with a unit"),
     ] {
         refused(("\"500ms\"", lease), &format!("etc/demo.toml:3: {message}{example}"));
     }
@@ -82,14 +82,14 @@ fn leases_out_of_bounds_or_without_unit_are_refused() {
 }
 
 #[test]
-fn unknown_keys_are_refused_with_the_nearest_or_all() {
+fn unknown_keys_are_refused_with_a_suggestion() {
     refused(
         ("lease =", "leese ="),
         "etc/demo.toml:3: unknown key \"leese\" in [cluster]; write \"lease\"",
     );
     refused(
         ("dir =", "password = \"x\"\ndir ="),
-        "etc/demo.toml:9: unknown key \"password\" in [[node]]; known are name, client, \
+        "etc/demo.toml:9: unknown key \"password\" in [[node]]; valid keys are name, client, \
          advertise, peer, dir, zone, cache, engine, io_threads, keep_awake",
     );
     refused(
@@ -102,15 +102,15 @@ fn unknown_keys_are_refused_with_the_nearest_or_all() {
 fn duplicates_are_refused_with_both_lines() {
     refused(
         ("\"n2\"", "\"n1\""),
-        "etc/demo.toml:12: name \"n1\" is used on line 6 already; write another one",
+        "etc/demo.toml:12: name \"n1\" is used on line 6 already; it must be unique",
     );
     refused(
         ("4501", "4000"),
-        "etc/demo.toml:14: address \"127.0.0.1:4000\" is used on line 7 already; write another one",
+        "etc/demo.toml:14: address \"127.0.0.1:4000\" is used on line 7 already; it must be unique",
     );
     refused(
         ("/var/n2", "data/n1"),
-        "etc/demo.toml:15: dir \"data/n1\" is used on line 9 already; write another one",
+        "etc/demo.toml:15: dir \"data/n1\" is used on line 9 already; it must be unique",
     );
 }
 
@@ -140,13 +140,13 @@ fn missing_keys_and_tables_are_named() {
 }
 
 #[test]
-fn addresses_that_nobody_can_connect_to_are_refused() {
+fn invalid_addresses_are_refused() {
     for (address, why) in [
         ("127.0.0.1", "has no port"),
         ("127.0.0.1:0", "has no port between 1 and 65535"),
         (":4000", "has no valid host"),
-        ("0.0.0.0:4000", "is no address that others can connect to"),
-        ("[::]:4000", "is no address that others can connect to"),
+        ("0.0.0.0:4000", "is a wildcard address, which cannot be connected to"),
+        ("[::]:4000", "is a wildcard address, which cannot be connected to"),
     ] {
         refused(
             ("127.0.0.1:4000", address),
@@ -183,7 +183,7 @@ fn sizes_engines_names_and_syntax_are_checked() {
     );
     refused(
         ("dir =", "engine = \"rocksdb\"\ndir ="),
-        "etc/demo.toml:9: no engine \"rocksdb\"; write \"sled\" or \"fjall\"",
+        "etc/demo.toml:9: unknown engine \"rocksdb\"; write \"sled\" or \"fjall\"",
     );
     refused(
         ("dir =", "keep_awake = \"no\"\ndir ="),
@@ -195,12 +195,12 @@ fn sizes_engines_names_and_syntax_are_checked() {
          example \"n1\"",
     );
     let error = parse("[cluster\n").expect_err("no TOML").to_string();
-    assert!(error.starts_with("etc/demo.toml:1: not TOML: "), "{error}");
+    assert!(error.starts_with("etc/demo.toml:1: invalid TOML: "), "{error}");
 }
 
 #[test]
-fn nodes_that_share_a_machine_are_known() {
-    let config = parse(DEMO).expect("the demo is right");
+fn nodes_on_one_machine_are_counted() {
+    let config = parse(DEMO).expect("the demo is valid");
     assert_eq!(config.nodes_on_machine(NodeId(0)), config.nodes.len());
     let apart = DEMO.replace("127.0.0.1:4501", "db2:4501");
     let config = parse(&apart).expect("a host name is an address");
@@ -219,15 +219,16 @@ fn eight_nodes_are_too_many() {
         );
     }
     let error = parse(&text).expect_err("too many");
-    assert_eq!(error.message, "8 nodes; write 1 to 7, best 3 or 5");
+    assert_eq!(error.message, "8 nodes are listed; write 1 to 7 (3 or 5 are recommended)");
 }
 
 #[test]
-fn the_fingerprint_tells_seats_apart_not_addresses() {
-    let demo = parse(DEMO).expect("the demo is right");
-    let moved = parse(&DEMO.replace("4001", "4009").replace("500ms", "1s")).expect("right too");
+fn the_fingerprint_covers_names_and_order_but_not_addresses() {
+    let demo = parse(DEMO).expect("the demo is valid");
+    let moved =
+        parse(&DEMO.replace("4001", "4009").replace("500ms", "1s")).expect("a valid config");
     assert_eq!(demo.membership(NodeId(0)).fingerprint(), moved.membership(NodeId(0)).fingerprint());
-    let renamed = parse(&DEMO.replace("\"n2\"", "\"n3\"")).expect("right too");
+    let renamed = parse(&DEMO.replace("\"n2\"", "\"n3\"")).expect("a valid config");
     assert_ne!(
         demo.membership(NodeId(0)).fingerprint(),
         renamed.membership(NodeId(0)).fingerprint()
@@ -241,24 +242,24 @@ fn the_fingerprint_tells_seats_apart_not_addresses() {
 }
 
 #[test]
-fn who_may_debug_is_read() {
-    assert_eq!(parse(DEMO).expect("the demo is right").cluster.debug_command, Allowed::No);
+fn enable_debug_command_is_read() {
+    assert_eq!(parse(DEMO).expect("the demo is valid").cluster.debug_command, Allowed::No);
     let with = |word: &str| DEMO.replace("id = ", &format!("enable_debug_command = {word}\nid = "));
-    let config = parse(&with("\"local\"")).expect("a word that is known");
+    let config = parse(&with("\"local\"")).expect("a valid value");
     assert_eq!(config.cluster.debug_command, Allowed::Local);
     refused(
         ("id = ", "enable_debug_command = \"maybe\"\nid = "),
-        "etc/demo.toml:2: enable_debug_command \"maybe\"; write \"no\", \"yes\" or \"local\"",
+        "etc/demo.toml:2: invalid enable_debug_command \"maybe\"; write \"no\", \"yes\" or \"local\"",
     );
 }
 
 #[test]
-fn events_are_told_as_the_file_says() {
-    assert_eq!(parse(DEMO).expect("the demo is right").cluster.events, EventClasses::NONE);
+fn notify_keyspace_events_is_read() {
+    assert_eq!(parse(DEMO).expect("the demo is valid").cluster.events, EventClasses::NONE);
     let with = |letters: &str| {
         DEMO.replace("id = ", &format!("notify_keyspace_events = \"{letters}\"\nid = "))
     };
-    let config = parse(&with("KEA")).expect("right too");
+    let config = parse(&with("KEA")).expect("a valid config");
     assert_eq!(config.cluster.events.to_string(), "AKE");
     let error = parse(&with("KEq")).expect_err("there is no such class");
     assert_eq!(error.line, Some(2));
@@ -266,20 +267,20 @@ fn events_are_told_as_the_file_says() {
 }
 
 #[test]
-fn clients_are_told_of_a_redis_cluster_unless_the_file_says_no() {
-    assert!(parse(DEMO).expect("the demo is right").cluster.redis_cluster);
+fn redis_cluster_is_on_by_default() {
+    assert!(parse(DEMO).expect("the demo is valid").cluster.redis_cluster);
     let without = DEMO.replace("id = ", "redis_cluster = false\nid = ");
-    assert!(!parse(&without).expect("right too").cluster.redis_cluster);
+    assert!(!parse(&without).expect("a valid config").cluster.redis_cluster);
 }
 
 #[test]
-fn clients_may_be_told_another_address() {
+fn the_advertised_address_may_differ_from_the_listening_address() {
     let line = "client = \"127.0.0.1:4000\"";
     let with = |client: &str, advertise: &str| {
         let lines = format!("client = \"{client}\"\nadvertise = \"{advertise}\"");
         parse(&DEMO.replacen(line, &lines, 1))
     };
-    let config = parse(DEMO).expect("the demo is right");
+    let config = parse(DEMO).expect("the demo is valid");
     assert_eq!(config.nodes[0].advertised(), "127.0.0.1:4000");
     for (client, advertise) in [
         ("127.0.0.1:4000", "db1.example:6379"),
@@ -287,23 +288,26 @@ fn clients_may_be_told_another_address() {
         ("[::]:4000", "[2001:db8::1]:6379"),
         ("127.0.0.1:4000", "127.0.0.1:4000"),
     ] {
-        let config = with(client, advertise).expect("it is right");
+        let config = with(client, advertise).expect("a valid config");
         assert_eq!(config.nodes[0].client, client);
         assert_eq!(config.nodes[0].advertised(), advertise);
     }
-    let error = with("127.0.0.1:4000", "0.0.0.0:4000").expect_err("nobody gets there");
-    assert!(error.to_string().contains("is no address that others can connect to"), "{error}");
-    let error = with("127.0.0.1:4000", "127.0.0.1:4001").expect_err("another node is there");
+    let error = with("127.0.0.1:4000", "0.0.0.0:4000").expect_err("a wildcard address");
+    assert!(
+        error.to_string().contains("is a wildcard address, which cannot be connected to"),
+        "{error}"
+    );
+    let error = with("127.0.0.1:4000", "127.0.0.1:4001").expect_err("the address of another node");
     assert!(error.to_string().contains("is used on line"), "{error}");
     refused(
         (line, "client = \"0.0.0.0:4000\""),
-        "etc/demo.toml:7: client \"0.0.0.0:4000\" is no address that others can connect to; write \
+        "etc/demo.toml:7: client \"0.0.0.0:4000\" is a wildcard address, which cannot be connected to; write \
          host:port, for example \"127.0.0.1:4000\"",
     );
 }
 
 #[test]
-fn characters_that_look_like_others_are_named() {
+fn errors_name_lookalike_characters() {
     for (change, line, why) in [
         (("\"demo\"", "\u{201c}demo\u{201d}"), 2, "a curly quote, \u{201c} (U+201C); write \""),
         (("\"demo\"", "\"demo\u{201d}"), 2, "a curly quote, \u{201d} (U+201D); write \""),
@@ -312,18 +316,18 @@ fn characters_that_look_like_others_are_named() {
         (("id", "\u{feff}id"), 2, "an invisible character (U+FEFF); remove it"),
         (("id =", "id \u{ff1d}"), 2, "a full-width character, \u{ff1d} (U+FF1D); write ="),
     ] {
-        refused(change, &format!("etc/demo.toml:{line}: not TOML: {why}"));
+        refused(change, &format!("etc/demo.toml:{line}: invalid TOML: {why}"));
     }
     refused(
         ("/var/n2", "/var/n2\u{a0}"),
-        "etc/demo.toml:15: dir has a no-break space (U+00A0); write an ordinary one",
+        "etc/demo.toml:15: dir contains a no-break space (U+00A0); write an ordinary one",
     );
     let comment = DEMO.replace("[cluster]", "[cluster] # \u{201c}ours\u{201d}\u{a0}");
     assert_eq!(parse(&comment), parse(DEMO));
 }
 
 #[test]
-fn files_are_read_as_editors_save_them() {
+fn common_encodings_and_line_endings_are_read() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("c.toml");
     let load = |bytes: &[u8]| {
@@ -333,7 +337,7 @@ fn files_are_read_as_editors_save_them() {
     let utf16 = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
         format!("\u{feff}{DEMO}").encode_utf16().flat_map(unit).collect()
     };
-    let plain = load(DEMO.as_bytes()).expect("the demo is right");
+    let plain = load(DEMO.as_bytes()).expect("the demo is valid");
     for bytes in [
         format!("\u{feff}{DEMO}").into_bytes(),
         DEMO.replace('\n', "\r\n").into_bytes(),
@@ -345,7 +349,7 @@ fn files_are_read_as_editors_save_them() {
     }
 
     let without_mark = &utf16(u16::to_le_bytes)[2..];
-    let error = load(without_mark).expect_err("it could be anything");
+    let error = load(without_mark).expect_err("the encoding is ambiguous");
     assert!(error.ends_with("save it as UTF-8"), "{error}");
     let latin = [DEMO.as_bytes(), b"# caf\xe9\n"].concat();
     assert_eq!(load(&latin), Err("byte 0xE9 is not UTF-8; save the file as UTF-8".into()));
@@ -353,14 +357,14 @@ fn files_are_read_as_editors_save_them() {
 }
 
 #[test]
-fn directories_that_only_a_shell_knows_are_refused() {
+fn paths_that_need_shell_expansion_are_refused() {
     for (dir, first) in [("~/n2", '~'), ("~", '~'), ("$HOME/n2", '$')] {
         refused(
             ("/var/n2", dir),
             &format!(
-                "etc/demo.toml:15: dir \"{dir}\" begins with {first}, which means something to a shell \
-                 only; write the whole path, for example \"/var/lib/arakoon\", or \"./{dir}\" if that \
-                 is its name"
+                "etc/demo.toml:15: dir \"{dir}\" begins with {first}, which only a shell expands; \
+                 write the full path, for example \"/var/lib/arakoon\", or \"./{dir}\" if the name \
+                 is meant literally"
             ),
         );
     }
@@ -368,7 +372,7 @@ fn directories_that_only_a_shell_knows_are_refused() {
 }
 
 #[test]
-fn keys_in_capitals_are_refused_with_the_right_ones() {
+fn uppercase_keys_are_refused_with_a_suggestion() {
     refused(
         ("client =", "CLIENT ="),
         "etc/demo.toml:7: unknown key \"CLIENT\" in [[node]]; write \"client\"",

@@ -1,12 +1,13 @@
-//! What editors make of a config file: how its bytes become text, and characters that look like others.
+//! Handles what editors and copy-paste do to a config file: text encodings, line endings and
+//! lookalike characters.
 
 use std::borrow::Cow;
 
-/// Why a file is no text: the line, if it is one, and what to do.
-pub(super) type NoText = (Option<usize>, String);
+/// An encoding error: the line number, if known, and the message.
+pub(super) type EncodingError = (Option<usize>, String);
 
-/// The text of a file in UTF-8, or in UTF-16 with a byte-order mark; its lines end as in Unix.
-pub(super) fn decode(bytes: &[u8]) -> Result<String, NoText> {
+/// Decodes UTF-8, or UTF-16 with a byte-order mark, and converts line endings to `\n`.
+pub(super) fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     let text = match bytes {
         [0xef, 0xbb, 0xbf, rest @ ..] => utf8(rest)?,
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?.into(),
@@ -14,7 +15,10 @@ pub(super) fn decode(bytes: &[u8]) -> Result<String, NoText> {
         _ => utf8(bytes)?,
     };
     if text.contains('\0') {
-        return Err((None, "has bytes of zero, as UTF-16 or no text has; save it as UTF-8".into()));
+        return Err((
+            None,
+            "contains zero bytes, so it is UTF-16 or not a text file; save it as UTF-8".into(),
+        ));
     }
     Ok(match text.contains('\n') {
         true => text.replace("\r\n", "\n"),
@@ -22,7 +26,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<String, NoText> {
     })
 }
 
-fn utf8(bytes: &[u8]) -> Result<Cow<'_, str>, NoText> {
+fn utf8(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
     std::str::from_utf8(bytes).map(Cow::Borrowed).map_err(|error| {
         let (before, after) = bytes.split_at(error.valid_up_to());
         let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
@@ -30,28 +34,28 @@ fn utf8(bytes: &[u8]) -> Result<Cow<'_, str>, NoText> {
     })
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NoText> {
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let text: Result<String, _> =
         char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect();
     match text {
         Ok(text) if rest.is_empty() => Ok(text),
-        _ => Err((None, "is damaged UTF-16; save it as UTF-8".to_owned())),
+        _ => Err((None, "is not valid UTF-16; save it as UTF-8".to_owned())),
     }
 }
 
-/// A character that is taken for another one, or not seen at all.
+/// A character that is invisible or easily mistaken for another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Lookalike {
     character: char,
     what: &'static str,
-    /// What it is taken for; none: it cannot be seen.
-    instead: Option<char>,
+    /// The character that was probably intended, or `None` if this one is invisible.
+    intended: Option<char>,
 }
 
 impl Lookalike {
     pub(super) fn of(character: char) -> Option<Lookalike> {
-        let (what, instead) = match character {
+        let (what, intended) = match character {
             '\u{201c}'..='\u{201f}' | '«' | '»' | '″' => ("a curly quote", Some('"')),
             '\u{2018}'..='\u{201b}' | '´' | '′' => ("a curly quote", Some('\'')),
             '`' => ("a backquote", Some('"')),
@@ -69,18 +73,18 @@ impl Lookalike {
             _ if character.is_control() => ("a control character", None),
             _ => return None,
         };
-        Some(Lookalike { character, what, instead })
+        Some(Lookalike { character, what, intended })
     }
 
-    /// The first one in `text` that nobody can tell from what was meant by looking at it.
-    pub(super) fn unseen(text: &str) -> Option<Lookalike> {
-        let is_unseen = |it: &Lookalike| matches!(it.instead, None | Some(' '));
-        text.chars().filter_map(Lookalike::of).find(is_unseen)
+    /// Returns the first character in `text` that is invisible or looks like an ordinary space.
+    pub(super) fn first_invisible(text: &str) -> Option<Lookalike> {
+        let is_invisible = |it: &Lookalike| matches!(it.intended, None | Some(' '));
+        text.chars().filter_map(Lookalike::of).find(is_invisible)
     }
 
-    /// The one that spoils a line of TOML: outside of text in quotes, where each of them is an error, or
-    /// in text whose quotes do not match.
-    pub(super) fn that_spoils(line: &str) -> Option<Lookalike> {
+    /// Returns the lookalike that probably made a line invalid TOML: one outside quotes, or one
+    /// inside an unterminated string.
+    pub(super) fn causing_syntax_error(line: &str) -> Option<Lookalike> {
         let mut quote = None;
         let mut quoted = None;
         for character in line.chars() {
@@ -101,23 +105,24 @@ impl Lookalike {
 
 impl std::fmt::Display for Lookalike {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Lookalike { character, what, instead } = self;
+        let Lookalike { character, what, intended } = self;
         let code = u32::from(*character);
-        match instead {
+        match intended {
             None => write!(f, "{what} (U+{code:04X}); remove it"),
             Some(' ') => write!(f, "{what} (U+{code:04X}); write an ordinary one"),
-            Some(instead) => write!(f, "{what}, {character} (U+{code:04X}); write {instead}"),
+            Some(intended) => write!(f, "{what}, {character} (U+{code:04X}); write {intended}"),
         }
     }
 }
 
-/// Refuses a path that only a shell could read: the directory would get this very name.
+/// Refuses a path that starts with `~` or `$`. Only a shell expands these, so the directory would
+/// get that literal name.
 pub fn path_without_shell(path: &str) -> Result<(), String> {
     let Some(first) = path.chars().next().filter(|first| matches!(first, '~' | '$')) else {
         return Ok(());
     };
     Err(format!(
-        "begins with {first}, which means something to a shell only; write the whole path, for example \
-         \"/var/lib/arakoon\", or \"./{path}\" if that is its name"
+        "begins with {first}, which only a shell expands; write the full path, for example \
+         \"/var/lib/arakoon\", or \"./{path}\" if the name is meant literally"
     ))
 }

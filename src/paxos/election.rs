@@ -1,13 +1,14 @@
-//! Getting elected: canvass, prepare, adopt the best log, lead.
+//! Leader election: pre-vote, prepare, and adoption of the best log.
 //!
-//! "Paxos Made Simple", 2.2, phase 1, for all indexes at once. Logs are ranked by (accepted ballot,
-//! last index): the log with the highest accepted ballot holds everything chosen under lower ones
-//! (its leader adopted it), and of two logs accepted under one ballot the longer holds the other.
-//! So the best log of any prepare quorum holds everything that was or can still be chosen below
-//! the new ballot, and the candidate makes it its own before it leads.
+//! This is phase 1 of "Paxos Made Simple", section 2.2, run for all indexes at once. Logs are
+//! ranked by (accepted ballot, last index). The log with the highest accepted ballot holds every
+//! entry chosen under lower ballots, because that ballot's leader adopted them. Of two logs with
+//! the same accepted ballot, the shorter is a prefix of the longer. The best log of any prepare
+//! quorum therefore holds every entry that was or can still be chosen below the new ballot. The
+//! candidate copies that log before it leads.
 //!
-//! The canvass asks first whether the others would promise at all. Without it a node that cannot
-//! hear the leader would raise ballots that depose it.
+//! The pre-vote first asks whether the other nodes would promise at all. Without it, a node that
+//! cannot hear the leader would keep raising the ballot and depose a working leader.
 
 use super::log::Holds;
 use super::message::Message;
@@ -16,36 +17,41 @@ use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
 
-/// A try to be elected.
+/// The phase of a candidate's attempt to be elected.
 #[derive(Debug)]
 pub(super) enum Campaign {
-    /// Asks who would promise.
+    /// The candidate asks which nodes would promise a new ballot.
     Canvass { willing: NodeSet },
-    /// Has promised itself and asks for the others' promises.
-    Prepare { ballot: Ballot, promises: Vec<Promised>, resend_at_us: u64 },
-    /// A quorum has promised; takes over the best log.
-    Adopt { ballot: Ballot, promises: Vec<Promised>, best: Promised, resend_at_us: u64 },
+    /// The candidate has promised its own ballot and collects promises from the others.
+    Prepare { ballot: Ballot, promises: Vec<ReceivedPromise>, resend_at_us: u64 },
+    /// A quorum has promised, and the candidate fetches the best log.
+    Adopt {
+        ballot: Ballot,
+        promises: Vec<ReceivedPromise>,
+        best: ReceivedPromise,
+        resend_at_us: u64,
+    },
 }
 
-/// What a promise said.
+/// The contents of a Promise, with its sender and time of arrival.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Promised {
+pub(super) struct ReceivedPromise {
     pub node: NodeId,
-    /// The life that promised.
+    /// The sender's incarnation.
     pub incarnation: Incarnation,
     pub accepted: Ballot,
     pub last: Position,
     pub base: Index,
     pub chosen: Index,
-    /// Of the entry at `chosen`; `None`: the sender is of a version that does not say.
+    /// The ballot of the entry at `chosen`. It is `None` if the sender runs cluster version 0.
     pub chosen_ballot: Option<Ballot>,
-    /// The log's clock as it had kept it when this was heard, or 0.
+    /// The sender's log clock at `heard_us`, or 0 if the sender did not track it.
     pub time_ms: u64,
     pub heard_us: u64,
 }
 
-impl Promised {
-    /// The log's clock now, by what it had kept; 0: it had kept none.
+impl ReceivedPromise {
+    /// Extrapolates the sender's log clock to `now_us`. Returns 0 if the sender did not track it.
     pub fn time_now_ms(&self, now_us: u64) -> u64 {
         match self.time_ms {
             0 => 0,
@@ -59,7 +65,7 @@ impl Promised {
 }
 
 impl Replica {
-    /// A random part of a lease, so that candidates do not meet.
+    /// Returns a random delay of up to a quarter of a lease, so that candidates rarely collide.
     pub(super) fn jitter_us(&mut self) -> u64 {
         match self.settings.seats {
             1 => 0,
@@ -69,7 +75,7 @@ impl Replica {
 
     pub(super) fn tick_election(&mut self) {
         if let Role::Candidate(campaign) = &mut self.role {
-            let (to, again) = match campaign {
+            let (to, resend) = match campaign {
                 Campaign::Canvass { .. } => (None, None),
                 Campaign::Prepare { ballot, resend_at_us, promises } => {
                     let due = *resend_at_us <= self.now_us && !promises.is_empty();
@@ -82,7 +88,7 @@ impl Replica {
                     (Some(best.node), due.then_some((message, resend_at_us)))
                 }
             };
-            if let Some((message, resend_at_us)) = again {
+            if let Some((message, resend_at_us)) = resend {
                 *resend_at_us = self.now_us + self.settings.resend_us();
                 match to {
                     Some(node) => self.send(node, message),
@@ -90,13 +96,14 @@ impl Replica {
                 }
             }
         }
-        let founded = !self.state.members.is_empty();
-        if self.now_us >= self.election_at_us && founded && !self.catching_up && self.willing() {
+        let has_cluster = !self.state.members.is_empty();
+        if self.now_us >= self.election_at_us && has_cluster && !self.catching_up && self.willing()
+        {
             self.canvass();
         }
     }
 
-    /// Whether this node could promise a new ballot now.
+    /// Returns whether this node may promise a new ballot now.
     pub(super) fn willing(&self) -> bool {
         let leads = match &self.role {
             Role::Leader(leading) => self.now_us < leading.lease_until_us,
@@ -118,7 +125,7 @@ impl Replica {
             false => self.now_us + self.settings.lease_us / 16 + 10_000 + jitter_us,
         };
         self.broadcast(&Message::Canvass { attempt: self.attempts });
-        self.prepare_if_welcome();
+        self.prepare_if_quorum_is_willing();
     }
 
     pub(super) fn on_canvass(&mut self, from: NodeId, attempt: u64) {
@@ -132,26 +139,26 @@ impl Replica {
         &mut self,
         from: NodeId,
         attempt: u64,
-        answer: bool,
+        is_willing: bool,
         round: u64,
     ) {
         self.round_seen = self.round_seen.max(round);
         if let Role::Candidate(Campaign::Canvass { willing }) = &mut self.role
             && attempt == self.attempts
-            && answer
+            && is_willing
         {
             willing.insert(from);
-            self.prepare_if_welcome();
+            self.prepare_if_quorum_is_willing();
         }
     }
 
-    fn prepare_if_welcome(&mut self) {
+    fn prepare_if_quorum_is_willing(&mut self) {
         let Role::Candidate(Campaign::Canvass { willing }) = &self.role else { return };
         if !self.quorums.prepare(*willing) || !self.willing() {
             return;
         }
-        // A ballot of this life is never used twice: it is above every round seen, the last one
-        // promised is on disk, and this one reaches the disk before anyone sees it.
+        // This incarnation never reuses a ballot. The new round exceeds every round seen, including
+        // the durably promised one, and the new ballot is synced before any other node sees it.
         let round = self.round_seen + 1;
         let ballot =
             Ballot { round, node: self.settings.node, incarnation: self.settings.incarnation };
@@ -177,8 +184,8 @@ impl Replica {
         }
     }
 
-    fn own_promise(&self) -> Promised {
-        Promised {
+    fn own_promise(&self) -> ReceivedPromise {
+        ReceivedPromise {
             node: self.settings.node,
             incarnation: self.settings.incarnation,
             accepted: self.state.accepted,
@@ -198,7 +205,8 @@ impl Replica {
         }
         if ballot < self.state.promised || (ballot > self.state.promised && !self.willing()) {
             let promised = self.state.promised;
-            // Below the promise: the candidate must try a higher round. Not willing: it waits.
+            // After a Reject, the candidate retries with a higher round. If this node merely cannot
+            // promise yet, it stays silent and the candidate resends.
             if ballot < promised {
                 self.send(from, Message::Reject { ballot, promised });
             }
@@ -206,24 +214,25 @@ impl Replica {
         }
         if ballot > self.state.promised {
             self.promise(ballot);
-            // Time for the candidate to become the leader.
+            // Give the candidate time to become the leader.
             self.election_at_us = self.now_us + self.settings.lease_us / 2 + self.jitter_us();
         }
         if self.following.matched > Index(0) {
-            return; // Its leader has begun to write here: the promise was counted long ago.
+            return; // The ballot's leader already replicates to this node, so it has won.
         }
-        let Promised { accepted, last, base, chosen, chosen_ballot, time_ms, .. } =
+        let ReceivedPromise { accepted, last, base, chosen, chosen_ballot, time_ms, .. } =
             self.own_promise();
         let promise =
             Message::Promise { ballot, accepted, last, base, chosen, time_ms, chosen_ballot };
         if plants(Bug::PromiseBeforeDisk) {
             return self.send(from, promise);
         }
-        // Design rule 3: the promise reaches the disk before the answer leaves.
+        // The promise must be durable before it is sent. Otherwise this node could forget it in a
+        // crash and accept a lower ballot.
         self.after_saves(Deferred::Send(from, promise));
     }
 
-    pub(super) fn on_promise(&mut self, ballot: Ballot, promise: Promised) {
+    pub(super) fn on_promise(&mut self, ballot: Ballot, promise: ReceivedPromise) {
         if let Role::Candidate(Campaign::Prepare { ballot: current, promises, .. }) = &mut self.role
             && *current == ballot
             && !promises.is_empty()
@@ -239,35 +248,35 @@ impl Replica {
             return;
         };
         let set = promises.iter().map(|promise| promise.node).collect();
-        if !self.elects(set) {
+        if !self.is_prepare_quorum(set) {
             return;
         }
         let (ballot, promises, own) = (*ballot, promises.clone(), self.own_promise());
-        let best = promises.iter().copied().max_by_key(Promised::rank).unwrap_or(own);
+        let best = promises.iter().copied().max_by_key(ReceivedPromise::rank).unwrap_or(own);
         if best.rank() <= own.rank() || plants(Bug::AdoptsOwnLog) {
-            return self.lead_if_promised_by_the_living(ballot, &promises);
+            return self.lead_if_promises_still_count(ballot, &promises);
         }
         if best.base > self.chosen {
-            // Its log begins behind ours: only a head can bring us there, and only a leader sends
-            // one. It is the better leader.
+            // The best log no longer holds the entries that this node needs. Only a snapshot could
+            // close the gap, and only a leader sends snapshots, so nominate that node instead.
             self.role = Role::Follower;
             self.election_at_us = self.now_us + 2 * self.settings.lease_us + self.jitter_us();
             return self.send(best.node, Message::Nominate { ballot });
         }
         self.following.matched = self.chosen;
         if best.last.index <= self.chosen {
-            // It ranks higher, but has nothing that this log lacks.
+            // The best log ranks higher, but has no entries that this log lacks.
             self.truncate_after(self.chosen);
-            return self.lead_if_promised_by_the_living(ballot, &promises);
+            return self.lead_if_promises_still_count(ballot, &promises);
         }
         let resend_at_us = self.now_us + self.settings.resend_us();
         self.send(best.node, Message::Fetch { ballot, from: self.chosen.next() });
         self.role = Role::Candidate(Campaign::Adopt { ballot, promises, best, resend_at_us });
     }
 
-    fn elects(&self, set: NodeSet) -> bool {
-        let nearly = plants(Bug::MinorityElects) && set.len() >= self.settings.seats / 2;
-        self.quorums.prepare(set) || nearly
+    fn is_prepare_quorum(&self, set: NodeSet) -> bool {
+        let almost_quorum = plants(Bug::MinorityElects) && set.len() >= self.settings.seats / 2;
+        self.quorums.prepare(set) || almost_quorum
     }
 
     pub(super) fn on_fetch(&mut self, from: NodeId, ballot: Ballot, first: Index) {
@@ -289,7 +298,8 @@ impl Replica {
         if let Some(previous) = self.log.position_at(first.index.previous())
             && ballot == self.state.promised
         {
-            // What is shown counts as this node's promise, so it has to be on disk.
+            // The entries are part of this node's promise, so they must be durable before they are
+            // sent.
             let suffix = Message::Suffix { ballot, previous, entries };
             self.after_saves(Deferred::Send(to, suffix));
         }
@@ -314,8 +324,8 @@ impl Replica {
         if !follows || self.contradicts(&entries) {
             return;
         }
-        // The accepted ballot stays what it was: until all is here this log must not outrank
-        // those that it is made from.
+        // Keep the old accepted ballot. Until adoption is complete, this log must not outrank the
+        // logs it is copied from.
         let end = self.merge(previous, entries);
         self.following.matched = end;
         self.election_at_us = self.election_at_us.max(self.now_us + self.settings.lease_us);
@@ -329,17 +339,22 @@ impl Replica {
         else {
             unreachable!("checked above")
         };
-        self.lead_if_promised_by_the_living(ballot, &promises);
+        self.lead_if_promises_still_count(ballot, &promises);
     }
 
-    /// What was adopted may show that a promise came from a life that is over: the admission of the
-    /// next one was accepted by a quorum without that seat, so one of our quorum knows it. The new
-    /// life never heard of that promise, and may have helped to choose something since.
-    fn lead_if_promised_by_the_living(&mut self, ballot: Ballot, promises: &[Promised]) {
-        let lives =
-            |promise: &&Promised| promise.incarnation >= self.latest_incarnation(promise.node);
-        let living = promises.iter().filter(lives).map(|promise| promise.node).collect();
-        if !self.elects(living) {
+    /// Becomes the leader if the promises still form a quorum without those of superseded
+    /// incarnations.
+    ///
+    /// The adopted log may admit a newer incarnation of a member that promised. That admission was
+    /// accepted by a quorum of other members, so one node of our quorum knows it. The new
+    /// incarnation knows nothing of the old promise and may have voted for entries since, so the
+    /// promise must not count.
+    fn lead_if_promises_still_count(&mut self, ballot: Ballot, promises: &[ReceivedPromise]) {
+        let is_current = |promise: &&ReceivedPromise| {
+            promise.incarnation >= self.latest_incarnation(promise.node)
+        };
+        let current = promises.iter().filter(is_current).map(|promise| promise.node).collect();
+        if !self.is_prepare_quorum(current) {
             self.role = Role::Follower;
             self.election_at_us = self.now_us + self.jitter_us();
             return;
@@ -353,20 +368,22 @@ impl Replica {
         }
     }
 
-    /// How far what was adopted is known to be chosen. Admissions among it decide whose votes count,
-    /// and the nodes that know may be the only ones that could choose them again.
+    /// Returns the index up to which the adopted log is known to be chosen. This matters because
+    /// chosen admissions decide whose votes count, and without those votes the admissions might
+    /// never be chosen again.
     ///
-    /// `None`: something is chosen that was not adopted. What is chosen under a lower ballot always is,
-    /// so a higher one was elected, and a head brought its entries to a node that has not promised it:
-    /// this candidate comes too late.
-    fn chosen_by_promises(&self, promises: &[Promised]) -> Option<Index> {
+    /// Returns `None` if a promise names a chosen entry that the adopted log lacks. Adoption covers
+    /// everything chosen under lower ballots, so that entry was chosen under a higher ballot and
+    /// reached the sender in a snapshot. This candidate is outdated.
+    fn chosen_by_promises(&self, promises: &[ReceivedPromise]) -> Option<Index> {
         let mut chosen = self.chosen;
         for promise in promises {
             let adopted = match promise.chosen_ballot {
                 Some(ballot) => {
                     self.log.holds(Position { index: promise.chosen, ballot }) == Holds::Yes
                 }
-                // Without the ballot, only who has nothing else than this log is surely right.
+                // Without the ballot, the chosen index is reliable only if the sender's log is a
+                // prefix of this one.
                 None if self.log.holds(promise.last) == Holds::Yes => true,
                 None => continue,
             };
@@ -394,14 +411,15 @@ impl Replica {
         }
     }
 
-    /// Gives up the lead, hands the lease back, and tells the driver. Nothing happens to a node
-    /// that does not lead.
+    /// Gives up leadership, releases the lease, and emits [`Event::Deposed`]. Does nothing if this
+    /// node is not the leader.
     pub fn step_down(&mut self, reason: &'static str) {
         let Role::Leader(leading) = &self.role else { return };
         let ballot = leading.ballot;
         self.role = Role::Follower;
         self.election_at_us = self.now_us + self.settings.lease_us + self.jitter_us();
-        // The driver stops answering when it sees the event, before it sends the release.
+        // The driver handles events before messages, so it stops serving before the Release is
+        // sent.
         self.event(Event::Deposed { ballot, reason });
         self.broadcast(&Message::Release { ballot });
     }

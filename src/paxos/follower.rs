@@ -1,8 +1,8 @@
-//! The acceptor's side: taking a leader's entries, and granting it a lease.
+//! The follower (acceptor): appends a leader's entries and grants it a lease.
 //!
-//! The log is a prefix log: entries are taken only behind a `previous` that this log holds, and
-//! cut only at the first entry that differs. The accepted ballot rises only in the record that
-//! makes this log cover all that the leader adopted; until then it keeps its old rank.
+//! A follower appends entries only after a `previous` position that its log holds, and truncates
+//! only from the first entry that differs. Its accepted ballot rises in the same record that makes
+//! its log cover everything the leader adopted. Until then, the log keeps its old rank.
 
 use super::election::contiguous;
 use super::log::Holds;
@@ -11,35 +11,35 @@ use super::replica::{Deferred, Event, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
 
-/// What a replica knows of the leader whose ballot it has promised. Forgotten at a restart.
+/// A follower's state for the leader whose ballot it has promised. It is not persisted.
 #[derive(Debug, Default)]
-pub(super) struct Following {
+pub(super) struct FollowerState {
     ballot: Ballot,
-    /// The log agrees with that leader's up to here. 0: not known yet.
+    /// The log matches the leader's up to this index. 0 means that this is not known yet.
     pub matched: Index,
-    /// As in Accept; `None` until the first one.
+    /// The end of the log that the leader adopted. `None` until the first Accept or Behind arrives.
     adopted: Option<Index>,
-    /// A lease was granted to `granted_to` until then.
+    /// The end of the lease granted to `granted_to`.
     pub granted_until_us: u64,
     granted_to: Ballot,
-    /// The leader counts as alive until then.
+    /// The leader is considered alive until this time.
     heard_until_us: u64,
     head_asked_until_us: u64,
-    /// Its leader handed its lease back: what it sent before and comes only now does not count.
+    /// A ballot whose leader has released its lease. Late messages under it are ignored.
     released: Ballot,
     /// See [`Replica::conflict`].
     pub conflict: Option<Index>,
 }
 
-impl Following {
-    /// A new ballot was promised: nothing is known of its leader's log. A lease granted to an
-    /// earlier leader goes on.
+impl FollowerState {
+    /// Resets the state for a newly promised ballot. A lease granted to an earlier leader stays in
+    /// force.
     pub fn start(&mut self, ballot: Ballot) {
-        let Following { granted_until_us, granted_to, .. } = *self;
-        *self = Following { ballot, granted_until_us, granted_to, ..Following::default() };
+        let FollowerState { granted_until_us, granted_to, .. } = *self;
+        *self = FollowerState { ballot, granted_until_us, granted_to, ..FollowerState::default() };
     }
 
-    /// Since the leader was heard; 0 when it does not count as alive.
+    /// Returns the time since the leader's last message, or 0 if no leader is considered alive.
     pub fn silent_us(&self, now_us: u64, lease_us: u64) -> u64 {
         match self.leader(now_us) {
             Some(_) => (now_us + lease_us).saturating_sub(self.heard_until_us),
@@ -53,7 +53,8 @@ impl Following {
 }
 
 impl Replica {
-    /// Whether a leader's message counts; if so, this node follows it from now on.
+    /// Follows the sender, unless its ballot is outdated or released. Returns whether the message
+    /// should be processed.
     fn follow(&mut self, from: NodeId, ballot: Ballot) -> bool {
         self.round_seen = self.round_seen.max(ballot.round);
         let promised = self.state.promised;
@@ -65,8 +66,8 @@ impl Replica {
             return false;
         }
         if ballot > promised {
-            // It was elected without this node. A quorum let go of every older lease first, so the
-            // one granted here cannot be in force any more.
+            // The sender was elected without this node. Its quorum waited out every older lease
+            // first, so a lease granted by this node can no longer be in force.
             self.promise(ballot);
         }
         self.role = Role::Follower;
@@ -110,11 +111,11 @@ impl Replica {
         self.following.conflict.take_if(|index| *index <= end && end > self.log.base().index);
         self.raise_accepted(ballot);
         self.advance_chosen(chosen.min(self.following.matched));
-        self.answer_accepted(from, ballot);
+        self.send_accepted(from, ballot);
     }
 
-    /// Whether `entries` differ from this log where it cannot change any more: at a chosen index, or
-    /// where this node has told the leader of this ballot that it agrees. No honest node says so.
+    /// Returns whether `entries` differ from the immutable part of this log: the chosen entries,
+    /// and those acknowledged to the current leader. A correct node never sends such entries.
     pub(super) fn contradicts(&self, entries: &[Entry]) -> bool {
         self.contradiction(entries).is_some()
     }
@@ -129,18 +130,21 @@ impl Replica {
         found.map(|entry| entry.index)
     }
 
-    /// The log of the leader of `ballot` differs at `index` from what is chosen here. That is harmless if the
-    /// leader is outdated: a snapshot may have brought this node entries of a later ballot.
+    /// Records that the log of the leader of `ballot` differs from this node's chosen entries at
+    /// `index`. This is harmless if the leader is outdated, because a snapshot may have brought
+    /// this node entries of a later ballot.
     fn note_conflict(&mut self, ballot: Ballot, index: Index) {
         let outdated = self.log.ballot_at(self.chosen).is_some_and(|chosen| chosen > ballot);
         if !outdated && self.following.conflict.is_none() {
-            tracing::error!(%ballot, %index, "the leader's entries contradict what is chosen or acknowledged here");
+            tracing::error!(%ballot, %index, "the leader's log conflicts with entries committed or acknowledged on this node; see trouble in INFO");
             self.following.conflict = Some(index);
         }
     }
 
-    /// Takes over `entries`, which follow a position that this log holds and do not contradict it:
-    /// skips what is the same, cuts at the first difference, appends the rest. Returns how far the logs agree now.
+    /// Merges `entries` into the log: skips equal entries, truncates at the first difference, and
+    /// appends the rest. Returns the index up to which the logs now match.
+    ///
+    /// The log must hold `previous`, and `entries` must not contradict it.
     pub(super) fn merge(&mut self, previous: Position, entries: Vec<Entry>) -> Index {
         let mut end = previous.index;
         for entry in entries {
@@ -156,7 +160,7 @@ impl Replica {
         end.max(self.log.base().index)
     }
 
-    /// Cuts what stands behind `end`; nothing of it is chosen, since the leader lacks it.
+    /// Removes the entries after `end`. None of them is chosen, because the leader lacks them.
     pub(super) fn truncate_after(&mut self, end: Index) {
         if self.log.last().index > end {
             self.truncate(end.next());
@@ -167,7 +171,7 @@ impl Replica {
         let Some(adopted) = self.following.adopted else { return };
         let covers = self.following.matched >= adopted || plants(Bug::HalfSyncedOutranks);
         if self.state.accepted < ballot && covers {
-            // A tail of an older ballot must not lend its length to this one.
+            // Leftover entries of an older ballot must not add to the log's rank under the new one.
             let matched = self.following.matched.max(self.chosen);
             self.truncate_after(matched);
             self.state.accepted = ballot;
@@ -175,28 +179,29 @@ impl Replica {
         }
     }
 
-    /// Whether agreement with that leader's log is a vote for it.
+    /// Returns whether this node's acknowledgements count as votes under `ballot`.
     fn votes_under(&self, ballot: Ballot) -> bool {
         self.state.accepted == ballot && self.may_vote()
     }
 
-    fn answer_accepted(&mut self, from: NodeId, ballot: Ballot) {
+    fn send_accepted(&mut self, from: NodeId, ballot: Ballot) {
         let vote = self.votes_under(ballot);
         let index = self.following.matched;
         if plants(Bug::AcceptedBeforeDisk) {
             return self.send(from, Message::Accepted { ballot, index, vote });
         }
-        // Design rule 3: on disk before the answer leaves.
+        // The entries must be durable before they are acknowledged, because the leader counts the
+        // reply toward a quorum.
         self.after_saves(Deferred::Send(from, Message::Accepted { ballot, index, vote }));
     }
 
-    /// Tells the leader how far this log is: more than when it last asked, or as a vote now. A ballot
-    /// of this node's own has no leader to be told.
-    pub(super) fn vote_again(&mut self) {
+    /// Sends the leader another Accepted, because the log has advanced or this node has gained its
+    /// vote. Sends nothing if the promised ballot is this node's own.
+    pub(super) fn resend_accepted(&mut self) {
         let leader = self.following.ballot;
         let follows = matches!(self.role, Role::Follower) && leader.node != self.settings.node;
         if follows && self.following.matched > Index(0) {
-            self.answer_accepted(leader.node, leader);
+            self.send_accepted(leader.node, leader);
         }
     }
 
@@ -213,19 +218,23 @@ impl Replica {
             return;
         }
         self.advance_chosen(chosen.min(self.following.matched));
-        // Every leader's log holds what is chosen. A late heartbeat may precede the leader's own entries.
+        // Every leader's log holds all chosen entries. The exception is a delayed heartbeat that
+        // was sent before the leader's own entries were chosen.
         if last < self.chosen && self.log.ballot_at(self.chosen) != Some(ballot) {
             self.note_conflict(ballot, last.next());
         }
         let until_us = self.now_us.saturating_add(lease_us);
         if lease_us > self.state.lease_bound_us {
-            // Longer than ever before: a restart must wait that long, so it is saved first.
+            // A restart must wait for the longest lease ever granted, so save the new bound before
+            // replying.
             self.state.lease_bound_us = lease_us;
             self.save_state();
             if !self.may_vote() {
-                // A wiped node does not know what its earlier life granted.
-                self.restart_wait_until_us =
-                    self.restart_wait_until_us.max(self.now_us + self.settings.stretched(lease_us));
+                // A node that lost its disk does not know which leases its previous incarnation
+                // granted.
+                self.restart_wait_until_us = self
+                    .restart_wait_until_us
+                    .max(self.now_us + self.settings.lengthened(lease_us));
             }
         }
         let granted = self.may_vote();
@@ -234,15 +243,17 @@ impl Replica {
             self.following.granted_to = ballot;
         }
         self.election_at_us = until_us + self.jitter_us();
-        // Every leader's log holds what is chosen. A restarted node knows no more than that of its
-        // agreement with the leader, and an idle leader has nothing else to find out by.
-        let common = if self.following.conflict.is_some() { Index(0) } else { self.chosen };
-        let index = self.durable().min(self.following.matched.max(common));
+        // Every leader's log holds all chosen entries, so the logs match at least that far. A
+        // restarted follower knows no more than this, and an idle leader has no other way to find
+        // out.
+        let known_match = if self.following.conflict.is_some() { Index(0) } else { self.chosen };
+        let index = self.durable().min(self.following.matched.max(known_match));
         let vote = self.votes_under(ballot);
-        let disk_is_well = Some(self.disk_stall_us() <= self.settings.lease_us);
+        let disk_is_healthy = Some(self.disk_stall_us() <= self.settings.lease_us);
         let reply =
-            Message::HeartbeatReply { ballot, sent_at_us, granted, index, vote, disk_is_well };
-        // Renewing a lease needs no disk; only the promise and the bound behind it do, once.
+            Message::HeartbeatReply { ballot, sent_at_us, granted, index, vote, disk_is_healthy };
+        // Renewing a lease needs no disk write. Only the promise and the lease bound must be
+        // durable.
         if self.state_is_durable() {
             self.send(from, reply);
         } else {
@@ -261,8 +272,9 @@ impl Replica {
         }
     }
 
-    /// A head at `position` is on disk, with the members it names. Returns whether the log took it:
-    /// not when it already reaches further by itself.
+    /// Reports that a snapshot at `position` is on disk; `members` are the incarnations it lists.
+    /// Returns whether the replica adopted the snapshot. It does not if, for example, the position
+    /// is already known to be chosen.
     pub fn head_installed(
         &mut self,
         now_us: u64,
@@ -270,19 +282,21 @@ impl Replica {
         members: &[Incarnation],
     ) -> bool {
         self.tick(now_us);
-        // The snapshot that `arakoon recover` wrote names no members, and stays the newest until the next one.
+        // The snapshot written by `arakoon recover` lists no members. It remains the newest one
+        // until the new cluster writes its own.
         let is_origin = members.is_empty();
         if is_origin {
             self.leave_cluster_before(position);
         }
         if self.state.members.is_empty() {
-            // A cluster will be founded on it.
+            // This node has no cluster yet. The snapshot is the base on which one will be
+            // bootstrapped.
             let is_new = position.index > self.log.base().index && is_plausible_position(position);
             if is_new {
                 self.reset_log(position);
                 self.advance_chosen(position.index);
                 self.round_seen = self.round_seen.max(position.ballot.round);
-                self.on_found(members.to_vec());
+                self.join_cluster(members.to_vec());
             }
             return is_new;
         }
@@ -295,19 +309,20 @@ impl Replica {
             return false;
         }
         if self.log.holds(position) == Holds::No {
-            // All up to the head is chosen; what differs from it, or follows what differs, is not.
+            // Everything in a snapshot is chosen. Entries that differ from it are not, nor are the
+            // entries after them.
             self.reset_log(position);
             self.following.matched = position.index;
         }
-        for (seat, incarnation) in members.iter().enumerate() {
-            self.admit(NodeId(seat as u8), *incarnation);
+        for (id, incarnation) in members.iter().enumerate() {
+            self.admit(NodeId(id as u8), *incarnation);
         }
         self.following.matched = self.following.matched.max(position.index);
         self.following.conflict = None;
         self.advance_chosen(position.index);
         let ballot = self.following.ballot;
         self.raise_accepted(ballot);
-        self.vote_again();
+        self.resend_accepted();
         true
     }
 
@@ -319,13 +334,13 @@ impl Replica {
         }
         if self.following.ballot == ballot && !self.is_leader() {
             self.following.heard_until_us = 0;
-            // Whoever it nominated goes first.
+            // Give the nominated successor time to campaign first.
             let first_us = self.settings.lease_us / 8;
             self.election_at_us = self.now_us + first_us + self.jitter_us();
         }
     }
 
-    /// The holder of that ballot handed its lease back.
+    /// Ends any lease granted to `ballot`, because its leader has released it.
     pub(super) fn end_grant(&mut self, ballot: Ballot) {
         if self.following.granted_to == ballot {
             self.following.granted_until_us = self.now_us;

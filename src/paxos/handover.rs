@@ -1,11 +1,12 @@
-//! Giving the lead to another node on purpose.
+//! Planned transfer of leadership to another node.
 //!
-//! Order: the driver hears that the lead is over and stops answering before the release leaves, and
-//! the release before the nomination. Handing a lease back ends its ballot: this node never serves
-//! in it again. The heir still has to be elected; nobody has to believe the nomination. Late or
-//! repeated it makes a node canvass, which changes nothing while another leads. The others hold back
-//! for a moment when they see a release, so that the heir meets no rival; and the heir asks again soon
-//! if its question overtook the release.
+//! The order matters: the driver stops serving, then the Release is sent, then the Nominate.
+//! Releasing a lease ends its ballot, and this node never serves under it again.
+//!
+//! The successor must still win an election, so safety does not depend on the nomination. A late or
+//! repeated Nominate only starts a pre-vote, which fails while another node leads. The other nodes
+//! wait briefly after a Release so that the successor has no rival. The successor retries quickly,
+//! in case its pre-vote arrived before the Release.
 
 use super::message::Message;
 use super::replica::{Replica, Role};
@@ -13,11 +14,12 @@ use super::types::{Ballot, NodeId};
 use crate::planted::{Bug, plants};
 
 impl Replica {
-    /// Steps down in favour of the replica whose log is best, which campaigns at once.
+    /// Steps down and nominates the follower with the longest matching log, which campaigns
+    /// immediately.
     pub fn hand_over(&mut self, reason: &'static str) {
         let Role::Leader(leading) = &self.role else { return };
-        match leading.heir(self.now_us) {
-            Some(heir) => self.hand_over_to(heir, reason),
+        match leading.successor(self.now_us) {
+            Some(successor) => self.hand_over_to(successor, reason),
             None => self.step_down(reason),
         }
     }
@@ -29,8 +31,8 @@ impl Replica {
         }
     }
 
-    /// Steps down in favour of that replica.
-    pub fn hand_over_to(&mut self, heir: NodeId, reason: &'static str) {
+    /// Steps down and nominates `successor`.
+    pub fn hand_over_to(&mut self, successor: NodeId, reason: &'static str) {
         let Role::Leader(leading) = &self.role else { return };
         let ballot = leading.ballot;
         match () {
@@ -38,7 +40,7 @@ impl Replica {
             () if plants(Bug::ServesAfterRelease) => self.broadcast(&Message::Release { ballot }),
             () => self.step_down(reason),
         }
-        self.send(heir, Message::Nominate { ballot });
+        self.send(successor, Message::Nominate { ballot });
     }
 
     pub(super) fn on_nominate(&mut self, ballot: Ballot) {
@@ -53,7 +55,7 @@ impl Replica {
         }
     }
 
-    /// Campaigns at once, unless this node hears a leader or must not promise yet.
+    /// Campaigns immediately, unless this node follows a live leader or may not promise yet.
     pub fn campaign(&mut self) {
         if self.leader().is_none() && self.willing() && !self.state.members.is_empty() {
             self.canvass();

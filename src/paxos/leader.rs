@@ -1,8 +1,9 @@
-//! The leader's side: sending entries, counting votes, holding the lease.
+//! The leader: replicates entries, counts votes, and renews the lease.
 //!
-//! Phase 2 ("Paxos Made Simple", 2.2) for a whole log: every entry leaves to all followers as it is
-//! proposed, as far as each one's window allows. A follower that answers nothing gets heartbeats only; one
-//! that misses something is probed with one chunk at a time; one whose entries are gone is told to take a head.
+//! This is phase 2 of "Paxos Made Simple", section 2.2, for a whole log. Each entry is sent to all
+//! followers as soon as it is proposed, as far as their windows allow. A silent follower gets only
+//! heartbeats. A follower that has missed entries is probed with one chunk at a time. A follower
+//! whose next entry has been compacted is told to fetch a snapshot.
 
 use super::message::Message;
 use super::progress::{Flow, Progress};
@@ -11,60 +12,65 @@ use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position, Value};
 use crate::planted::{Bug, plants};
 
-/// A leader that hears a quorum and gets nothing chosen for so long, and for four leases, gives up: its
-/// heartbeats pass, its entries do not.
+/// A leader steps down if a quorum replies to its heartbeats but no entry is chosen for this long,
+/// or for four leases if that is longer.
 const STUCK_US_MIN: u64 = 2_000_000;
-/// The same span doubles with each reign that ended so, up to 32 times as long: where nobody gets
-/// anything chosen, reads had better not stop every few seconds.
+/// That timeout doubles each time it ends this node's leadership, at most this many times. If no
+/// leader can get entries chosen, reads should not be interrupted every few seconds.
 const STUCK_DOUBLINGS_MAX: u32 = 5;
 
-/// Entries that a newcomer may lack when it is admitted; its votes still wait until it has them.
+/// The most chosen entries that a learner may lack when it is admitted. Its votes cover only
+/// entries that it holds.
 const CAUGHT_UP_WITHIN: u64 = 1000;
 
-/// What a heartbeat's answer says about the lease.
+/// The fields of a heartbeat reply that concern the lease and the follower's health.
 pub(super) struct HeartbeatGrant {
-    /// When we asked, by our own clock.
+    /// When the heartbeat was sent, by the leader's clock.
     pub sent_at_us: u64,
     pub granted: bool,
-    /// The follower's disk syncs what it is given.
-    pub disk_is_well: bool,
+    /// Whether the follower's disk completes its syncs in time.
+    pub disk_is_healthy: bool,
 }
 
-/// The leader's own state.
+/// The state that only a leader has.
 #[derive(Debug)]
-pub(super) struct Leading {
+pub(super) struct LeaderState {
     pub ballot: Ballot,
-    /// The end of what was adopted.
+    /// The last index of the adopted log.
     adopted: Index,
     progress: Vec<Progress>,
     pub lease_until_us: u64,
-    /// Grants of earlier questions do not count.
+    /// Grants for heartbeats sent before this time are ignored.
     grants_from_us: u64,
     heartbeat_at_us: u64,
     elected_at_us: u64,
-    /// When something was chosen last, or nothing waited to be.
+    /// The last time that an entry was chosen or that none was pending.
     chosen_at_us: u64,
-    /// Our own vote.
+    /// The index up to which the leader's own log is durable, and so has its vote.
     own: Index,
-    /// Bytes of the values proposed under this ballot.
+    /// The total size of the values proposed under this ballot.
     pub proposed_bytes: u64,
 }
 
 /// The part of the leader's state that sending entries needs.
 #[derive(Clone, Copy)]
-struct Sender {
+struct SendContext {
     ballot: Ballot,
     adopted: Index,
     proposed_bytes: u64,
 }
 
-impl Leading {
-    fn sender(&self) -> Sender {
-        Sender { ballot: self.ballot, adopted: self.adopted, proposed_bytes: self.proposed_bytes }
+impl LeaderState {
+    fn sender(&self) -> SendContext {
+        SendContext {
+            ballot: self.ballot,
+            adopted: self.adopted,
+            proposed_bytes: self.proposed_bytes,
+        }
     }
 
-    /// The follower that should lead next: it answers, votes, and has the most.
-    pub fn heir(&self, now_us: u64) -> Option<NodeId> {
+    /// Returns the best successor: the recently heard voter with the longest matching log.
+    pub fn successor(&self, now_us: u64) -> Option<NodeId> {
         self.progress
             .iter()
             .filter(|progress| progress.votes && now_us < progress.heard_at_us + 1_000_000)
@@ -73,33 +79,33 @@ impl Leading {
     }
 }
 
-/// A follower as its leader sees it, for `INFO`.
+/// A follower's state as seen by the leader, for `INFO`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerStatus {
-    /// Its seat.
+    /// The follower's member id.
     pub node: NodeId,
-    /// Its log agrees with the leader's up to here, durably.
+    /// The follower's durable log matches the leader's up to this index.
     pub matched: Index,
-    /// It votes.
+    /// Whether the follower's votes count.
     pub votes: bool,
-    /// Microseconds since it last answered.
+    /// The microseconds since the follower's last reply.
     pub silent_us: u64,
-    /// It lacks more than the log holds.
+    /// Whether the follower needs a snapshot, because its next entry has been compacted.
     pub behind: bool,
-    /// Bytes of entries sent to it and not answered.
+    /// The bytes of entries sent to the follower and not yet acknowledged.
     pub in_flight_bytes: usize,
 }
 
 impl Replica {
-    /// Becomes leader: a prepare quorum has promised, and the best of its logs is this one.
-    /// All up to `chosen` is.
+    /// Becomes the leader. A prepare quorum has promised `ballot`, this node has adopted the best
+    /// of its logs, and all entries up to `chosen` are chosen.
     pub(super) fn lead(
         &mut self,
         ballot: Ballot,
-        promises: &[super::election::Promised],
+        promises: &[super::election::ReceivedPromise],
         chosen: Index,
     ) {
-        assert_eq!(ballot, self.state.promised, "leads a ballot that it has not promised");
+        assert_eq!(ballot, self.state.promised, "a leader must have promised its own ballot");
         let (last, now_us) = (self.log.last(), self.now_us);
         let progress = self.others().map(|node| {
             let promise = promises.iter().find(|promise| promise.node == node);
@@ -114,7 +120,7 @@ impl Replica {
             };
             Progress::new(node, self.latest_incarnation(node), next, now_us)
         });
-        let leading = Leading {
+        let leading = LeaderState {
             ballot,
             adopted: last.index,
             progress: progress.collect(),
@@ -128,7 +134,8 @@ impl Replica {
         };
         self.role = Role::Leader(Box::new(leading));
         self.advance_chosen(chosen);
-        // One record: the ballot may rank this log only together with all that was adopted.
+        // Save both in one record: the new ballot may rank this log only if the log holds
+        // everything adopted.
         self.state.accepted = ballot;
         self.save_state();
         let establish = last.index.next();
@@ -141,7 +148,7 @@ impl Replica {
         self.tick_leader();
     }
 
-    /// Counts this node's own vote once all appended so far is on disk.
+    /// Counts this node's own vote once all entries appended so far are durable.
     pub(super) fn own_vote(&mut self) {
         let Role::Leader(leading) = &self.role else { return };
         let (ballot, end) = (leading.ballot, self.log.last().index);
@@ -160,7 +167,7 @@ impl Replica {
         }
     }
 
-    fn leading(&mut self) -> Option<&mut Leading> {
+    fn leading(&mut self) -> Option<&mut LeaderState> {
         match &mut self.role {
             Role::Leader(leading) => Some(leading),
             _ => None,
@@ -176,7 +183,8 @@ impl Replica {
             return None;
         }
         if incarnation > progress.incarnation {
-            // Another life: what the earlier one had does not count any more.
+            // The follower has lost its disk, so the previous incarnation's progress no longer
+            // counts.
             progress.incarnation = incarnation;
             progress.matched = Index(0);
             progress.votes = false;
@@ -202,45 +210,47 @@ impl Replica {
             self.heartbeat();
         }
         if self.is_stuck() {
-            self.stuck_reigns += 1;
-            let patience_us = self.stuck_patience_us();
-            self.hand_over("it gets nothing chosen, though a quorum answers its heartbeats");
-            self.election_at_us = now_us + patience_us;
+            self.stuck_count += 1;
+            let timeout_us = self.stuck_timeout_us();
+            self.hand_over("no entry is being committed although a quorum replies to heartbeats");
+            self.election_at_us = now_us + timeout_us;
             return;
         }
         self.resend();
-        self.admit_newcomers();
+        self.admit_learners();
     }
 
-    fn stuck_patience_us(&self) -> u64 {
-        let least_us = STUCK_US_MIN.max(4 * self.settings.lease_us);
-        least_us << self.stuck_reigns.min(STUCK_DOUBLINGS_MAX)
+    fn stuck_timeout_us(&self) -> u64 {
+        let base_us = STUCK_US_MIN.max(4 * self.settings.lease_us);
+        base_us << self.stuck_count.min(STUCK_DOUBLINGS_MAX)
     }
 
-    /// Whether entries have waited for long for votes of nodes that answer, and whose disks are well:
-    /// then another leader may do better. Heartbeats are small and have a connection of their own, so
-    /// they pass where the path drops large packets.
+    /// Returns whether entries have waited too long for votes although enough followers reply and
+    /// have healthy disks. Another leader may do better then. This happens when the network drops
+    /// large packets, because heartbeats are small and use their own connection.
     fn is_stuck(&mut self) -> bool {
         let (now_us, lease_us) = (self.now_us, self.settings.lease_us);
-        let waits = self.log.last().index > self.chosen;
-        // A slow disk of its own is another matter, and what is large may take its time: 1 MB a second.
-        let is_well = self.disk_stall_us() <= lease_us;
-        let patience_us = self.stuck_patience_us();
+        let has_pending = self.log.last().index > self.chosen;
+        // A slow local disk is handled separately. Large entries get extra time, at 1 MB per
+        // second.
+        let own_disk_is_healthy = self.disk_stall_us() <= lease_us;
+        let timeout_us = self.stuck_timeout_us();
         let Role::Leader(leading) = &mut self.role else { return false };
-        if !waits || !is_well {
+        if !has_pending || !own_disk_is_healthy {
             leading.chosen_at_us = now_us;
         }
         let bytes = leading.progress.iter().map(|progress| progress.in_flight_bytes).max();
-        if now_us <= leading.chosen_at_us + patience_us + bytes.unwrap_or_default() as u64 {
+        if now_us <= leading.chosen_at_us + timeout_us + bytes.unwrap_or_default() as u64 {
             return false;
         }
-        let well = |progress: &Progress| {
-            progress.disk_is_well && now_us <= progress.heard_at_us + lease_us
+        let is_healthy = |progress: &Progress| {
+            progress.disk_is_healthy && now_us <= progress.heard_at_us + lease_us
         };
-        self.could_choose(well) && !plants(Bug::StuckLeaderStays)
+        self.could_choose(is_healthy) && !plants(Bug::StuckLeaderStays)
     }
 
-    /// For a leader: who has been silent for `span_us`, if nothing can be chosen without some of them.
+    /// Returns the followers that have been silent for `span_us`, if no entry can be chosen without
+    /// them. Returns an empty list otherwise, or if this node is not the leader.
     pub fn updates_lack(&self, span_us: u64) -> Vec<NodeId> {
         let Role::Leader(leading) = &self.role else { return Vec::new() };
         let heard = |progress: &Progress| self.now_us <= progress.heard_at_us + span_us;
@@ -253,12 +263,13 @@ impl Replica {
         }
     }
 
-    /// Whether this leader and the followers that `fits` names could choose an entry.
-    fn could_choose(&self, fits: impl Fn(&Progress) -> bool) -> bool {
+    /// Returns whether this leader and the followers that satisfy `is_included` form an accept
+    /// quorum.
+    fn could_choose(&self, is_included: impl Fn(&Progress) -> bool) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         let mut voting = NodeSet::from_iter([self.settings.node]);
         let mut holding = voting;
-        for progress in leading.progress.iter().filter(|progress| fits(progress)) {
+        for progress in leading.progress.iter().filter(|progress| is_included(progress)) {
             holding.insert(progress.node);
             if self.is_member(progress.node, progress.incarnation) {
                 voting.insert(progress.node);
@@ -277,8 +288,8 @@ impl Replica {
         self.renew_lease();
     }
 
-    /// What stays unanswered is sent again from its start, one message at a time. That includes a
-    /// probe: when nothing else is proposed, nothing else would make up for its loss.
+    /// Resends timed-out entries from the oldest, one message at a time. This includes probes,
+    /// because an idle leader sends nothing else that would replace a lost one.
     fn resend(&mut self) {
         let now_us = self.now_us;
         let Role::Leader(leading) = &mut self.role else { return };
@@ -287,9 +298,9 @@ impl Replica {
         }
         for progress in &mut leading.progress {
             let Some(oldest) = progress.in_flight.front().copied() else { continue };
-            let patience_us = progress.timeout_us(progress.in_flight_bytes, &self.settings);
+            let timeout_us = progress.timeout_us(progress.in_flight_bytes, &self.settings);
             let due_at_us = match progress.flow {
-                Flow::Stream => progress.moved_at_us + patience_us,
+                Flow::Stream => progress.moved_at_us + timeout_us,
                 Flow::Probe { waiting_until_us } => waiting_until_us,
                 Flow::Reading { .. } => continue,
             };
@@ -308,10 +319,10 @@ impl Replica {
         index: Index,
         vote: bool,
     ) {
-        let HeartbeatGrant { sent_at_us, granted, disk_is_well } = grant;
+        let HeartbeatGrant { sent_at_us, granted, disk_is_healthy } = grant;
         let last = self.log.last().index;
         let member = self.is_member(from, incarnation);
-        let from_answer = plants(Bug::LeaseFromAnswer);
+        let from_reply = plants(Bug::LeaseFromAnswer);
         let now_us = self.now_us;
         if !self.leads(ballot) || sent_at_us > now_us || index > self.log.last().index {
             return;
@@ -319,27 +330,27 @@ impl Replica {
         let grants_from_us = self.leading().map_or(0, |leading| leading.grants_from_us);
         let Some(progress) = self.progress(from, incarnation) else { return };
         if granted && member && sent_at_us >= grants_from_us {
-            let at_us = if from_answer { now_us } else { sent_at_us };
+            let at_us = if from_reply { now_us } else { sent_at_us };
             progress.granted_us = progress.granted_us.max(Some(at_us));
         }
-        progress.disk_is_well = disk_is_well;
+        progress.disk_is_healthy = disk_is_healthy;
         progress.votes |= vote;
         progress.note_round_trip(now_us - sent_at_us);
-        // It has started again, and no longer knows that its log agrees with ours: an Accept
-        // without entries tells it.
+        // The follower has restarted and no longer knows how far its log matches. An empty Accept
+        // tells it.
         let forgot = index < progress.matched && progress.next > last;
         let matched = (forgot && progress.in_flight.is_empty()).then_some(progress.matched);
         if index > progress.matched {
             self.acknowledge(from, index);
         }
         if let Some(previous) = matched.and_then(|index| self.log.position_at(index)) {
-            self.remind(from, ballot, previous);
+            self.send_empty_accept(from, ballot, previous);
         }
         self.renew_lease();
         self.count_votes();
     }
 
-    fn remind(&mut self, to: NodeId, ballot: Ballot, previous: Position) {
+    fn send_empty_accept(&mut self, to: NodeId, ballot: Ballot, previous: Position) {
         let chosen = self.chosen;
         let Role::Leader(leading) = &self.role else { return };
         let adopted = leading.adopted;
@@ -347,7 +358,8 @@ impl Replica {
         self.send(to, Message::Accept { ballot, previous, entries, chosen, adopted });
     }
 
-    /// The newest life of a seat that this node has heard from or knows to be admitted.
+    /// Returns the newest incarnation of a member that this node has heard from or that its log
+    /// admits.
     pub(super) fn newest_heard(&self, node: NodeId) -> Incarnation {
         let known = self.latest_incarnation(node);
         let Role::Leader(leading) = &self.role else { return known };
@@ -359,7 +371,7 @@ impl Replica {
         matches!(&self.role, Role::Leader(leading) if leading.ballot == ballot)
     }
 
-    /// Whether this life's votes and grants count.
+    /// Returns whether this is the member's admitted incarnation, whose votes and grants count.
     fn is_member(&self, node: NodeId, incarnation: Incarnation) -> bool {
         self.state.members.get(usize::from(node.0)) == Some(&incarnation)
     }
@@ -368,8 +380,8 @@ impl Replica {
         progress.votes && self.is_member(progress.node, progress.incarnation)
     }
 
-    /// The lease ends a lease's length after the question that the slowest of a quorum granted,
-    /// less what our clock may be slower than theirs.
+    /// Extends the lease. It runs from the send time of the newest heartbeat that a quorum has
+    /// granted, and is shortened to allow for clock drift.
     fn renew_lease(&mut self) {
         let me = self.settings.node;
         let span_us = self.settings.shortened(self.settings.lease_us);
@@ -390,10 +402,11 @@ impl Replica {
         }
     }
 
-    /// This node's clock may have stood still: what was granted to it may be over, whatever the clock
-    /// says. It asks for its lease anew.
+    /// Drops the lease and asks for a new one. Call this when the clock may have stopped, as in a
+    /// paused virtual machine: the grants may then have expired although the clock says otherwise.
     pub fn distrust_lease(&mut self, now_us: u64) {
-        // Past the time of any question that has left.
+        // Move past the send time of every heartbeat so far, so that late replies to them are
+        // ignored.
         self.now_us = self.now_us.max(now_us) + 1;
         let now_us = self.now_us;
         let Some(leading) = self.leading() else { return };
@@ -403,7 +416,7 @@ impl Replica {
         self.heartbeat();
     }
 
-    /// The end of this node's lease by its own clock; 0 when it does not lead.
+    /// Returns the end of this node's lease by its own clock, or 0 if it is not the leader.
     pub fn lease_until_us(&self) -> u64 {
         match &self.role {
             Role::Leader(leading) => leading.lease_until_us,
@@ -450,19 +463,20 @@ impl Replica {
             return;
         }
         if let Some(progress) = self.progress(from, incarnation) {
-            // What is chosen is common to all logs: the surest place to begin.
+            // All logs share the chosen entries, so it is safe to resume after them.
             progress.next = chosen.max(progress.matched).min(last).next();
             progress.restart(now_us);
-            // Asked for the same once more: logs that differ where none may would have both nodes answer
-            // each other at the speed of the network.
+            // After a second Gap at the same index, pause before retrying. Otherwise conflicting
+            // logs would make the two nodes exchange messages at network speed.
             if progress.gap_at.replace(progress.next) == Some(progress.next) {
                 progress.flow = Flow::Probe { waiting_until_us: now_us + resend_us };
             }
         }
     }
 
-    /// An entry is chosen when the logs of an accept quorum hold it, each under this ballot. That
-    /// counts for adopted entries too: logs are ranked by accepted ballot, not by their last entry.
+    /// Advances the chosen index. An entry is chosen when an accept quorum holds it in logs
+    /// accepted under this ballot. Unlike in Raft, this also applies to adopted entries, because
+    /// logs are ranked by accepted ballot and not by their last entry.
     fn count_votes(&mut self) {
         let me = self.settings.node;
         let chosen = self.chosen;
@@ -482,7 +496,7 @@ impl Replica {
             if self.quorums.accept(voting, holding) {
                 if index > chosen {
                     self.advance_chosen(index);
-                    self.stuck_reigns = 0;
+                    self.stuck_count = 0;
                     if let Role::Leader(leading) = &mut self.role {
                         leading.chosen_at_us = self.now_us;
                     }
@@ -492,8 +506,8 @@ impl Replica {
         }
     }
 
-    /// Sends each follower what it lacks, as far as its window allows.
-    pub(super) fn pump(&mut self) {
+    /// Sends each follower the entries it lacks, as far as its window allows.
+    pub(super) fn replicate(&mut self) {
         if !self.is_leader() {
             return;
         }
@@ -502,15 +516,15 @@ impl Replica {
         };
         let sender = leading.sender();
         for progress in &mut leading.progress {
-            self.pump_one(sender, progress);
+            self.replicate_to(sender, progress);
         }
         self.role = Role::Leader(leading);
     }
 
-    fn pump_one(&mut self, sender: Sender, progress: &mut Progress) {
-        let Sender { ballot, adopted, proposed_bytes } = sender;
+    fn replicate_to(&mut self, sender: SendContext, progress: &mut Progress) {
+        let SendContext { ballot, adopted, proposed_bytes } = sender;
         let last = self.log.last().index;
-        // A follower that is silent for a lease costs heartbeats only.
+        // A follower that has been silent for a lease gets only heartbeats.
         if self.now_us > progress.heard_at_us + self.settings.lease_us {
             return;
         }
@@ -535,8 +549,8 @@ impl Replica {
         }
     }
 
-    fn send_accept(&mut self, sender: Sender, progress: &mut Progress, entries: Vec<Entry>) {
-        let Sender { ballot, adopted, proposed_bytes } = sender;
+    fn send_accept(&mut self, sender: SendContext, progress: &mut Progress, entries: Vec<Entry>) {
+        let SendContext { ballot, adopted, proposed_bytes } = sender;
         let previous: Position = self
             .log
             .position_at(progress.next.previous())
@@ -549,7 +563,8 @@ impl Replica {
         self.send(progress.node, accept);
     }
 
-    /// Entries came from the transaction log; empty: they are not there any more.
+    /// Delivers the result of a [`ReadRequest`]. `entries` is empty if the transaction log no
+    /// longer holds them.
     pub fn entries_read(&mut self, now_us: u64, request: ReadRequest, entries: Vec<Entry>) {
         self.tick(now_us);
         let fits = entries.first().is_none_or(|entry| entry.index == request.from)
@@ -563,7 +578,7 @@ impl Replica {
 
     fn follower_read(&mut self, node: NodeId, from: Index, entries: Vec<Entry>) {
         if !self.is_leader() {
-            return; // Asked for in an earlier reign; a campaign under way is not disturbed.
+            return; // The read belongs to an earlier leadership. Leave the current role alone.
         }
         let Role::Leader(mut leading) = std::mem::replace(&mut self.role, Role::Follower) else {
             unreachable!("checked above")
@@ -573,7 +588,7 @@ impl Replica {
         if let Some(progress) = leading.progress.iter_mut().find(|progress| progress.node == node)
             && let Flow::Reading { streams } = progress.flow
         {
-            // What the log has lost is tried again, but not at once.
+            // If the read returned nothing, retry after a pause.
             progress.flow = match (entries.is_empty(), streams) {
                 (true, _) => Flow::Probe { waiting_until_us: self.now_us + resend_us },
                 (false, true) => Flow::Stream,
@@ -587,8 +602,9 @@ impl Replica {
         self.role = Role::Leader(leading);
     }
 
-    /// A life that does not vote and has caught up is admitted by an entry, one at a time.
-    fn admit_newcomers(&mut self) {
+    /// Proposes an Admit entry for a learner that has caught up. Only one admission is pending at a
+    /// time.
+    fn admit_learners(&mut self) {
         if self.log.admissions().iter().any(|(index, ..)| *index > self.chosen) {
             return;
         }
@@ -602,11 +618,11 @@ impl Replica {
         });
         if let Some(Progress { node, incarnation, .. }) = ready {
             let admit = Value::Admit { node: *node, incarnation: *incarnation };
-            self.propose(admit).expect("this node leads");
+            self.propose(admit).expect("this node is the leader");
         }
     }
 
-    /// What the leader knows of the others; empty when this node does not lead.
+    /// Returns the state of all followers, or an empty list if this node is not the leader.
     pub fn followers(&self) -> Vec<FollowerStatus> {
         let Role::Leader(leading) = &self.role else { return Vec::new() };
         let status = |progress: &Progress| FollowerStatus {

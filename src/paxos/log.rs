@@ -1,8 +1,10 @@
-//! A replica's picture of its own log: which ballot each kept entry has, and the newest entries
-//! themselves. The entries on disk are the transaction log's business.
+//! The replica's in-memory view of its log: the ballot of every retained entry, and a cache of the
+//! newest entries. The transaction log stores the entries on disk.
 //!
-//! Invariants: no holes; `base.index <= last`; the cache, when not empty, ends at `last`; two logs
-//! that agree on the ballot at an index agree on everything before it.
+//! Invariants:
+//! - The log has no holes, and `base.index <= last`.
+//! - The cache, unless it is empty, ends at `last`.
+//! - Two logs that have the same ballot at an index are identical up to that index.
 
 use std::collections::VecDeque;
 
@@ -11,9 +13,10 @@ use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position, Value};
 /// Whether a log holds a position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Holds {
-    /// That entry, and so everything before it; or it lies in the dropped, chosen part.
+    /// The log holds that entry and therefore all earlier ones, or the position is in the compacted
+    /// prefix.
     Yes,
-    /// Another entry, or none.
+    /// The log has a different entry at that index, or none.
     No,
 }
 
@@ -25,7 +28,7 @@ pub(super) struct Log {
     runs: Vec<(Index, Ballot)>,
     cache: VecDeque<Entry>,
     cache_bytes: usize,
-    /// Admissions in the kept part, in order.
+    /// The Admit entries after `base`, in log order.
     admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 
@@ -38,7 +41,7 @@ impl Log {
     ) -> Log {
         assert!(base.index <= last, "last {last} below base {}", base.index);
         assert!(runs.windows(2).all(|pair| pair[0].0 < pair[1].0), "ballot runs out of order");
-        assert_eq!(runs.is_empty(), base.index == last, "ballot runs do not fit the entries");
+        assert_eq!(runs.is_empty(), base.index == last, "ballot runs do not match the entries");
         Log { base, last, runs, cache: VecDeque::new(), cache_bytes: 0, admissions }
     }
 
@@ -50,7 +53,7 @@ impl Log {
         Position { index: self.last, ballot: self.runs.last().map_or(self.base.ballot, |r| r.1) }
     }
 
-    /// The ballot at an index; `None` when it is below the base or past the end.
+    /// Returns the ballot at an index, or `None` if the index is below the base or past the end.
     pub fn ballot_at(&self, index: Index) -> Option<Ballot> {
         if index == self.base.index {
             return Some(self.base.ballot);
@@ -68,7 +71,7 @@ impl Log {
     }
 
     pub fn holds(&self, position: Position) -> Holds {
-        // Below the base everything is chosen, and every leader's log has what is chosen.
+        // Entries below the base are chosen, and every leader's log holds the chosen entries.
         let same = position.index < self.base.index
             || self.ballot_at(position.index) == Some(position.ballot);
         if same { Holds::Yes } else { Holds::No }
@@ -87,7 +90,7 @@ impl Log {
         self.cache.push_back(entry);
     }
 
-    /// Drops the entries at and above `from`.
+    /// Removes the entries at and above `from`.
     pub fn truncate(&mut self, from: Index) {
         assert!(from > self.base.index, "truncation at {from}, base {}", self.base.index);
         self.runs.retain(|(first, _)| *first < from);
@@ -98,12 +101,13 @@ impl Log {
         self.last = self.last.min(from.previous());
     }
 
-    /// Drops everything; the log now starts after `position`.
+    /// Removes all entries. The log then starts after `position`.
     pub fn reset(&mut self, position: Position) {
         *self = Log::new(position, position.index, Vec::new(), Vec::new());
     }
 
-    /// Drops the entries up to and including `index`, which must be kept or the base.
+    /// Removes the entries up to and including `index`. Does nothing if `index` is below the base
+    /// or past the end.
     pub fn collapse(&mut self, index: Index) {
         let Some(base) = self.position_at(index) else { return };
         let keep = self.runs.partition_point(|(first, _)| *first <= index.next());
@@ -121,7 +125,8 @@ impl Log {
         }
     }
 
-    /// Forgets cached entries up to `durable`, oldest first, until the cache fits `bytes_max`.
+    /// Evicts the oldest cached entries until the cache fits `bytes_max`. Entries after `durable`
+    /// are never evicted.
     pub fn shrink_cache(&mut self, durable: Index, bytes_max: usize) {
         while self.cache_bytes > bytes_max {
             let Some(entry) = self.cache.pop_front_if(|entry| entry.index <= durable) else {
@@ -131,8 +136,8 @@ impl Log {
         }
     }
 
-    /// Entries from `from`, at least one and about `bytes_max`; `None` when they are on disk only
-    /// (or not there).
+    /// Returns cached entries starting at `from`: as many as fit `bytes_max`, but at least one.
+    /// Returns `None` if `from` is not cached.
     pub fn cached(&self, from: Index, bytes_max: usize) -> Option<Vec<Entry>> {
         let first = self.cache.front()?.index;
         if from < first || from > self.last {
@@ -169,8 +174,8 @@ mod tests {
 
     fn log(rounds: &[u64]) -> Log {
         let mut log = Log::new(Position::default(), Index(0), vec![], vec![]);
-        for (place, round) in rounds.iter().enumerate() {
-            let index = Index(place as u64 + 1);
+        for (offset, round) in rounds.iter().enumerate() {
+            let index = Index(offset as u64 + 1);
             log.append(Entry { index, ballot: ballot(*round), value: establish() });
         }
         log
@@ -183,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_follow_truncation_and_collapse() {
+    fn ballot_runs_follow_truncation_and_compaction() {
         let mut log = log(&[1, 1, 2, 2, 2, 5]);
         assert_eq!(rounds(&log), [1, 1, 2, 2, 2, 5]);
         for (collapse, rest) in [(1, vec![1, 2, 2, 2, 5]), (2, vec![2, 2, 2, 5]), (4, vec![2, 5])] {
@@ -201,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cache_forgets_only_what_is_durable() {
+    fn the_cache_evicts_only_durable_entries() {
         let mut log = log(&[1, 1, 1, 1]);
         log.shrink_cache(Index(2), 0);
         assert_eq!(log.cached(Index(2), usize::MAX), None);

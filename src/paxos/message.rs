@@ -1,179 +1,187 @@
-//! What replicas say to each other.
+//! The messages that replicas exchange.
 //!
-//! Any message may be lost, late, repeated or reordered. The sender's seat and incarnation travel
-//! beside it (see [`super::Replica::receive`]).
+//! Any message may be lost, delayed, duplicated or reordered. The transport supplies the sender's
+//! member id and incarnation (see [`super::Replica::receive`]).
 //!
-//! A message may get new fields at its end when they are `Option`s: older nodes do not read that far,
-//! and what they send ends before them, which reads as `None`.
+//! New fields must be `Option`s at the end of a message. Older nodes ignore them, and a message
+//! from an older node decodes with `None` in them. Variants are encoded by position, so their order
+//! must not change.
 
 use serde::{Deserialize, Serialize};
 
 use super::settings::LEASE_US_MAX;
 use super::types::{Ballot, Entry, Incarnation, Index, Position, Value};
 
-/// A message of the protocol; `docs/paxos.md` has the table of who sends which when.
+/// A protocol message. `docs/paxos.md` lists the sender, receiver and timing of each.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// An empty node asks everyone whether there is a cluster.
+    /// An empty node or a learner asks all nodes for their view of the cluster.
     Hail,
-    /// The answer to [`Message::Hail`], for that life of the asker only.
+    /// The reply to [`Message::Hail`].
     Standing {
-        /// Whom it answers; an answer to an earlier life says nothing about the present.
+        /// The incarnation that asked. Later incarnations ignore the reply, because it may be
+        /// outdated.
         to: Incarnation,
-        /// The life of each seat; empty: the sender is empty as well.
+        /// The incarnation of each member. The list is empty if the sender has no cluster either.
         members: Vec<Incarnation>,
-        /// The newest life of the asker's seat that the sender has heard from, admitted or not.
+        /// The newest incarnation of the asking member that the sender has heard from, admitted or
+        /// not.
         newest: Incarnation,
-        /// A sender without a cluster: where its log begins. Not at the start of all after
-        /// `arakoon recover`. `None` from nodes of cluster version 0.
+        /// The base of the sender's log. For a sender without a cluster, it is non-zero only after
+        /// `arakoon recover`. Nodes of cluster version 0 send `None`.
         base: Option<Position>,
     },
-    /// Every configured node was empty: these lives found the cluster.
+    /// Announces that all members were empty and that the cluster has been bootstrapped.
     Found {
-        /// The life of each seat.
+        /// The incarnation of each member.
         members: Vec<Incarnation>,
     },
-    /// Would you promise, if I asked? Changes nothing at the receiver.
+    /// A pre-vote: asks whether the receiver would promise a new ballot. It changes no state.
     Canvass {
-        /// Counts this sender's attempts, so that answers to earlier ones are not counted.
+        /// The sender's attempt counter, which lets it ignore replies to earlier attempts.
         attempt: u64,
     },
-    /// The answer to [`Message::Canvass`].
+    /// The reply to [`Message::Canvass`].
     CanvassReply {
-        /// The attempt it answers.
+        /// The attempt from the request.
         attempt: u64,
-        /// No lease granted by the sender is running, and it may vote.
+        /// Whether the sender may vote and is not bound by a lease.
         willing: bool,
-        /// The highest round the sender has seen, so that the next ballot is above it.
+        /// The highest round that the sender has seen. The candidate picks a higher one.
         round: u64,
     },
-    /// Phase 1a ("Paxos Made Simple", 2.2). The ballot is the nonce: each attempt has a fresh one.
+    /// Phase 1a ("Paxos Made Simple", 2.2): asks for a promise. Each attempt uses a new ballot, so
+    /// the ballot also identifies the attempt.
     Prepare {
         /// The candidate's ballot.
         ballot: Ballot,
     },
-    /// Phase 1b, sent once it is on disk. The log behind it does not change while the promise lasts.
+    /// Phase 1b: sent once the promise is durable. The log that it describes does not change until
+    /// a leader of this or a higher ballot writes to it.
     Promise {
-        /// The ballot it answers.
+        /// The promised ballot.
         ballot: Ballot,
-        /// Ranks the sender's log: first by this ballot, then by length.
+        /// The sender's accepted ballot. Logs are ranked by this ballot, then by length.
         accepted: Ballot,
         /// The sender's last entry.
         last: Position,
         /// The sender's log starts after this index.
         base: Index,
-        /// All entries up to here are chosen, as far as the sender knows.
+        /// The sender knows that all entries up to this index are chosen.
         chosen: Index,
         /// See [`super::Replica::set_time`].
         time_ms: u64,
-        /// The ballot of the entry at `chosen`; `None` from nodes of cluster version 0, which end before
-        /// this field.
+        /// The ballot of the entry at `chosen`. Nodes of cluster version 0 send `None`.
         chosen_ballot: Option<Ballot>,
     },
-    /// Not under that ballot.
+    /// Rejects a ballot because the sender has promised a higher one.
     Reject {
-        /// The ballot that was refused.
+        /// The rejected ballot.
         ballot: Ballot,
-        /// What the sender has promised.
+        /// The ballot that the sender has promised.
         promised: Ballot,
     },
-    /// A candidate asks the owner of the best log for what it lacks.
+    /// A candidate asks the node with the best log for the entries that it lacks.
     Fetch {
         /// The candidate's ballot.
         ballot: Ballot,
-        /// The first entry it wants.
+        /// The first index to send.
         from: Index,
     },
-    /// A chunk of the log whose owner promised.
+    /// The reply to [`Message::Fetch`]: one chunk of the sender's log.
     Suffix {
         /// The candidate's ballot.
         ballot: Ballot,
         /// The entry before the first of `entries`.
         previous: Position,
-        /// Contiguous.
+        /// Consecutive entries.
         entries: Vec<Entry>,
     },
-    /// Phase 2a, for all entries after `previous`.
+    /// Phase 2a: asks the follower to append the entries after `previous`.
     Accept {
         /// The leader's ballot.
         ballot: Ballot,
         /// The entry before the first of `entries`.
         previous: Position,
-        /// Contiguous; may be empty.
+        /// Consecutive entries, possibly none.
         entries: Vec<Entry>,
-        /// All entries up to here are chosen.
+        /// All entries up to this index are chosen.
         chosen: Index,
-        /// The end of what the leader adopted when it was elected. Only a log that covers it may
-        /// call itself accepted under this ballot.
+        /// The last index of the log that the leader adopted. A follower raises its accepted ballot
+        /// only once its log matches up to here.
         adopted: Index,
     },
-    /// Phase 2b, cumulative, sent once it is on disk.
+    /// Phase 2b: a cumulative acknowledgement, sent once the entries are durable.
     Accepted {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The sender's log agrees with the leader's up to here, durably.
+        /// The sender's durable log matches the leader's up to this index.
         index: Index,
-        /// It is a vote: the sender may vote, and its log covers what the leader adopted.
+        /// Whether this counts as a vote: the sender may vote, and its log covers the leader's
+        /// adopted log.
         vote: bool,
     },
-    /// The sender's log does not hold `previous` of an Accept.
+    /// Reports that the sender's log does not hold the `previous` position of an Accept.
     Gap {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The sender's chosen prefix, which every leader's log shares.
+        /// The sender's chosen index. Every leader's log matches up to here.
         chosen: Index,
     },
-    /// The leader lives, and asks for its lease.
+    /// Shows that the leader is alive, and asks for a lease.
     Heartbeat {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The leader's own clock when it asked, echoed in the answer.
+        /// The send time by the leader's clock, which the reply echoes.
         sent_at_us: u64,
-        /// How long the lease it asks for is.
+        /// The duration of the requested lease.
         lease_us: u64,
-        /// The leader's last entry.
+        /// The leader's last index.
         last: Index,
-        /// All entries up to here are chosen.
+        /// All entries up to this index are chosen.
         chosen: Index,
     },
-    /// The answer to [`Message::Heartbeat`].
+    /// The reply to [`Message::Heartbeat`].
     HeartbeatReply {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The echo.
+        /// The send time from the heartbeat.
         sent_at_us: u64,
-        /// The sender may vote and promises no other ballot until the lease ends by its own clock.
+        /// Whether the sender grants the lease. If so, it promises no other ballot until the lease
+        /// has expired by its own clock.
         granted: bool,
-        /// Durable agreement with the leader's log, as in [`Message::Accepted`].
+        /// The sender's durable log matches the leader's up to this index.
         index: Index,
-        /// As in [`Message::Accepted`], which may have been lost.
+        /// Repeats the flag of [`Message::Accepted`], because that message may have been lost.
         vote: bool,
-        /// The sender's disk syncs what it is given; `None` from nodes of cluster version 0, which end
-        /// before this field.
-        disk_is_well: Option<bool>,
+        /// Whether the sender's disk completes its syncs in time. Nodes of cluster version 0 send
+        /// `None`.
+        disk_is_healthy: Option<bool>,
     },
-    /// What you lack is no longer in the leader's log: take a head.
+    /// Tells a follower to fetch a snapshot, because the entries it needs have been compacted.
     Behind {
         /// The leader's ballot.
         ballot: Ballot,
-        /// As in [`Message::Accept`].
+        /// The last index of the adopted log, as in [`Message::Accept`].
         adopted: Index,
     },
-    /// The leader has stopped answering and never serves under this ballot again.
+    /// Releases the lease. The leader has stopped serving and never serves under this ballot again.
     Release {
-        /// The ballot that is over.
+        /// The ballot that has ended.
         ballot: Ballot,
     },
-    /// The receiver should campaign at once: its log is good enough and nobody leads.
+    /// Asks the receiver to campaign immediately, because there is no leader and its log is
+    /// suitable.
     Nominate {
-        /// The sender's ballot, which is over.
+        /// The sender's ballot, which has ended.
         ballot: Ballot,
     },
 }
 
-/// No time is beyond it, in ms since the epoch, and microseconds of it do not overflow.
+/// An upper bound on valid times, in milliseconds since the epoch. It does not overflow when
+/// converted to microseconds.
 const TIME_MS_MAX: u64 = 1 << 48;
-/// No honest index or round comes near it, and sums with it do not overflow.
+/// An upper bound on valid indexes and rounds. Adding to such a value does not overflow.
 const COUNT_MAX: u64 = 1 << 62;
 
 fn is_plausible_index(index: Index) -> bool {
@@ -185,28 +193,33 @@ pub(super) fn is_plausible_position(position: Position) -> bool {
 }
 
 impl Message {
-    /// Whether all numbers are such as an honest node may send. What is not is dropped unread.
+    /// Returns whether all numbers are in the range that a correct node can send. Other messages
+    /// are dropped.
     pub(super) fn is_plausible(&self, seats: usize) -> bool {
         let index = |index: &Index| is_plausible_index(*index);
         let ballot =
             |ballot: &Ballot| ballot.round <= COUNT_MAX && usize::from(ballot.node.0) < seats;
         let position = |position: &Position| index(&position.index) && ballot(&position.ballot);
-        let life = |incarnation: &Incarnation| incarnation.0 < u64::MAX;
+        let valid_incarnation = |incarnation: &Incarnation| incarnation.0 < u64::MAX;
         let entry = |entry: &Entry| match &entry.value {
             Value::Admit { node, incarnation } => {
-                position(&entry.position()) && usize::from(node.0) < seats && life(incarnation)
+                position(&entry.position())
+                    && usize::from(node.0) < seats
+                    && valid_incarnation(incarnation)
             }
             _ => position(&entry.position()),
         };
         match self {
             Message::Hail | Message::Canvass { .. } => true,
             Message::Standing { members, newest, base, .. } => {
-                life(newest)
+                valid_incarnation(newest)
                     && base.as_ref().is_none_or(position)
                     && (members.is_empty() || members.len() == seats)
-                    && members.iter().all(life)
+                    && members.iter().all(valid_incarnation)
             }
-            Message::Found { members } => members.len() == seats && members.iter().all(life),
+            Message::Found { members } => {
+                members.len() == seats && members.iter().all(valid_incarnation)
+            }
             Message::CanvassReply { round, .. } => *round <= COUNT_MAX,
             Message::Promise {
                 ballot: b,
@@ -250,7 +263,7 @@ impl Message {
         }
     }
 
-    /// A short name for logs and traces.
+    /// Returns the variant's name, for logs and traces.
     pub fn name(&self) -> &'static str {
         match self {
             Message::Hail => "Hail",

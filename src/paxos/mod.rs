@@ -1,19 +1,53 @@
-//! Multi-Paxos without IO: a log that a quorum of nodes agrees on, entry by entry.
+//! Multi-Paxos: the protocol by which the nodes agree on one log of entries.
 //!
-//! A [`Replica`] is driven by `tick`, `receive`, `propose` and `saved`, and hands out what to save,
-//! send, read and know. It reads no clock (times come as arguments, in microseconds), opens no file
-//! or socket, starts no thread, and draws randomness from the seed it was given: the same calls
-//! give the same results. `docs/paxos.md` tells the whole protocol; in short:
+//! This module performs no IO. A [`Replica`] is a state machine with four inputs:
+//! [`Replica::tick`], [`Replica::receive`], [`Replica::propose`] and [`Replica::saved`].
+//! [`Replica::take_ready`] returns its output: records to save, messages to send, entries to read,
+//! and events. Times are arguments, in microseconds, and randomness comes from a seed, so the same
+//! calls always give the same results. `docs/paxos.md` has the safety argument.
 //!
-//! - A node that hears no leader canvasses, then prepares under a ballot of its own, adopts the
-//!   best log among a quorum's promises (`election.rs`), and leads: it appends, sends, and counts
-//!   (`leader.rs`) what the others take and make durable (`follower.rs`).
-//! - A leader whose heartbeats a quorum answers holds a lease, and may answer reads alone; it may hand
-//!   both over to another node on purpose (`handover.rs`).
-//! - A node without its log is another life of its seat; it has no vote until an entry admits it
-//!   (`founding.rs`).
+//! # Ballots and the log
 //!
-//! Left out: adding and removing seats.
+//! A leader works under a [`Ballot`], which plays the part of a Raft term. Every node durably
+//! stores two ballots. It rejects messages below its *promised* ballot. Its *accepted* ballot is
+//! that of the latest leader whose initial log it holds completely. An entry is *chosen*
+//! (committed) once a quorum holds it under the leader's ballot, and a chosen entry never changes.
+//! A quorum is a majority. If zones are configured, an entry must also be on a disk in every zone
+//! (`quorum.rs`).
+//!
+//! # Election (`election.rs`)
+//!
+//! A node that hears from no leader first runs a pre-vote, which changes no state. If a majority
+//! would vote, the node picks a higher ballot and sends Prepare. Each Promise describes the
+//! sender's log. Unlike in Raft, a candidate with an outdated log can win: it fetches the missing
+//! entries from the best log among the promises, which is called *adopting* that log. It then
+//! appends an Establish entry. Once that entry is chosen, so is every entry before it.
+//!
+//! # Replication (`leader.rs`, `follower.rs`, `progress.rs`)
+//!
+//! The leader sends new entries in Accept messages while it syncs them to its own disk. A follower
+//! appends entries only if it holds the preceding one, and replies Accepted after syncing them. The
+//! leader's own vote counts after its own sync. A follower that needs entries which the leader has
+//! already compacted is told to install a snapshot.
+//!
+//! # Leases (`leader.rs`, `handover.rs`)
+//!
+//! Each heartbeat asks for a lease. A follower that grants it will not promise another ballot until
+//! the lease expires. While a majority's grants are valid, no other leader can be elected, so the
+//! leader can serve reads without contacting other nodes. This relies on a bound on clock rates,
+//! not on synchronized clocks. A leader can release its lease early and nominate a successor.
+//!
+//! # Bootstrap and lost disks (`founding.rs`)
+//!
+//! The first member bootstraps the cluster once all members have reported that they are empty. A
+//! node that loses its disk has forgotten its promises, so it returns as a higher [`Incarnation`]
+//! of its member id. It follows as a learner, without a vote, until an Admit entry for that
+//! incarnation is chosen.
+//!
+//! # Not included
+//!
+//! The [`Membership`] is fixed: members cannot be added or removed. Nodes are assumed to be honest.
+//! A malformed message cannot cause a panic, but a lying node can cause entries to be lost.
 
 mod election;
 mod follower;

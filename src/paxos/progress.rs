@@ -1,4 +1,4 @@
-//! The leader's record of one follower, and the flow control of the entries sent to it.
+//! The leader's record of one follower's progress, and flow control for the entries sent to it.
 
 use std::collections::VecDeque;
 
@@ -8,69 +8,72 @@ use crate::planted::{Bug, plants};
 
 /// A lagging follower may be sent this many bytes for each byte that the leader appends.
 const CATCH_UP_FACTOR: u64 = 2;
-/// Each timeout halves the assumed speed of the link, at most this often: from 32 MB/s to 32 KB/s.
+/// Each timeout halves the assumed speed of the link, at most this many times: from 32 MB/s to 32
+/// KB/s.
 const SLOWDOWNS_MAX: u32 = 10;
-/// Longer round trips count as this long.
+/// The cap on the measured round-trip time.
 const ROUND_TRIP_US_MAX: u64 = 2_000_000;
 
-/// How entries go to one follower.
+/// The mode in which entries are sent to a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
-    /// Where its log parts from ours is not known: one message at a time, the next one when it is
-    /// answered, or again after a while.
+    /// The leader does not know where the logs diverge. It sends one message and waits for the
+    /// reply or a timeout.
     Probe { waiting_until_us: u64 },
-    /// As fast as the window allows.
+    /// The leader sends as fast as the window allows.
     Stream,
-    /// The transaction log is being read for it; `streams` if the flow was [`Flow::Stream`] before.
+    /// The leader waits for entries from the transaction log. `streams` is true if the previous
+    /// mode was [`Flow::Stream`].
     Reading { streams: bool },
 }
 
-/// An Accept on its way.
+/// An Accept that has not been acknowledged.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct InFlight {
     pub first: Index,
     pub end: Index,
     pub bytes: usize,
-    /// The bytes that the leader had proposed when it sent this.
+    /// The leader's total of proposed bytes when it sent this message.
     pub proposed_bytes: u64,
 }
 
-/// What the leader knows of one follower.
+/// The leader's state for one follower.
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
     pub node: NodeId,
-    /// The life that answers.
+    /// The follower's newest known incarnation.
     pub incarnation: Incarnation,
-    /// Its log agrees with ours up to here, durably.
+    /// The follower's durable log matches the leader's up to this index.
     pub matched: Index,
-    /// Its answers are votes.
+    /// Whether the follower has marked its replies as votes.
     pub votes: bool,
     /// The next entry to send.
     pub next: Index,
     pub flow: Flow,
-    /// Messages sent and not answered, oldest first.
+    /// The unacknowledged messages, oldest first.
     pub in_flight: VecDeque<InFlight>,
     pub in_flight_bytes: usize,
-    /// When it last answered anything.
+    /// The time of the follower's last reply of any kind.
     pub heard_at_us: u64,
-    /// When the window last moved.
+    /// The last time that the window advanced.
     pub moved_at_us: u64,
-    /// The newest question of ours that it granted: our own clock then.
+    /// The send time of the newest heartbeat that the follower granted, by the leader's clock.
     pub granted_us: Option<u64>,
-    /// It was told to take a head.
+    /// Whether the follower was told to fetch a snapshot.
     pub behind: bool,
-    /// It said so with its last heartbeat.
-    pub disk_is_well: bool,
-    /// Its last Gap came to this place: what was sent there did not help.
+    /// Whether the follower's last heartbeat reply reported a healthy disk.
+    pub disk_is_healthy: bool,
+    /// The index at which sending resumed after the last Gap, unless the follower has advanced
+    /// since.
     pub gap_at: Option<Index>,
-    /// The round trip of the last heartbeat.
+    /// The round-trip time of the last heartbeat.
     round_trip_us: u64,
-    /// How often the assumed speed of the link is halved.
+    /// How many times the assumed speed of the link has been halved.
     slowdowns: u32,
 }
 
 impl Progress {
-    /// A follower that is probed from `next`.
+    /// Creates the state for a follower that is probed from `next`.
     pub fn new(node: NodeId, incarnation: Incarnation, next: Index, now_us: u64) -> Progress {
         Progress {
             node,
@@ -85,14 +88,14 @@ impl Progress {
             moved_at_us: now_us,
             granted_us: None,
             behind: false,
-            disk_is_well: false,
+            disk_is_healthy: false,
             gap_at: None,
             round_trip_us: 0,
             slowdowns: 0,
         }
     }
 
-    /// Starts over from `next`, carefully.
+    /// Forgets the messages in flight and returns to probing from `next`.
     pub fn restart(&mut self, now_us: u64) {
         self.in_flight.clear();
         self.in_flight_bytes = 0;
@@ -105,13 +108,14 @@ impl Progress {
         self.round_trip_us = us.min(ROUND_TRIP_US_MAX);
     }
 
-    /// How long `bytes` of entries may stay unanswered. The timeout adapts to the link: entries that are resent
-    /// too early queue up behind the first copy, and a slow link would carry little else.
+    /// Returns how long `bytes` of entries may stay unacknowledged. The timeout adapts to the link:
+    /// entries that are resent too early queue up behind the first copy, and a slow link would
+    /// carry little else.
     pub fn timeout_us(&self, bytes: usize, settings: &Settings) -> u64 {
         settings.resend_entries_us(bytes.saturating_mul(1 << self.slowdowns)) + self.round_trip_us
     }
 
-    /// The entries from `next` to `end` have left in one message of `bytes`.
+    /// Records that the entries from `next` to `end` were sent in one message of `bytes`.
     pub fn sent(
         &mut self,
         end: Index,
@@ -131,14 +135,14 @@ impl Progress {
         }
     }
 
-    /// The oldest message in flight timed out: sending starts over from it.
+    /// Handles a timeout of the oldest message in flight: sending restarts from that message.
     pub fn time_out(&mut self, oldest: InFlight, now_us: u64) {
         self.slowdowns = SLOWDOWNS_MAX.min(self.slowdowns + 1);
         self.next = oldest.first.max(self.matched.next());
         self.restart(now_us);
     }
 
-    /// Whether another message may leave. `proposed_bytes` counts all that the leader has proposed.
+    /// Returns whether another message may be sent. `proposed_bytes` is the leader's total.
     pub fn may_send(
         &self,
         now_us: u64,
@@ -163,9 +167,10 @@ impl Progress {
         }
     }
 
-    /// No client waits for a lagging follower, and it may share disk and network with the nodes that clients do
-    /// wait for. So it gets one chunk per round trip (chunks are at least half full), plus twice what the leader
-    /// proposed during that round trip: it gains on the leader at any distance.
+    /// Returns the window for a lagging follower. No client waits for it, but it may share disk and
+    /// network with nodes that clients do wait for. It therefore gets one chunk per round trip
+    /// (chunks are at least half full), plus twice what the leader proposed during that round trip.
+    /// This lets it catch up from any distance.
     fn catch_up_window_bytes(&self, proposed_bytes: u64, settings: &Settings) -> usize {
         let since_bytes = self.in_flight.front().map_or(0, |it| proposed_bytes - it.proposed_bytes);
         let chunk_bytes = settings.window_bytes_max.min(settings.chunk_bytes_max / 2);
@@ -173,7 +178,7 @@ impl Progress {
         bytes.min(settings.catch_up_window_bytes_max() as u64) as usize
     }
 
-    /// Its log agrees with ours up to `index`.
+    /// Records that the follower's log matches up to `index`.
     pub fn acknowledge(&mut self, index: Index, now_us: u64, settings: &Settings) {
         let waited_us = now_us - self.moved_at_us;
         if index > self.matched {
@@ -181,17 +186,18 @@ impl Progress {
             self.matched = index;
             self.moved_at_us = now_us;
         }
-        let mut answered_bytes = 0;
-        while let Some(answered) = self.in_flight.pop_front_if(|sent| sent.end <= index) {
-            answered_bytes += answered.bytes;
+        let mut acknowledged_bytes = 0;
+        while let Some(acknowledged) = self.in_flight.pop_front_if(|sent| sent.end <= index) {
+            acknowledged_bytes += acknowledged.bytes;
             self.moved_at_us = now_us;
         }
-        self.in_flight_bytes -= answered_bytes;
-        // The reply to a probe may belong to an earlier copy of it, and says nothing about the link.
+        self.in_flight_bytes -= acknowledged_bytes;
+        // The reply to a probe may belong to an earlier copy of it, so it says nothing about the
+        // link's speed.
         let probes = matches!(self.flow, Flow::Probe { .. });
         if !probes
-            && answered_bytes > 0
-            && 2 * waited_us < self.timeout_us(answered_bytes / 2, settings)
+            && acknowledged_bytes > 0
+            && 2 * waited_us < self.timeout_us(acknowledged_bytes / 2, settings)
         {
             self.slowdowns = self.slowdowns.saturating_sub(1);
         }
@@ -210,8 +216,9 @@ mod tests {
 
     const ENTRY_BYTES: u64 = 100_000;
 
-    /// Streams to a follower that lacks 1,000 entries while the leader proposes `load` bytes per second. Returns
-    /// the seconds until the follower lacks only what is on its way, if that takes less than ten minutes.
+    /// Simulates a follower that lacks 1,000 entries while the leader proposes `load` bytes per
+    /// second. Returns the seconds until the follower lacks only entries in flight, or `None` after
+    /// ten minutes.
     fn catch_up(load: u64, round_trip_us: u64, link: u64) -> Option<u64> {
         let settings = Settings::new(NodeId(0), Incarnation(1), 3, 500_000);
         let mut progress = Progress::new(NodeId(1), Incarnation(1), Index(1), 0);

@@ -1,20 +1,22 @@
-//! One node's part in the protocol: its state, and the four ways in which it changes (`tick`,
-//! `receive`, `propose`, `saved`). What follows from a change is collected and handed out by
-//! [`Replica::take_ready`].
+//! The protocol state of one node, and its four inputs: `tick`, `receive`, `propose` and `saved`.
+//! Their effects accumulate until [`Replica::take_ready`] returns them.
 //!
-//! Order: what must be on disk before a message may leave is held back here, until `saved` says
-//! so; every message in a [`Ready`] may be sent at once. So the leader's Accepts leave before its
-//! own sync (its own vote counts only after it), and a follower's Accepted after it.
+//! A message that depends on a save is withheld here until `saved` confirms that save, so the
+//! caller may send every message in a [`Ready`] immediately. A leader's Accepts go out before its
+//! own sync, although its own vote counts only after it. A follower's Accepted goes out after its
+//! sync.
 //!
-//! Invariants, checked after every call, in release builds too: `accepted <= promised`;
-//! `base <= chosen <= last`; chosen never shrinks.
+//! These invariants are asserted in release builds too:
+//! - `accepted <= promised`
+//! - `base <= chosen <= last`
+//! - A chosen entry is never truncated.
 
 use std::collections::VecDeque;
 
-use super::election::{Campaign, Promised};
-use super::follower::Following;
+use super::election::{Campaign, ReceivedPromise};
+use super::follower::FollowerState;
 use super::founding::Founding;
-use super::leader::{HeartbeatGrant, Leading};
+use super::leader::{HeartbeatGrant, LeaderState};
 use super::log::Log;
 use super::message::Message;
 use super::quorum::Quorums;
@@ -24,121 +26,124 @@ use super::types::{
 };
 use crate::planted::{Bug, plants};
 
-/// What the disk of a node held when it started.
+/// The state that a node reads from its disk at startup.
 #[derive(Clone, Debug, Default)]
 pub struct Recovered {
-    /// The last state saved.
+    /// The last saved state.
     pub state: DurableState,
     /// The log starts after this position.
     pub base: Position,
-    /// The last entry.
+    /// The index of the last entry.
     pub last: Index,
-    /// Everything up to here is known to be chosen.
+    /// All entries up to this index are known to be chosen.
     pub chosen: Index,
     /// The first index of each run of equal ballots after `base`.
     pub runs: Vec<(Index, Ballot)>,
-    /// Admissions after `base`.
+    /// The Admit entries after `base`.
     pub admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 
-/// Something the driver must know.
+/// A change that the driver must act on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// This node won its ballot. It is master once `establish` is applied and its lease holds.
+    /// This node was elected. It becomes the master once `establish` is applied and it holds the
+    /// lease.
     Elected {
-        /// The ballot it won.
+        /// The ballot under which it leads.
         ballot: Ballot,
-        /// Its own first entry.
+        /// The index of its Establish entry.
         establish: Index,
-        /// The latest time that any of those who elected it kept; 0: none kept any.
+        /// The latest log clock among the nodes that elected it, or 0 if none of them tracked it.
         time_ms: u64,
     },
-    /// This node leads no more: answer what is pending, it may or may not have happened.
+    /// This node is no longer the leader. The outcome of its pending proposals is unknown.
     Deposed {
-        /// The ballot that is over.
+        /// The ballot that has ended.
         ballot: Ballot,
-        /// Why, for people.
+        /// The cause, for the log.
         reason: &'static str,
     },
-    /// This node's next entry is in nobody's log: fetch a head from that node.
+    /// This node must fetch a snapshot, because the entries it needs have been compacted.
     HeadNeeded {
-        /// The leader that has one.
+        /// The node to fetch it from.
         from: NodeId,
     },
-    /// The cluster knows another life of this seat: start again as a life above it.
+    /// The cluster knows a later incarnation of this member. The node must restart with a higher
+    /// one.
     Outlived {
-        /// The life the cluster knows.
+        /// The incarnation that the new one must exceed.
         above: Incarnation,
     },
-    /// The cluster was founded, or found.
+    /// This node has bootstrapped the cluster or joined it.
     Joined {
-        /// Whether this life may vote.
+        /// Whether this incarnation may vote.
         voting: bool,
     },
-    /// This life was admitted and may vote from now on.
+    /// This incarnation was admitted and may vote from now on.
     Admitted,
 }
 
-/// Whom a read of old entries is for.
+/// The node for which entries are read from the transaction log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
-    /// A follower that catches up.
+    /// A follower that is catching up.
     Follower(NodeId),
-    /// A candidate that adopts this node's log under its ballot.
+    /// A candidate that is adopting this node's log, with its ballot.
     Candidate(NodeId, Ballot),
 }
 
-/// Entries that are no longer in memory and must come from the transaction log.
+/// A request to read entries that are no longer cached from the transaction log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadRequest {
-    /// For whom; handed back with the entries.
+    /// The node that will receive the entries.
     pub reader: Reader,
-    /// The first entry wanted.
+    /// The first index to read.
     pub from: Index,
-    /// The last entry wanted.
+    /// The last index to read.
     pub to: Index,
 }
 
-/// What to do now. Saves go to the transaction log in this order; messages may leave at once.
+/// The work that the caller must do. Saves go to the transaction log in order. Events must be
+/// handled before the messages are sent.
 #[derive(Debug, Default)]
 pub struct Ready {
-    /// To be made durable, each reported by [`Replica::saved`].
+    /// Records to make durable. Report each with [`Replica::saved`].
     pub saves: Vec<Save>,
-    /// To be sent.
+    /// Messages to send, with their receivers. They need not wait for the saves.
     pub messages: Vec<(NodeId, Message)>,
-    /// To be read, each answered by [`Replica::entries_read`].
+    /// Entries to read. Deliver each result with [`Replica::entries_read`].
     pub reads: Vec<ReadRequest>,
-    /// To be known, in order.
+    /// Events to handle, in order.
     pub events: Vec<Event>,
 }
 
-/// The part a replica plays at present.
+/// A replica's current role.
 #[derive(Debug)]
 pub(super) enum Role {
-    /// Follows whoever has the highest ballot, or waits for somebody to.
+    /// Follows the leader with the highest ballot, or waits for one.
     Follower,
-    /// Tries to be elected.
+    /// Campaigns for leadership.
     Candidate(Campaign),
-    /// Won its ballot.
-    Leader(Box<Leading>),
+    /// Has won the election for its ballot.
+    Leader(Box<LeaderState>),
 }
 
-/// What waits for a save.
+/// An action that waits until a save is durable.
 #[derive(Debug)]
 pub(super) enum Deferred {
     Send(NodeId, Message),
-    /// The leader's own vote, up to this index.
+    /// Counts the leader's own vote up to this index.
     OwnVote(Ballot, Index),
-    /// The candidate's own promise: now the ballot may be seen by others.
+    /// Counts the candidate's own promise. Other nodes may see the ballot from then on.
     OwnPromise(Ballot),
-    /// This node's standing in the cluster is on disk.
+    /// Completes bootstrapping or joining the cluster.
     Founded {
         announce: bool,
     },
     Admitted,
 }
 
-/// Not the leader: nothing was proposed.
+/// The value was not proposed, because this node is not the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not the leader")]
 pub struct NotLeader;
@@ -156,7 +161,7 @@ struct PendingSave {
     due_us: u64,
 }
 
-/// One node's state machine. See the module's text for the order of things.
+/// The protocol state machine of one node.
 #[derive(Debug)]
 pub struct Replica {
     pub(super) settings: Settings,
@@ -169,48 +174,49 @@ pub struct Replica {
     pub(super) chosen: Index,
 
     pub(super) role: Role,
-    pub(super) following: Following,
+    pub(super) following: FollowerState,
     pub(super) founding: Founding,
-    /// The highest round seen anywhere.
+    /// The highest round in any ballot or message seen so far.
     pub(super) round_seen: u64,
-    /// What the driver says of the time.
+    /// The log clock, as set by [`Replica::set_time`].
     pub(super) time_ms: u64,
     pub(super) catching_up: bool,
-    /// No promise before then: a lease granted before the restart may still run.
+    /// This node makes no promise before this time, because a lease granted before the restart may
+    /// still be valid.
     pub(super) restart_wait_until_us: u64,
-    /// The ballot whose release ends the wait; zero: none does.
+    /// The ballot whose Release ends that wait early. [`Ballot::ZERO`] means that none does.
     restart_ballot: Ballot,
-    /// When to campaign, unless a leader is heard before.
+    /// The time at which this node campaigns, unless it hears from a leader first.
     pub(super) election_at_us: u64,
     pub(super) attempts: u64,
-    /// Times in a row that this node gave up the lead because it got nothing chosen.
-    pub(super) stuck_reigns: u32,
-    /// A leader asked this node to follow it; until then it asks the others again soon.
+    /// How many times in a row this node stepped down because no entry was chosen.
+    pub(super) stuck_count: u32,
+    /// Until this time, the node is a nominated successor and retries its pre-vote quickly.
     pub(super) nominated_until_us: u64,
 
-    /// The save being put together for the next Ready.
+    /// The save that is being assembled for the next [`Ready`].
     open_save: Option<Save>,
-    /// The last save that carries the state.
+    /// The last save that includes the [`DurableState`].
     state_save: SaveId,
     next_save: u64,
-    /// Saves that are open or handed out but not durable yet, the oldest first.
+    /// The saves that are not durable yet, oldest first.
     unsaved: VecDeque<PendingSave>,
     deferred: VecDeque<(SaveId, Deferred)>,
-    /// The log is durable up to here.
+    /// The log is durable up to this index.
     durable: Index,
     ready: Ready,
 }
 
 impl Replica {
-    /// A replica that starts, or starts again, at `now_us` (microseconds of a clock that never
-    /// goes back and runs while the machine sleeps).
+    /// Creates a replica from its recovered state. All times are microseconds of a monotonic clock
+    /// that keeps running while the machine is suspended.
     pub fn new(settings: Settings, recovered: Recovered, seed: u64, now_us: u64) -> Replica {
         let Recovered { state, base, last, chosen, runs, admissions } = recovered;
         let log = Log::new(base, last, runs, admissions);
         let quorums = Quorums::new(settings.seats, &settings.zones);
         let wait_us = match plants(Bug::NoWaitAfterRestart) {
             true => 0,
-            false => settings.stretched(state.lease_bound_us),
+            false => settings.lengthened(state.lease_bound_us),
         };
         let round_seen = state.promised.round.max(base.ballot.round);
         let mut replica = Replica {
@@ -220,20 +226,20 @@ impl Replica {
             chosen: chosen.max(base.index).min(last),
             log,
             role: Role::Follower,
-            following: Following::default(),
+            following: FollowerState::default(),
             founding: Founding::default(),
             round_seen,
             time_ms: 0,
             catching_up: false,
             restart_wait_until_us: now_us + wait_us,
-            // A life without a vote does not know to which ballot an earlier one granted a lease.
+            // A learner does not know to which ballot its previous incarnation granted a lease.
             restart_ballot: match state.voting || plants(Bug::ReleaseEndsInheritedWait) {
                 true => state.promised,
                 false => Ballot::ZERO,
             },
             election_at_us: now_us,
             attempts: 0,
-            stuck_reigns: 0,
+            stuck_count: 0,
             nominated_until_us: 0,
             open_save: None,
             state_save: SaveId(0),
@@ -246,7 +252,8 @@ impl Replica {
             settings,
         };
         replica.election_at_us = now_us + wait_us + replica.jitter_us();
-        // A crash may come between an admission and the state that follows from it.
+        // The node may have crashed after an admission was chosen but before it saved the resulting
+        // state.
         for (index, node, incarnation) in replica.log.admissions().to_vec() {
             if index <= replica.chosen {
                 replica.admit(node, incarnation);
@@ -257,7 +264,7 @@ impl Replica {
         replica
     }
 
-    /// Time passes.
+    /// Advances the time and runs the timers that are due.
     pub fn tick(&mut self, now_us: u64) {
         self.advance(now_us);
         self.tick_founding();
@@ -268,8 +275,8 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// A message came from the life `incarnation` of the seat `from`. Never panics on what a
-    /// message holds: nonsense is dropped.
+    /// Handles a message from an incarnation of the member `from`. Invalid messages are dropped and
+    /// never cause a panic.
     pub fn receive(
         &mut self,
         now_us: u64,
@@ -286,18 +293,18 @@ impl Replica {
         if !message.is_plausible(seats) {
             return;
         }
-        let over = incarnation < known && !plants(Bug::WipedNodeVotes);
-        if over && message != Message::Hail {
-            return; // What a life said that is over does not count. Only a Hail tells it so.
+        let is_superseded = incarnation < known && !plants(Bug::WipedNodeVotes);
+        if is_superseded && message != Message::Hail {
+            return; // Its messages are ignored, except for the query that tells it to restart.
         }
         match message {
-            Message::Hail => self.on_hail(from, incarnation),
+            Message::Hail => self.on_discover(from, incarnation),
             Message::Standing { to, members, newest, base } => {
                 let base = base.unwrap_or_default();
-                self.on_standing(from, incarnation, to, members, newest, base);
+                self.on_discover_reply(from, incarnation, to, members, newest, base);
             }
-            Message::Found { members } => self.on_found(members),
-            // Nothing else reaches a node that does not know its cluster yet.
+            Message::Found { members } => self.join_cluster(members),
+            // A node without a cluster ignores all other messages.
             _ if self.state.members.is_empty() => {}
             Message::Canvass { attempt } => self.on_canvass(from, attempt),
             Message::CanvassReply { attempt, willing, round } => {
@@ -305,7 +312,7 @@ impl Replica {
             }
             Message::Prepare { ballot } => self.on_prepare(from, ballot),
             Message::Promise { ballot, accepted, last, base, chosen, time_ms, chosen_ballot } => {
-                let promise = Promised {
+                let promise = ReceivedPromise {
                     node: from,
                     incarnation,
                     accepted,
@@ -333,13 +340,20 @@ impl Replica {
             Message::Heartbeat { ballot, sent_at_us, lease_us, last, chosen } => {
                 self.on_heartbeat(from, ballot, sent_at_us, lease_us, last, chosen);
             }
-            Message::HeartbeatReply { ballot, sent_at_us, granted, index, vote, disk_is_well } => {
-                let disk_is_well = disk_is_well == Some(true);
-                let grant = HeartbeatGrant { sent_at_us, granted, disk_is_well };
+            Message::HeartbeatReply {
+                ballot,
+                sent_at_us,
+                granted,
+                index,
+                vote,
+                disk_is_healthy,
+            } => {
+                let disk_is_healthy = disk_is_healthy == Some(true);
+                let grant = HeartbeatGrant { sent_at_us, granted, disk_is_healthy };
                 self.on_heartbeat_reply(from, incarnation, ballot, grant, index, vote);
             }
             Message::Behind { ballot, adopted } => self.on_behind(from, ballot, adopted),
-            // Only who holds a ballot can say that it is over.
+            // Only a ballot's owner can end it.
             Message::Release { ballot }
                 if ballot.node == from || plants(Bug::ReleaseFromAnybody) =>
             {
@@ -351,7 +365,7 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// The save with this id, and so each before it, is on disk.
+    /// Reports that this save and all earlier ones are durable.
     pub fn saved(&mut self, now_us: u64, id: SaveId) {
         self.advance(now_us);
         while let Some(save) = self.unsaved.pop_front_if(|save| save.id <= id) {
@@ -364,20 +378,21 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// The time of the log's clock as this node has kept it, or 0 if it has kept none. It means
-    /// nothing to the protocol: promises carry it to the next leader.
+    /// Sets the log clock, or 0 if this node does not track it. The protocol does not interpret the
+    /// value; promises carry it to the next leader.
     pub fn set_time(&mut self, time_ms: u64) {
         self.time_ms = time_ms;
     }
 
-    /// While this node is far from having applied what it knows to be chosen it does not stand for
-    /// election: as the leader it could not serve before it had, and another may be ready.
+    /// Sets whether this node has many chosen entries left to apply. If so, it does not start an
+    /// election: it could not serve until it had applied them, and another node may be ready
+    /// sooner.
     pub fn set_catching_up(&mut self, catching_up: bool) {
         self.catching_up = catching_up;
     }
 
-    /// Puts a value behind the log's end, if this node leads. Its fate is known once `chosen`
-    /// passes the index, or never, if [`Event::Deposed`] comes first.
+    /// Appends a value to the log if this node is the leader. The value is chosen once `chosen`
+    /// reaches the returned index. If [`Event::Deposed`] comes first, its outcome is unknown.
     pub fn propose(&mut self, value: Value) -> Result<Position, NotLeader> {
         let Role::Leader(leading) = &mut self.role else { return Err(NotLeader) };
         leading.proposed_bytes += value.size_bytes() as u64;
@@ -387,9 +402,9 @@ impl Replica {
         Ok(position)
     }
 
-    /// What has to be done now.
+    /// Returns the work that has accumulated since the last call.
     pub fn take_ready(&mut self) -> Ready {
-        self.pump();
+        self.replicate();
         if let Some(save) = self.open_save.take() {
             self.extend_disk_deadline(&save);
             self.ready.saves.push(save);
@@ -397,42 +412,43 @@ impl Replica {
         std::mem::take(&mut self.ready)
     }
 
-    /// Everything up to here is chosen.
+    /// Returns the index up to which all entries are known to be chosen.
     pub fn chosen(&self) -> Index {
         self.chosen
     }
 
-    /// The log's last entry.
+    /// Returns the position of the log's last entry.
     pub fn last(&self) -> Position {
         self.log.last()
     }
 
-    /// The log starts after this position.
+    /// Returns the position after which the log starts.
     pub fn base(&self) -> Position {
         self.log.base()
     }
 
-    /// The log is on this node's disk up to here.
+    /// Returns the index up to which the log is durable on this node.
     pub fn durable(&self) -> Index {
         self.durable
     }
 
-    /// The ballot at a kept index.
+    /// Returns the position at `index`, or `None` if it is below the base or past the end.
     pub fn position_at(&self, index: Index) -> Option<Position> {
         self.log.position_at(index)
     }
 
-    /// What is on disk, or on its way there.
+    /// Returns the durable state, including changes that are not synced yet.
     pub fn state(&self) -> &DurableState {
         &self.state
     }
 
-    /// Whether this node won the highest ballot it knows of.
+    /// Returns whether this node is the leader of the highest ballot that it knows.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// The leader this node follows (or is), if one was heard from lately.
+    /// Returns the current leader: this node, or the node it follows if that was heard within the
+    /// last lease.
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {
             Role::Leader(_) => Some(self.settings.node),
@@ -441,7 +457,8 @@ impl Replica {
         }
     }
 
-    /// Microseconds since the leader that this node follows was heard; 0: it leads, or hears none.
+    /// Returns the microseconds since the leader's last message, or 0 if this node follows no live
+    /// leader.
     pub fn leader_silent_us(&self) -> u64 {
         match &self.role {
             Role::Follower => self.following.silent_us(self.now_us, self.settings.lease_us),
@@ -449,27 +466,29 @@ impl Replica {
         }
     }
 
-    /// An index at which the leader's log contradicts what this node knows to be chosen. No correct cluster gets
-    /// there: a node has run on an old copy of its directory, or a disk has lost synced data.
+    /// Returns an index at which the leader's log contradicts this node's chosen entries. This
+    /// cannot happen in a correct cluster. It means that a node ran on an old copy of its
+    /// directory, or that a disk lost synced data.
     pub fn conflict(&self) -> Option<Index> {
         self.following.conflict
     }
 
-    /// Chosen or cached entries from `from`, for applying; `None`: read them from the log.
+    /// Returns cached entries starting at `from`. On `None`, the caller must read them from the
+    /// transaction log.
     pub fn cached_entries(&self, from: Index, bytes_max: usize) -> Option<Vec<Entry>> {
         self.log.cached(from, bytes_max)
     }
 
-    /// The transaction log was collapsed: it starts after `index` now.
+    /// Reports that the transaction log was compacted and now starts after `index`.
     pub fn collapse(&mut self, index: Index) {
-        assert!(index <= self.chosen, "collapse to {index} above chosen {}", self.chosen);
+        assert!(index <= self.chosen, "compaction to {index} above chosen {}", self.chosen);
         if index > self.log.base().index {
             self.log.collapse(index);
         }
     }
 
     fn advance(&mut self, now_us: u64) {
-        // Threads may hand in times a little out of order; the replica's own never goes back.
+        // Threads may pass times slightly out of order, but the replica's time never goes back.
         self.now_us = self.now_us.max(now_us);
     }
 
@@ -478,10 +497,10 @@ impl Replica {
             Deferred::Send(to, message) => self.ready.messages.push((to, message)),
             Deferred::OwnVote(ballot, index) => self.on_own_vote(ballot, index),
             Deferred::OwnPromise(ballot) => self.on_own_promise(ballot),
-            Deferred::Founded { announce } => self.on_founded(announce),
+            Deferred::Founded { announce } => self.on_cluster_saved(announce),
             Deferred::Admitted => {
                 self.event(Event::Admitted);
-                self.vote_again();
+                self.resend_accepted();
             }
         }
     }
@@ -509,7 +528,7 @@ impl Replica {
         (0..self.settings.seats as u8).map(NodeId).filter(move |node| *node != me)
     }
 
-    /// The save that the next Ready carries, for adding to it.
+    /// Returns the save for the next [`Ready`], and creates it if necessary.
     pub(super) fn save(&mut self) -> &mut Save {
         let (chosen, now_us, end) = (self.chosen, self.now_us, self.log.last().index);
         if self.open_save.is_none() {
@@ -524,12 +543,12 @@ impl Replica {
             });
             self.open_save = Some(Save { id, ..Save::default() });
         }
-        let save = self.open_save.as_mut().expect("made above when missing");
+        let save = self.open_save.as_mut().expect("it was created above");
         save.chosen = chosen;
         save
     }
 
-    /// Saves the whole state as it is now.
+    /// Adds the current [`DurableState`] to the open save.
     pub(super) fn save_state(&mut self) {
         let state = self.state.clone();
         let save = self.save();
@@ -537,12 +556,12 @@ impl Replica {
         self.state_save = save.id;
     }
 
-    /// Whether the state as it is now is on disk.
+    /// Returns whether the current [`DurableState`] is on disk.
     pub(super) fn state_is_durable(&self) -> bool {
         self.unsaved.front().is_none_or(|oldest| oldest.id > self.state_save)
     }
 
-    /// Does this once everything handed out or open so far is durable; at once, if it is.
+    /// Performs `deferred` once all saves so far are durable, or immediately if they already are.
     pub(super) fn after_saves(&mut self, deferred: Deferred) {
         match self.unsaved.back() {
             None => self.perform(deferred),
@@ -550,14 +569,14 @@ impl Replica {
         }
     }
 
-    /// Appends to the log and to the open save.
+    /// Appends an entry to the log and to the open save.
     pub(super) fn append(&mut self, entry: Entry) {
         self.log.append(entry.clone());
         self.save().entries.push(entry);
         self.note_log_end();
     }
 
-    /// Drops entries at and above `from`, in the log and in the open save.
+    /// Removes the entries at and above `from` from the log and from the open save.
     pub(super) fn truncate(&mut self, from: Index) {
         assert!(from > self.chosen, "truncation at {from}, chosen {}", self.chosen);
         if from > self.log.last().index {
@@ -565,7 +584,8 @@ impl Replica {
         }
         self.log.truncate(from);
         self.cap_durable(from.previous());
-        // A record truncates before it appends: entries of the open save go from its list.
+        // A record truncates before it appends, so entries of the open save must be removed from
+        // its own list.
         let save = self.save();
         save.entries.retain(|entry| entry.index < from);
         if save.entries.is_empty() {
@@ -575,7 +595,7 @@ impl Replica {
         self.note_log_end();
     }
 
-    /// A head at `position` was installed: the log starts anew behind it.
+    /// Discards the log, which then starts after the snapshot at `position`.
     pub(super) fn reset_log(&mut self, position: Position) {
         self.log.reset(position);
         let save = self.save();
@@ -586,7 +606,8 @@ impl Replica {
         self.note_log_end();
     }
 
-    /// Earlier saves make the log durable up to `index` at most: the rest was replaced since.
+    /// Limits the durable index, and that of pending saves, to `index`, because later entries have
+    /// been replaced.
     fn cap_durable(&mut self, index: Index) {
         self.durable = self.durable.min(index);
         for save in &mut self.unsaved {
@@ -601,7 +622,7 @@ impl Replica {
         }
     }
 
-    /// Everything up to `index` is chosen.
+    /// Marks all entries up to `index` as chosen, and applies the admissions among them.
     pub(super) fn advance_chosen(&mut self, index: Index) {
         assert!(index <= self.log.last().index, "chosen {index} past {}", self.log.last().index);
         if index <= self.chosen {
@@ -621,11 +642,11 @@ impl Replica {
     }
 
     pub(super) fn admit(&mut self, node: NodeId, incarnation: Incarnation) {
-        let seat = usize::from(node.0);
-        if seat >= self.state.members.len() || self.state.members[seat] >= incarnation {
+        let id = usize::from(node.0);
+        if id >= self.state.members.len() || self.state.members[id] >= incarnation {
             return;
         }
-        self.state.members[seat] = incarnation;
+        self.state.members[id] = incarnation;
         if node == self.settings.node && incarnation == self.settings.incarnation {
             self.state.voting = true;
             self.save_state();
@@ -635,7 +656,8 @@ impl Replica {
         }
     }
 
-    /// The newest life of a seat that this log knows of, chosen or not. 0: unknown.
+    /// Returns a member's newest incarnation according to this log, including admissions that are
+    /// not chosen yet. Returns 0 if none is known.
     pub(super) fn latest_incarnation(&self, node: NodeId) -> Incarnation {
         let member = self.state.members.get(usize::from(node.0)).copied().unwrap_or_default();
         self.log
@@ -646,7 +668,8 @@ impl Replica {
             .fold(member, Ord::max)
     }
 
-    /// Whether this life may promise, vote and campaign. True only once that is on disk.
+    /// Returns whether this incarnation may promise, vote and campaign. The messages that depend on
+    /// this wait until the flag is durable.
     pub(super) fn may_vote(&self) -> bool {
         plants(Bug::WipedNodeVotes) || self.state.voting
     }
@@ -668,7 +691,7 @@ impl Replica {
         }
     }
 
-    /// Gives way to a higher ballot.
+    /// Promises a higher ballot, and steps down if this node is the leader.
     pub(super) fn promise(&mut self, ballot: Ballot) {
         assert!(ballot > self.state.promised, "promise {ballot} after {}", self.state.promised);
         if self.is_leader() {
@@ -678,14 +701,16 @@ impl Replica {
         self.state.promised = ballot;
         self.round_seen = self.round_seen.max(ballot.round);
         self.following.start(ballot);
-        // Votes under lower ballots have no use any more, and what they vouch for may be cut.
+        // Drop unsent votes for lower ballots. They are useless now, and the entries they
+        // acknowledge may be truncated.
         self.deferred.retain(|(_, deferred)| {
             !matches!(deferred, Deferred::Send(_, Message::Accepted { .. }))
         });
         self.save_state();
     }
 
-    /// The holder of the ballot promised before the restart serves no more.
+    /// Ends the wait after a restart if `ballot`, which has been released, is the one promised
+    /// before the restart.
     pub(super) fn end_restart_wait(&mut self, ballot: Ballot) {
         if ballot == self.restart_ballot && self.now_us < self.restart_wait_until_us {
             self.restart_wait_until_us = self.now_us;
@@ -704,7 +729,7 @@ impl Replica {
             let ballot = leading.ballot;
             assert!(
                 ballot == promised && ballot == accepted,
-                "leads {ballot}, promised {promised}"
+                "leader of {ballot}, but promised {promised} and accepted {accepted}"
             );
         }
     }

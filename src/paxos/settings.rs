@@ -1,40 +1,41 @@
-//! What a replica is told when it starts.
+//! The settings of a replica, and the timeouts derived from them.
 
 use super::membership::Membership;
 use super::types::{Incarnation, NodeId};
 
-/// How far a node's clock rate may be off, in parts per million. Two clocks may differ by twice
-/// that; leases are shortened, and waits stretched, by the difference.
+/// The largest supported error of a clock's rate, in parts per million. Two clocks may differ by
+/// twice this much. Leases are shortened and waits are lengthened by that difference.
 pub const CLOCK_RATE_BOUND_PPM: u64 = 500;
 
-/// The longest lease that is asked for or granted, in microseconds.
+/// The longest lease that is requested or granted, in microseconds.
 pub const LEASE_US_MAX: u64 = 60_000_000;
 
-/// Settings of one replica; the same on all nodes but for `node` and `incarnation`.
+/// The settings of one replica. All nodes use the same values, except for `node` and `incarnation`.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// This node's seat.
+    /// This node's member id.
     pub node: NodeId,
-    /// This node's life.
+    /// This node's incarnation.
     pub incarnation: Incarnation,
-    /// How many seats the cluster has.
+    /// The number of members in the cluster.
     pub seats: usize,
-    /// The zone of each seat, or nothing.
+    /// The zone of each member, ordered by id. The list is empty if no zones are configured.
     pub zones: Vec<String>,
-    /// How long a lease is, in microseconds.
+    /// The duration of a lease, in microseconds.
     pub lease_us: u64,
-    /// Bytes of entries in one message, roughly.
+    /// The approximate limit on the bytes of entries in one message.
     pub chunk_bytes_max: usize,
-    /// Bytes of entries in flight to one follower.
+    /// The limit on the bytes of entries in flight to one follower.
     pub window_bytes_max: usize,
-    /// Messages with entries in flight to one follower: past it entries gather, and leave together.
+    /// The limit on Accepts in flight to one follower. Further entries wait and are then sent in
+    /// batches.
     pub window_messages_max: usize,
-    /// Bytes of durable entries kept in memory.
+    /// The limit on the bytes of durable entries cached in memory.
     pub cache_bytes_max: usize,
 }
 
 impl Settings {
-    /// Settings with the usual sizes.
+    /// Returns settings with the default limits and no zones.
     pub fn new(node: NodeId, incarnation: Incarnation, seats: usize, lease_us: u64) -> Settings {
         Settings {
             node,
@@ -58,34 +59,36 @@ impl Settings {
         }
     }
 
-    /// How often the leader shows that it lives.
+    /// Returns the interval between heartbeats.
     pub fn heartbeat_us(&self) -> u64 {
         (self.lease_us / 5).min(100_000)
     }
 
-    /// After this long without an answer, what was sent is sent again.
+    /// Returns how long to wait for a reply before resending a message.
     pub fn resend_us(&self) -> u64 {
         (self.lease_us / 4).clamp(20_000, 200_000)
     }
 
-    /// The same for so many bytes of entries, which take time on the way and to be synced: sent
-    /// again too early, they would only delay their own answer. Counted at 32 MB per second.
+    /// Returns the resend timeout for `bytes` of entries, assuming 32 MB per second for sending and
+    /// syncing them. Resending too early would only delay the reply.
     pub fn resend_entries_us(&self, bytes: usize) -> u64 {
         self.resend_us() + bytes as u64 / 32
     }
 
-    /// Bytes of entries in flight to a lagging follower. It exceeds the ordinary window, because that follower
-    /// must receive entries faster than the leader proposes them.
+    /// Returns the limit on the bytes in flight to a lagging follower. It exceeds the ordinary
+    /// window, because that follower must receive entries faster than the leader proposes them.
     pub fn catch_up_window_bytes_max(&self) -> usize {
         4 * self.window_bytes_max
     }
 
-    /// A span that has certainly passed on every other clock when it has passed on ours.
-    pub fn stretched(&self, span_us: u64) -> u64 {
+    /// Lengthens a duration so that, once the result has passed on this clock, `span_us` has passed
+    /// on every other.
+    pub fn lengthened(&self, span_us: u64) -> u64 {
         span_us + span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)
     }
 
-    /// A span that has certainly not passed on any other clock when it has not passed on ours.
+    /// Shortens a duration so that, until the result has passed on this clock, `span_us` has not
+    /// passed on any other.
     pub fn shortened(&self, span_us: u64) -> u64 {
         span_us - span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)
     }

@@ -1,25 +1,28 @@
-//! What no single message may do to a replica, and what it must do after odd ones.
+//! Tests of a single replica with unusual, late and malformed messages.
 
 use proptest::prelude::*;
 
 use super::*;
 
-const SEATS: usize = 3;
+const MEMBER_COUNT: usize = 3;
 const LEASE_US: u64 = 500_000;
 
-fn settings(seat: u8) -> Settings {
-    let mut settings = Settings::new(NodeId(seat), Incarnation(2), SEATS, LEASE_US);
+fn settings(id: u8) -> Settings {
+    let mut settings = Settings::new(NodeId(id), Incarnation(2), MEMBER_COUNT, LEASE_US);
     settings.cache_bytes_max = 200;
     settings
 }
 
-fn founded(seat: u8) -> Replica {
-    let state =
-        DurableState { members: vec![Incarnation(2); SEATS], voting: true, ..Default::default() };
-    Replica::new(settings(seat), Recovered { state, ..Recovered::default() }, 1, 0)
+fn voter(id: u8) -> Replica {
+    let state = DurableState {
+        members: vec![Incarnation(2); MEMBER_COUNT],
+        voting: true,
+        ..Default::default()
+    };
+    Replica::new(settings(id), Recovered { state, ..Recovered::default() }, 1, 0)
 }
 
-/// Everything handed out is on disk; answers the messages.
+/// Confirms all saves until none is left, and returns the messages that the replica sent.
 fn settle(replica: &mut Replica, now_us: u64) -> Vec<(NodeId, Message)> {
     let mut messages = Vec::new();
     loop {
@@ -32,8 +35,8 @@ fn settle(replica: &mut Replica, now_us: u64) -> Vec<(NodeId, Message)> {
     }
 }
 
-fn ballot(round: u64, seat: u8) -> Ballot {
-    Ballot { round, node: NodeId(seat), incarnation: Incarnation(2) }
+fn ballot(round: u64, id: u8) -> Ballot {
+    Ballot { round, node: NodeId(id), incarnation: Incarnation(2) }
 }
 
 fn willing(replica: &mut Replica, now_us: u64, from: NodeId) -> Option<bool> {
@@ -44,27 +47,32 @@ fn willing(replica: &mut Replica, now_us: u64, from: NodeId) -> Option<bool> {
     })
 }
 
-/// An earlier life of the seat may have granted a lease a moment before it lost its disk. The new
-/// one must wait that long before it promises, even if no heartbeat ever told it of a lease.
+/// The previous incarnation may have granted a lease just before it lost its disk. The new one must
+/// wait for a whole lease before it promises, even if it never received a heartbeat.
 #[test]
-fn a_wiped_node_waits_for_what_its_earlier_life_may_have_granted() {
-    let life = Incarnation(3);
-    let mut replica =
-        Replica::new(Settings { incarnation: life, ..settings(2) }, Recovered::default(), 1, 0);
-    let members = vec![Incarnation(2); SEATS];
+fn a_wiped_node_waits_out_leases_of_its_previous_incarnation() {
+    let own_incarnation = Incarnation(3);
+    let mut replica = Replica::new(
+        Settings { incarnation: own_incarnation, ..settings(2) },
+        Recovered::default(),
+        1,
+        0,
+    );
+    let members = vec![Incarnation(2); MEMBER_COUNT];
     let leader = NodeId(0);
-    let standing = Message::Standing { to: life, members, newest: Incarnation(0), base: None };
+    let standing =
+        Message::Standing { to: own_incarnation, members, newest: Incarnation(0), base: None };
     replica.receive(1_000, leader, Incarnation(2), standing);
     settle(&mut replica, 1_000);
-    let reign = ballot(1, 0);
+    let leader_ballot = ballot(1, 0);
     let establish = Value::Establish { members: Vec::new() };
-    let admit = Value::Admit { node: NodeId(2), incarnation: life };
+    let admit = Value::Admit { node: NodeId(2), incarnation: own_incarnation };
     let entries = [establish, admit].into_iter().zip(1..);
     let accept = Message::Accept {
-        ballot: reign,
+        ballot: leader_ballot,
         previous: Position::default(),
         entries: entries
-            .map(|(value, index)| Entry { index: Index(index), ballot: reign, value })
+            .map(|(value, index)| Entry { index: Index(index), ballot: leader_ballot, value })
             .collect(),
         chosen: Index(2),
         adopted: Index(0),
@@ -76,37 +84,42 @@ fn a_wiped_node_waits_for_what_its_earlier_life_may_have_granted() {
     assert_eq!(willing(&mut replica, 1_000 + LEASE_US + 1_000, NodeId(1)), Some(true));
 }
 
-/// The crash came after the admission was applied, but before the state that follows from it was
-/// saved: nobody would admit this life again.
+/// The node crashed after its admission was applied, but before it saved the resulting state. No
+/// leader would admit this incarnation a second time.
 #[test]
-fn an_admission_known_to_be_chosen_holds_after_a_restart() {
-    let life = Incarnation(3);
-    let state = DurableState { members: vec![Incarnation(2); SEATS], ..Default::default() };
+fn a_chosen_admission_survives_a_restart() {
+    let own_incarnation = Incarnation(3);
+    let state = DurableState { members: vec![Incarnation(2); MEMBER_COUNT], ..Default::default() };
     let recovered = Recovered {
         state,
         last: Index(5),
         chosen: Index(4),
         runs: vec![(Index(1), ballot(0, 0))],
-        admissions: vec![(Index(4), NodeId(2), life), (Index(5), NodeId(1), life)],
+        admissions: vec![
+            (Index(4), NodeId(2), own_incarnation),
+            (Index(5), NodeId(1), own_incarnation),
+        ],
         ..Recovered::default()
     };
-    let replica = Replica::new(Settings { incarnation: life, ..settings(2) }, recovered, 1, 0);
+    let replica =
+        Replica::new(Settings { incarnation: own_incarnation, ..settings(2) }, recovered, 1, 0);
     assert!(replica.state().voting);
-    let members = [Incarnation(2), Incarnation(2), life];
+    let members = [Incarnation(2), Incarnation(2), own_incarnation];
     assert_eq!(replica.state().members, members, "the second one is not chosen yet");
 }
 
-/// The simulator found it: a leader had heard a later life of a seat, which lost its disk before it
-/// was admitted. It dropped what the next one said, whose number was lower, and nobody told it.
+/// The leader has heard from an incarnation that lost its disk before it was admitted. If the next
+/// incarnation has a lower number, the leader ignores it, so it must be told to restart with a
+/// higher one.
 #[test]
-fn a_life_below_one_that_was_never_admitted_is_told_so() {
-    let mut leader = founded(0);
+fn an_incarnation_below_an_unadmitted_one_must_restart() {
+    let mut leader = voter(0);
     let mut now_us = 0;
     while !leader.is_leader() {
         now_us += 1_000;
         leader.tick(now_us);
         for (to, message) in settle(&mut leader, now_us) {
-            let answer = match message {
+            let reply = match message {
                 Message::Canvass { attempt } => {
                     Message::CanvassReply { attempt, willing: true, round: 0 }
                 }
@@ -121,40 +134,41 @@ fn a_life_below_one_that_was_never_admitted_is_told_so() {
                 },
                 _ => continue,
             };
-            leader.receive(now_us, to, Incarnation(2), answer);
+            leader.receive(now_us, to, Incarnation(2), reply);
         }
     }
-    let (ballot, seat) = (leader.state().promised, NodeId(2));
+    let (ballot, id) = (leader.state().promised, NodeId(2));
     let reply = Message::HeartbeatReply {
         ballot,
         sent_at_us: now_us,
         granted: false,
         index: Index(0),
         vote: false,
-        disk_is_well: Some(true),
+        disk_is_healthy: Some(true),
     };
-    leader.receive(now_us, seat, Incarnation(9), reply);
-    leader.receive(now_us, seat, Incarnation(5), Message::Hail);
-    let mut answers = settle(&mut leader, now_us).into_iter().filter(|(to, _)| *to == seat);
-    let standing = answers.find(|(_, message)| matches!(message, Message::Standing { .. }));
-    let (_, standing) = standing.expect("a Hail is answered");
+    leader.receive(now_us, id, Incarnation(9), reply);
+    leader.receive(now_us, id, Incarnation(5), Message::Hail);
+    let mut replies = settle(&mut leader, now_us).into_iter().filter(|(to, _)| *to == id);
+    let standing = replies.find(|(_, message)| matches!(message, Message::Standing { .. }));
+    let (_, standing) = standing.expect("the leader replies");
 
-    let life = Incarnation(5);
-    let state = DurableState { members: vec![Incarnation(2); SEATS], ..Default::default() };
+    let own_incarnation = Incarnation(5);
+    let state = DurableState { members: vec![Incarnation(2); MEMBER_COUNT], ..Default::default() };
     let recovered = Recovered { state, ..Recovered::default() };
-    let mut learner = Replica::new(Settings { incarnation: life, ..settings(2) }, recovered, 1, 0);
+    let mut learner =
+        Replica::new(Settings { incarnation: own_incarnation, ..settings(2) }, recovered, 1, 0);
     learner.receive(1_000, NodeId(0), Incarnation(2), standing);
     let events = learner.take_ready().events;
     assert_eq!(events, [Event::Outlived { above: Incarnation(9) }]);
 }
 
-/// The simulator found it: a node with thousands of entries to apply was elected, and no one served
-/// until it had applied them, although others had.
+/// If a node with thousands of entries to apply were elected, no node would serve until it had
+/// applied them.
 #[test]
-fn a_node_that_catches_up_does_not_stand() {
-    let mut replica = founded(1);
+fn a_node_that_is_catching_up_does_not_campaign() {
+    let mut replica = voter(1);
     replica.set_catching_up(true);
-    let canvasses = |replica: &mut Replica, from_us: u64| {
+    let campaigns = |replica: &mut Replica, from_us: u64| {
         let times = (from_us..from_us + 20 * LEASE_US).step_by(10_000);
         times
             .flat_map(|now_us| {
@@ -163,16 +177,16 @@ fn a_node_that_catches_up_does_not_stand() {
             })
             .any(|(_, message)| matches!(message, Message::Canvass { .. }))
     };
-    assert!(!canvasses(&mut replica, 0));
+    assert!(!campaigns(&mut replica, 0));
     assert_eq!(willing(&mut replica, 20 * LEASE_US, NodeId(0)), Some(true), "it votes");
     replica.set_catching_up(false);
-    assert!(canvasses(&mut replica, 20 * LEASE_US));
+    assert!(campaigns(&mut replica, 20 * LEASE_US));
 }
 
-/// Taking over a long log takes time, which the clock that an elector kept must not lose.
+/// Adopting a long log takes time, and the log clock from a promise must advance by that time.
 #[test]
-fn the_time_that_electors_kept_goes_on_while_their_log_is_adopted() {
-    let mut candidate = founded(0);
+fn the_log_clock_advances_during_adoption() {
+    let mut candidate = voter(0);
     let (now_us, theirs) = (10_000_000, ballot(1, 1));
     let last = Position { index: Index(1), ballot: theirs };
     let mut seen = Vec::new();
@@ -187,7 +201,7 @@ fn the_time_that_electors_kept_goes_on_while_their_log_is_adopted() {
         let mut messages = ready.messages;
         messages.extend(settle(&mut candidate, at_us));
         for (to, message) in messages {
-            let answer = match message {
+            let reply = match message {
                 Message::Canvass { attempt } => {
                     Message::CanvassReply { attempt, willing: true, round: 1 }
                 }
@@ -212,7 +226,7 @@ fn the_time_that_electors_kept_goes_on_while_their_log_is_adopted() {
                 }
                 _ => continue,
             };
-            candidate.receive(at_us, to, Incarnation(2), answer);
+            candidate.receive(at_us, to, Incarnation(2), reply);
         }
     }
     let times = seen.iter().filter_map(|event| match event {
@@ -222,10 +236,10 @@ fn the_time_that_electors_kept_goes_on_while_their_log_is_adopted() {
     assert_eq!(times.collect::<Vec<_>>(), [5_100], "the suffix came a step after the promise");
 }
 
-/// A disk that read old entries for a follower answers when this node leads no more.
+/// A read for a follower may complete after this node has lost its leadership.
 #[test]
 fn a_late_read_does_not_end_a_campaign() {
-    let mut replica = founded(0);
+    let mut replica = voter(0);
     let mut now_us = 0;
     while !settle(&mut replica, now_us).iter().any(|(_, m)| matches!(m, Message::Canvass { .. })) {
         now_us += 1_000;
@@ -233,19 +247,19 @@ fn a_late_read_does_not_end_a_campaign() {
     }
     let request = ReadRequest { reader: Reader::Follower(NodeId(1)), from: Index(1), to: Index(1) };
     replica.entries_read(now_us, request, Vec::new());
-    let answer = Message::CanvassReply { attempt: 1, willing: true, round: 0 };
-    replica.receive(now_us, NodeId(1), Incarnation(2), answer);
+    let reply = Message::CanvassReply { attempt: 1, willing: true, round: 0 };
+    replica.receive(now_us, NodeId(1), Incarnation(2), reply);
     let messages = settle(&mut replica, now_us);
     assert!(messages.iter().any(|(_, m)| matches!(m, Message::Prepare { .. })), "{messages:?}");
 }
 
-/// A ballot that one node holds is over when that node says so, not another.
+/// Only the owner of a ballot can release its lease.
 #[test]
-fn a_lease_is_handed_back_by_its_holder_only() {
-    let mut replica = founded(1);
-    let reign = ballot(1, 0);
+fn only_the_holder_releases_a_lease() {
+    let mut replica = voter(1);
+    let leader_ballot = ballot(1, 0);
     let heartbeat = Message::Heartbeat {
-        ballot: reign,
+        ballot: leader_ballot,
         sent_at_us: 0,
         lease_us: LEASE_US,
         last: Index(0),
@@ -253,17 +267,17 @@ fn a_lease_is_handed_back_by_its_holder_only() {
     };
     replica.receive(1_000, NodeId(0), Incarnation(2), heartbeat);
     settle(&mut replica, 1_000);
-    let release = Message::Release { ballot: reign };
+    let release = Message::Release { ballot: leader_ballot };
     replica.receive(2_000, NodeId(2), Incarnation(2), release.clone());
     assert_eq!(willing(&mut replica, 2_000, NodeId(2)), Some(false));
     replica.receive(3_000, NodeId(0), Incarnation(2), release);
     assert_eq!(willing(&mut replica, 3_000, NodeId(2)), Some(true));
 }
 
-/// A head reaches a node that has just promised itself: there is no leader to be told.
+/// A snapshot reaches a node whose promised ballot is its own, so there is no leader to notify.
 #[test]
-fn a_head_installed_between_reigns_is_told_to_nobody() {
-    let mut replica = founded(0);
+fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
+    let mut replica = voter(0);
     let mut now_us = 0;
     replica.receive(
         0,
@@ -275,8 +289,8 @@ fn a_head_installed_between_reigns_is_told_to_nobody() {
     while prepared.is_none() {
         now_us += 1_000;
         replica.tick(now_us);
-        let answer = Message::CanvassReply { attempt: 1, willing: true, round: 0 };
-        replica.receive(now_us, NodeId(1), Incarnation(2), answer);
+        let reply = Message::CanvassReply { attempt: 1, willing: true, round: 0 };
+        replica.receive(now_us, NodeId(1), Incarnation(2), reply);
         prepared = settle(&mut replica, now_us).into_iter().find_map(|(_, m)| match m {
             Message::Prepare { ballot } => Some(ballot),
             _ => None,
@@ -286,29 +300,39 @@ fn a_head_installed_between_reigns_is_told_to_nobody() {
     let reject = Message::Reject { ballot: refused, promised: ballot(refused.round + 1, 1) };
     replica.receive(now_us, NodeId(1), Incarnation(2), reject);
     let position = Position { index: Index(9), ballot: ballot(3, 1) };
-    assert!(replica.head_installed(now_us, position, &[Incarnation(2); SEATS]));
+    assert!(replica.head_installed(now_us, position, &[Incarnation(2); MEMBER_COUNT]));
     let messages = settle(&mut replica, now_us);
     assert!(messages.iter().all(|(to, _)| *to != NodeId(0)), "{messages:?}");
     assert_eq!(replica.chosen(), Index(9));
 }
 
-/// Small numbers, which fit together now and then, and the edges of the range.
-/// The previous release let a recovered node save the old cluster's members, which kept it from founding the new one.
+/// An earlier release let a recovered node save the old cluster's members, which prevented it from
+/// bootstrapping the new cluster.
 #[test]
 fn a_recovered_node_leaves_the_old_cluster_and_does_not_join_it_again() {
-    let (life, members) = (Incarnation(3), vec![Incarnation(2); SEATS]);
-    let base = Position { index: Index(9), ballot: Ballot { incarnation: life, ..ballot(4, 2) } };
+    let (own_incarnation, members) = (Incarnation(3), vec![Incarnation(2); MEMBER_COUNT]);
+    let base = Position {
+        index: Index(9),
+        ballot: Ballot { incarnation: own_incarnation, ..ballot(4, 2) },
+    };
     let state =
         DurableState { members: members.clone(), promised: base.ballot, ..Default::default() };
     let recovered = Recovered { state, base, last: base.index, ..Recovered::default() };
-    let mut replica = Replica::new(Settings { incarnation: life, ..settings(2) }, recovered, 1, 0);
+    let mut replica =
+        Replica::new(Settings { incarnation: own_incarnation, ..settings(2) }, recovered, 1, 0);
     assert!(replica.state().members.is_empty());
     replica.receive(1, NodeId(0), Incarnation(2), Message::Found { members });
     assert!(replica.state().members.is_empty());
-    replica.receive(2, NodeId(0), life, Message::Found { members: vec![life; SEATS] });
+    replica.receive(
+        2,
+        NodeId(0),
+        own_incarnation,
+        Message::Found { members: vec![own_incarnation; MEMBER_COUNT] },
+    );
     assert!(replica.state().voting, "the new cluster");
 }
 
+/// Generates small numbers, which sometimes match each other, and the edges of the range.
 fn number() -> impl Strategy<Value = u64> {
     prop_oneof![8 => 0..6u64, 1 => Just(u64::MAX), 1 => Just(u64::MAX - 1), 1 => Just(1 << 62)]
 }
@@ -317,7 +341,7 @@ fn any_index() -> impl Strategy<Value = Index> {
     number().prop_map(Index)
 }
 
-fn any_life() -> impl Strategy<Value = Incarnation> {
+fn any_incarnation() -> impl Strategy<Value = Incarnation> {
     prop_oneof![9 => Just(2), 2 => number()].prop_map(Incarnation)
 }
 
@@ -326,7 +350,7 @@ fn any_node() -> impl Strategy<Value = NodeId> {
 }
 
 fn any_ballot() -> impl Strategy<Value = Ballot> {
-    (number(), any_node(), any_life()).prop_map(|(round, node, incarnation)| Ballot {
+    (number(), any_node(), any_incarnation()).prop_map(|(round, node, incarnation)| Ballot {
         round,
         node,
         incarnation,
@@ -341,20 +365,21 @@ fn any_position() -> impl Strategy<Value = Position> {
 }
 
 fn any_value() -> impl Strategy<Value = Value> {
-    let members = prop::collection::vec(any_life(), 0..4);
+    let members = prop::collection::vec(any_incarnation(), 0..4);
     prop_oneof![
         members.prop_map(|members| Value::Establish { members }),
         Just(Value::Batch(bytes::Bytes::from_static(b"x"))),
-        (any_node(), any_life()).prop_map(|(node, incarnation)| Value::Admit { node, incarnation }),
+        (any_node(), any_incarnation())
+            .prop_map(|(node, incarnation)| Value::Admit { node, incarnation }),
     ]
 }
 
-/// Mostly contiguous after `previous`.
+/// Generates entries that are usually consecutive after `previous`.
 fn any_entries(previous: Position) -> impl Strategy<Value = Vec<Entry>> {
     prop::collection::vec((any_ballot(), any_value(), any_index(), 0..20u8), 0..4).prop_map(
         move |parts| {
-            let entry = |(place, (ballot, value, index, odd))| {
-                let next = Index(previous.index.0.wrapping_add(place as u64 + 1));
+            let entry = |(offset, (ballot, value, index, odd))| {
+                let next = Index(previous.index.0.wrapping_add(offset as u64 + 1));
                 Entry { index: if odd == 0 { index } else { next }, ballot, value }
             };
             parts.into_iter().enumerate().map(entry).collect()
@@ -363,15 +388,12 @@ fn any_entries(previous: Position) -> impl Strategy<Value = Vec<Entry>> {
 }
 
 fn any_message() -> impl Strategy<Value = Message> {
-    let members = || prop::collection::vec(any_life(), 0..5);
+    let members = || prop::collection::vec(any_incarnation(), 0..5);
     let run = || any_position().prop_flat_map(|previous| (Just(previous), any_entries(previous)));
     prop_oneof![
         Just(Message::Hail),
-        (any_life(), members(), any_life()).prop_map(|(to, members, newest)| Message::Standing {
-            to,
-            members,
-            newest,
-            base: None,
+        (any_incarnation(), members(), any_incarnation()).prop_map(|(to, members, newest)| {
+            Message::Standing { to, members, newest, base: None }
         }),
         members().prop_map(|members| Message::Found { members }),
         number().prop_map(|attempt| Message::Canvass { attempt }),
@@ -421,7 +443,7 @@ fn any_message() -> impl Strategy<Value = Message> {
                     granted,
                     index,
                     vote,
-                    disk_is_well: None,
+                    disk_is_healthy: None,
                 }
             }
         ),
@@ -435,9 +457,9 @@ fn any_message() -> impl Strategy<Value = Message> {
 #[derive(Clone, Debug)]
 enum Step {
     Message(NodeId, Incarnation, Message),
-    /// A message that claims this node's own newest ballot, or the sender's as leader.
-    Fitting(NodeId, Message),
-    Pass(u64),
+    /// A message whose ballot is adjusted so that the receiver processes it.
+    CurrentBallot(NodeId, Message),
+    Elapse(u64),
     Sync,
     Propose,
     Head(Position, Vec<Incarnation>),
@@ -445,18 +467,19 @@ enum Step {
 
 fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        3 => (any_node(), any_life(), any_message()).prop_map(|(n, l, m)| Step::Message(n, l, m)),
-        6 => (any_node(), any_message()).prop_map(|(n, m)| Step::Fitting(n, m)),
-        2 => (0..LEASE_US).prop_map(Step::Pass),
+        3 => (any_node(), any_incarnation(), any_message()).prop_map(|(n, l, m)| Step::Message(n, l, m)),
+        6 => (any_node(), any_message()).prop_map(|(n, m)| Step::CurrentBallot(n, m)),
+        2 => (0..LEASE_US).prop_map(Step::Elapse),
         3 => Just(Step::Sync),
         1 => Just(Step::Propose),
-        1 => (any_position(), prop::collection::vec(any_life(), 2..4))
+        1 => (any_position(), prop::collection::vec(any_incarnation(), 2..4))
             .prop_map(|(position, members)| Step::Head(position, members)),
     ]
 }
 
-/// Makes a lie likely to be heard: the ballot is the one that the receiver works under.
-fn fit(message: &mut Message, from: NodeId, current: Ballot, attempt: u64) {
+/// Replaces the message's ballot with the receiver's current one, so that the message is not simply
+/// rejected.
+fn use_current_ballot(message: &mut Message, from: NodeId, current: Ballot, attempt: u64) {
     let leads = Ballot { node: from, ..current };
     match message {
         Message::Promise { ballot, .. }
@@ -472,8 +495,8 @@ fn fit(message: &mut Message, from: NodeId, current: Ballot, attempt: u64) {
         | Message::Behind { ballot, .. }
         | Message::Release { ballot }
         | Message::Nominate { ballot } => *ballot = leads,
-        Message::CanvassReply { attempt: answered, willing, .. } => {
-            *answered = attempt;
+        Message::CanvassReply { attempt: replied, willing, .. } => {
+            *replied = attempt;
             *willing = true;
         }
         _ => {}
@@ -484,12 +507,12 @@ fn play(replica: &mut Replica, steps: Vec<Step>) {
     let (mut now_us, mut attempt) = (0, 0);
     for step in steps {
         match step {
-            Step::Message(from, life, message) => replica.receive(now_us, from, life, message),
-            Step::Fitting(from, mut message) => {
-                fit(&mut message, from, replica.state().promised, attempt);
+            Step::Message(from, sender, message) => replica.receive(now_us, from, sender, message),
+            Step::CurrentBallot(from, mut message) => {
+                use_current_ballot(&mut message, from, replica.state().promised, attempt);
                 replica.receive(now_us, from, Incarnation(2), message);
             }
-            Step::Pass(span_us) => {
+            Step::Elapse(span_us) => {
                 now_us += span_us;
                 replica.tick(now_us);
             }
@@ -523,7 +546,7 @@ fn play(replica: &mut Replica, steps: Vec<Step>) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 3_000, ..ProptestConfig::default() })]
 
-    /// Design rule 12: whatever peers say, a node does not panic.
+    /// No sequence of messages from peers may panic a node.
     #[test]
     fn no_message_panics_a_replica(
         empty in any::<bool>(),
@@ -531,7 +554,7 @@ proptest! {
     ) {
         let mut replica = match empty {
             true => Replica::new(settings(0), Recovered::default(), 1, 0),
-            false => founded(0),
+            false => voter(0),
         };
         play(&mut replica, steps);
     }

@@ -1,11 +1,12 @@
-//! The words of the protocol: ballots, indexes, entries, and what a replica keeps on disk.
+//! The basic types of the protocol: ids, ballots, indexes, entries, and the state that a replica
+//! persists.
 
 use std::fmt;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A seat in the cluster: the node's place in the config's list of nodes, from 0.
+/// A member id: the node's index in the [`super::Membership`], starting at 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u8);
 
@@ -15,8 +16,8 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Which life of a seat: a node that lost its disk comes back under a higher one, because it no
-/// longer knows what it promised. 0: none.
+/// Identifies one lifetime of a member's disk. A node that loses its disk has forgotten its
+/// promises, so it returns with a higher incarnation. 0 means none.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -28,19 +29,19 @@ impl fmt::Display for Incarnation {
     }
 }
 
-/// A position in the replicated log, from 1. 0: before the first entry.
+/// An index in the replicated log. The first entry has index 1, and 0 means before the first entry.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Index(pub u64);
 
 impl Index {
-    /// The position after this one.
+    /// Returns the next index.
     pub fn next(self) -> Index {
         Index(self.0 + 1)
     }
 
-    /// The position before this one; before 0 stays 0.
+    /// Returns the previous index, saturating at 0.
     pub fn previous(self) -> Index {
         Index(self.0.saturating_sub(1))
     }
@@ -52,21 +53,21 @@ impl fmt::Display for Index {
     }
 }
 
-/// A ballot: one attempt of one life of one node to lead. Ordered by round first; never used for a
-/// second attempt ("Paxos Made Simple", 2.5: "different proposers choose their numbers from
-/// disjoint sets").
+/// Identifies one attempt by one incarnation of a node to become the leader. Ballots are ordered by
+/// round first and are never reused ("Paxos Made Simple", 2.5: "different proposers choose their
+/// numbers from disjoint sets").
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ballot {
-    /// Counts attempts. 0 only in [`Ballot::ZERO`].
+    /// A counter that grows with each attempt. It is 0 only in [`Ballot::ZERO`].
     pub round: u64,
-    /// Who leads under it.
+    /// The node that owns the ballot.
     pub node: NodeId,
-    /// In which life.
+    /// The owner's incarnation.
     pub incarnation: Incarnation,
 }
 
 impl Ballot {
-    /// Below every ballot that is ever used.
+    /// A ballot lower than every ballot in use.
     pub const ZERO: Ballot = Ballot { round: 0, node: NodeId(0), incarnation: Incarnation(0) };
 }
 
@@ -82,34 +83,36 @@ impl fmt::Display for Ballot {
     }
 }
 
-/// An index and the ballot of the entry there; names one log prefix (two logs that agree on it
-/// agree on all before it).
+/// An index and the ballot of the entry at that index. A position identifies a log prefix: two logs
+/// that hold the same position are identical up to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
-    /// 0: the empty prefix.
+    /// The entry's index, or 0 for the empty prefix.
     pub index: Index,
     /// The ballot under which the entry at `index` was first proposed.
     pub ballot: Ballot,
 }
 
-/// Orders the logs of one cluster. The log of the highest rank holds every acknowledged entry that any of the
-/// others holds; the longest one need not, since a deposed leader's log may end in entries that were never chosen.
+/// Orders the logs of one cluster. The highest-ranked log holds every acknowledged entry that any
+/// of the others holds. The longest log need not, because a deposed leader's log may end in entries
+/// that were never chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// The highest ballot whose leader's adopted log this log covers.
+    /// The ballot of the latest leader whose adopted log this log covers.
     pub ballot: Ballot,
-    /// The last entry.
+    /// The index of the last entry.
     pub index: Index,
 }
 
 impl Rank {
-    /// The rank of a log that ends at `last`. A log that is still catching up keeps its old `accepted` ballot,
-    /// but an entry of a later ballot shows that it covers what that ballot's leader adopted.
+    /// Returns the rank of a log that ends at `last`. A log that is still catching up keeps its old
+    /// `accepted` ballot, but an entry of a later ballot proves that it covers the log adopted by
+    /// that ballot's leader.
     pub fn new(accepted: Ballot, last: Position) -> Rank {
         Rank { ballot: accepted.max(last.ballot), index: last.index }
     }
 
-    /// Reads what [`Rank::encode`] wrote.
+    /// Parses the output of [`Rank::encode`].
     pub fn decode(text: &str) -> Option<Rank> {
         let numbers: Option<Vec<u64>> = text.split('.').map(|part| part.parse().ok()).collect();
         let [round, node, incarnation, index] = numbers?[..] else { return None };
@@ -117,34 +120,34 @@ impl Rank {
         Some(Rank { ballot: Ballot { round, node, incarnation }, index: Index(index) })
     }
 
-    /// Round, seat, incarnation and index, separated by dots.
+    /// Formats the round, member id, incarnation and index, separated by dots.
     pub fn encode(&self) -> String {
         let Ballot { round, node, incarnation } = self.ballot;
         format!("{round}.{}.{}.{}", node.0, incarnation.0, self.index)
     }
 }
 
-/// What is agreed on at one index.
+/// The content of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
-    /// A new leader's first entry: once it is chosen, so is everything before it.
+    /// A new leader's first entry. Once it is chosen, so are all entries before it.
     Establish {
-        /// The life of each seat, as far as the leader knew; later Admits change it.
+        /// The incarnation of each member, as known to the leader. Later Admit entries override it.
         members: Vec<Incarnation>,
     },
-    /// Commands, in the encoding of `command::batch`; opaque to the protocol.
+    /// Client commands in the encoding of `command::batch`. The protocol does not interpret them.
     Batch(Bytes),
-    /// From here on `node` lives its life `incarnation`.
+    /// Replaces a member's incarnation with a new one.
     Admit {
-        /// Whose seat.
+        /// The member's id.
         node: NodeId,
-        /// The life that may vote once this entry is chosen.
+        /// The incarnation that may vote once this entry is chosen.
         incarnation: Incarnation,
     },
 }
 
 impl Value {
-    /// Bytes that this value takes in memory, on disk and on the wire, roughly.
+    /// Returns the value's approximate size in memory, on disk and on the wire.
     pub fn size_bytes(&self) -> usize {
         match self {
             Value::Batch(bytes) => bytes.len() + 48,
@@ -153,58 +156,63 @@ impl Value {
     }
 }
 
-/// One position of the log and what it holds.
+/// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Where.
+    /// The entry's index.
     pub index: Index,
-    /// The ballot it was first proposed under; kept when a later leader adopts it.
+    /// The ballot under which the entry was first proposed. It does not change when a later leader
+    /// adopts the entry.
     pub ballot: Ballot,
-    /// What.
+    /// The entry's content.
     pub value: Value,
 }
 
 impl Entry {
-    /// Index and ballot.
+    /// Returns the entry's index and ballot.
     pub fn position(&self) -> Position {
         Position { index: self.index, ballot: self.ballot }
     }
 }
 
-/// What a replica must not forget, besides its entries.
+/// The state that a replica persists in addition to its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DurableState {
-    /// No message of a lower ballot is accepted.
+    /// Messages with a lower ballot than this are rejected.
     pub promised: Ballot,
-    /// The highest ballot whose leader's adopted log this log covers. Ranks logs in an election.
+    /// The ballot of the latest leader whose adopted log this log covers. It ranks logs in an
+    /// election.
     pub accepted: Ballot,
-    /// The longest lease ever granted, in microseconds. A restarted node waits that long before it
-    /// promises, because it no longer knows when it granted.
+    /// The longest lease ever granted, in microseconds. A restarted node waits this long before it
+    /// promises, because it does not know when it last granted a lease.
     pub lease_bound_us: u64,
-    /// The life of each seat whose votes count, by seat; empty: no cluster was founded here yet.
+    /// The admitted incarnation of each member, ordered by id. The list is empty until this node
+    /// has a cluster.
     pub members: Vec<Incarnation>,
-    /// This life may vote: it founded the cluster, or its log holds its own chosen admission.
+    /// Whether this incarnation may vote: it took part in the bootstrap, or its log holds its own
+    /// chosen admission.
     pub voting: bool,
 }
 
-/// Names a [`Save`]. Saves become durable in the order of their ids.
+/// Identifies a [`Save`]. Saves become durable in the order of their ids.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SaveId(pub u64);
 
-/// One atomic record for the transaction log: all of it survives a crash, or nothing of it.
-/// Applied in the order of the fields: reset, then truncate, then append.
+/// One atomic record for the transaction log: after a crash, either all of it is present or none.
+/// Its fields are applied in order: reset, truncate, append.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Save {
-    /// To be told back by `Replica::saved` once it is synced.
+    /// The id to pass to `Replica::saved` once the record is synced.
     pub id: SaveId,
-    /// Drop every entry; the log now starts after this position (a head was installed).
+    /// Discards all entries after a snapshot was installed. The log then starts after this
+    /// position.
     pub reset_to: Option<Position>,
-    /// Drop the entries at and above this index.
+    /// Removes the entries at and above this index.
     pub truncate_from: Option<Index>,
-    /// Append these, contiguous, starting one past the last entry.
+    /// Consecutive entries to append after the last one.
     pub entries: Vec<Entry>,
-    /// Replaces the whole state, if present.
+    /// The new durable state, if it has changed.
     pub state: Option<DurableState>,
-    /// A hint: everything up to here is chosen.
+    /// A hint for recovery: all entries up to this index are chosen.
     pub chosen: Index,
 }

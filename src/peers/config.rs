@@ -1,4 +1,4 @@
-//! What the connections need to know.
+//! The settings and callbacks of the peer transport.
 
 use std::sync::Arc;
 
@@ -9,25 +9,25 @@ use crate::paxos::{Incarnation, Membership, NodeId};
 use super::greeting::Greeting;
 use super::hello::Channel;
 
-/// Called for each frame, on the task that read it: whoever sent it, its life as said in the hello,
-/// and the bytes. While it runs nothing more is read from that connection, so it may block shortly
-/// as back-pressure, but it must not wait for another frame.
+/// Called for each received frame with the sender's member id and incarnation, the channel, and the
+/// payload. It runs on the connection's task, which reads nothing meanwhile. It may block briefly
+/// to apply back-pressure, but must not wait for another frame.
 pub type OnFrame = Arc<dyn Fn(NodeId, Incarnation, Channel, Bytes) + Send + Sync>;
 
-/// Called when a node whose data belong to a cluster says that its seats are in another order than here,
-/// where none is known yet.
+/// Called when this node has no cluster yet and a bootstrapped node lists the same members in a
+/// different order.
 pub type OnOtherOrder = Arc<dyn Fn(Greeting) + Send + Sync>;
 
-/// Who we are, and who the others are.
+/// The settings of the peer transport.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeersConfig {
     /// The members to connect to. Handshakes from all other nodes are refused.
     pub membership: Arc<Membership>,
-    /// What this node understands of the log, see [`super::Greeting`].
+    /// The highest cluster version that this node supports.
     pub version: u16,
-    /// Which cluster its data belong to, if it is known at the start.
+    /// The identity of the cluster that this node's data belongs to, if it is known at startup.
     pub identity: Option<u128>,
-    /// The most bytes that wait or are being written, for each node and channel. A frame is
-    /// dropped when it would not fit, unless nothing else waits.
+    /// The limit on unwritten bytes for each peer and channel. A frame that would exceed it is
+    /// dropped, unless the queue is empty.
     pub queue_bytes_max: usize,
 }

@@ -1,21 +1,22 @@
-//! Reading what nodes of another version say.
+//! Decodes messages from nodes of older and newer versions.
 
 use serde::de::DeserializeOwned;
 
-/// Decodes what may come from an older node. A field that was added since stands at the end and is an
-/// `Option`: where the bytes end before it, it is `None`. What a newer node adds is not read.
+/// Decodes a message whose sender may run another version. New fields are always `Option`s at the
+/// end of a message. They decode as `None` if an older sender omits them, and trailing fields from
+/// a newer sender are ignored.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    /// A message has got so many fields at most since cluster version 0.
-    const ADDED_MAX: usize = 2;
-    let mut longer = bytes.to_vec();
-    for _ in 0..=ADDED_MAX {
-        if let Ok((value, rest)) = postcard::take_from_bytes(&longer)
-            && (rest.is_empty() || longer.len() == bytes.len())
+    /// The most fields that any message has gained since cluster version 0.
+    const ADDED_FIELDS_MAX: usize = 2;
+    let mut padded = bytes.to_vec();
+    for _ in 0..=ADDED_FIELDS_MAX {
+        if let Ok((value, rest)) = postcard::take_from_bytes(&padded)
+            && (rest.is_empty() || padded.len() == bytes.len())
         {
             return Some(value);
         }
-        // How postcard writes `None`.
-        longer.push(0);
+        // Postcard encodes `None` as a zero byte.
+        padded.push(0);
     }
     None
 }

@@ -1,8 +1,8 @@
-//! Frames: how messages follow each other on a connection.
+//! The framing of messages on a peer connection.
 //!
-//! Eight bytes of header, then the payload: its length and the CRC32C of its bytes, both u32,
-//! little endian. A frame without payload says only that the sender lives. TCP's own checksum is
-//! too weak to trust a replicated log to.
+//! A frame has an eight-byte header followed by the payload. The header holds the payload's length
+//! and CRC32C, both as little-endian u32. TCP's own checksum is too weak to protect a replicated
+//! log. A frame with an empty payload is a keepalive.
 
 use std::io;
 
@@ -14,30 +14,31 @@ pub const FRAME_BYTES_MAX: usize = 80 * 1024 * 1024;
 
 pub(super) const HEADER_BYTES: usize = 8;
 
-/// Payloads up to here are copied out of the buffer.
+/// Payloads up to this size are copied out of the read buffer.
 const COPY_BYTES_MAX: usize = 16 * 1024;
 
-/// How much is asked for in one read.
+/// The free space to reserve for each read.
 const READ_BYTES: usize = 64 * 1024;
 
-/// Appends the header of a payload; the payload must follow.
+/// Appends the header for `payload`. The caller must write the payload next.
 pub(super) fn put_header(payload: &[u8], out: &mut BytesMut) {
     assert!(
         payload.len() <= FRAME_BYTES_MAX,
-        "a frame of {} bytes, {FRAME_BYTES_MAX} are allowed",
+        "frame of {} bytes exceeds the limit of {FRAME_BYTES_MAX}",
         payload.len()
     );
     out.put_u32_le(payload.len() as u32);
     out.put_u32_le(crc32c::crc32c(payload));
 }
 
-/// Appends a whole frame.
+/// Appends a complete frame.
 pub(super) fn put_frame(payload: &[u8], out: &mut BytesMut) {
     put_header(payload, out);
     out.extend_from_slice(payload);
 }
 
-/// Takes the first frame off the buffer; `None`: more bytes are needed.
+/// Removes the first frame from the buffer and returns its payload, or `None` if more bytes are
+/// needed.
 pub(super) fn take_frame(buffer: &mut BytesMut, bytes_max: usize) -> io::Result<Option<Bytes>> {
     let Some((header, _)) = buffer.split_at_checked(HEADER_BYTES) else {
         return Ok(None);
@@ -45,24 +46,25 @@ pub(super) fn take_frame(buffer: &mut BytesMut, bytes_max: usize) -> io::Result<
     let length = u32::from_le_bytes([header[0], header[1], header[2], header[3]]) as usize;
     let checksum = u32::from_le_bytes([header[4], header[5], header[6], header[7]]);
     if length > bytes_max {
-        return Err(invalid(format!("a frame of {length} bytes, {bytes_max} are allowed")));
+        return Err(invalid(format!("frame of {length} bytes exceeds the limit of {bytes_max}")));
     }
     if buffer.len() < HEADER_BYTES + length {
         return Ok(None);
     }
     if crc32c::crc32c(&buffer[HEADER_BYTES..HEADER_BYTES + length]) != checksum {
-        return Err(invalid("a frame with a wrong checksum".to_owned()));
+        return Err(invalid("frame checksum mismatch".to_owned()));
     }
     if length > COPY_BYTES_MAX {
         return Ok(Some(buffer.split_to(HEADER_BYTES + length).freeze().slice(HEADER_BYTES..)));
     }
-    // Cut out of it, one small entry would keep the whole buffer, and each read need a new one.
+    // A slice would keep the whole buffer alive for one small entry, and each read would need a new
+    // buffer.
     let payload = Bytes::copy_from_slice(&buffer[HEADER_BYTES..HEADER_BYTES + length]);
     buffer.advance(HEADER_BYTES + length);
     Ok(Some(payload))
 }
 
-/// Waits for a whole frame. Cancel safe: what was read stays in the buffer.
+/// Reads one complete frame. Cancel safe: bytes already read stay in the buffer.
 pub(super) async fn read_frame(
     stream: &mut (impl AsyncRead + Unpin),
     buffer: &mut BytesMut,
@@ -76,16 +78,16 @@ pub(super) async fn read_frame(
     }
 }
 
-/// Reads once. An orderly end is an error as well: nobody closes here without a reason. Cancel
-/// safe.
+/// Reads once. The end of the stream is an error, because peer connections are meant to stay open.
+/// Cancel safe.
 pub(super) async fn read_more(
     stream: &mut (impl AsyncRead + Unpin),
     buffer: &mut BytesMut,
 ) -> io::Result<()> {
-    // Room grows with what has been received, never with what a header announces.
+    // The buffer grows with the bytes received, never with the length that a header announces.
     buffer.reserve(READ_BYTES);
     if stream.read_buf(buffer).await? == 0 {
-        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by the other node"));
+        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "connection closed by the peer"));
     }
     Ok(())
 }
@@ -100,7 +102,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_flipped_bit_is_found() {
+    fn a_flipped_bit_is_detected() {
         let mut whole = BytesMut::new();
         put_frame(b"payload", &mut whole);
         for bit in 32..whole.len() * 8 {
@@ -108,7 +110,10 @@ mod tests {
             damaged[bit / 8] ^= 1 << (bit % 8);
             assert!(take_frame(&mut damaged, 100).is_err(), "bit {bit}");
         }
-        assert_eq!(take_frame(&mut whole, 7).expect("sound").expect("whole"), &b"payload"[..]);
+        assert_eq!(
+            take_frame(&mut whole, 7).expect("a valid frame").expect("a complete frame"),
+            &b"payload"[..]
+        );
     }
 
     proptest! {

@@ -1,4 +1,5 @@
-//! Which cluster a node's data belong to, as nodes tell each other when they connect.
+//! The cluster information that nodes exchange in the handshake, and the state that results from
+//! handshakes.
 
 use std::time::Duration;
 
@@ -10,46 +11,49 @@ use super::config::PeersConfig;
 use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, Membership, NodeId};
 
-/// Connections between nodes that did not know their cluster when they met are made anew so long after
-/// they have learned of it.
-const GREETS_ANEW_AFTER: Duration = Duration::from_secs(10);
+/// If neither node knew its cluster's identity during the handshake, they reconnect this long after
+/// learning it.
+const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
 
-/// What a node says of its cluster. Nodes of cluster version 0 say nothing.
+/// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
+/// none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Greeting {
-    /// What it understands of the log, `keyspace::CLUSTER_VERSION`.
+    /// The highest cluster version that the node supports, `keyspace::CLUSTER_VERSION`.
     pub version: u16,
-    /// Which cluster, by the identity made at its founding; `None`: it has not heard yet.
+    /// The identity created when the cluster was bootstrapped, or `None` if the node does not know
+    /// it yet.
     pub identity: Option<u128>,
-    /// The nodes' names, by seat.
+    /// The members' names, ordered by id.
     pub members: Vec<String>,
 }
 
-/// Returns the highest cluster version that the sender of a greeting supports. Nodes of version 0 send none.
+/// Returns the highest cluster version that a peer supports. A peer that sends no description
+/// supports only version 0.
 pub(super) fn version_of(greeting: Option<&Greeting>) -> u16 {
     greeting.map_or(0, |greeting| greeting.version)
 }
 
-/// What this node knows of the others beside their messages.
+/// The handshake state that all connections of this node share.
 #[derive(Debug)]
-pub(super) struct Acquaintance {
+pub(super) struct HandshakeState {
     identity: watch::Sender<Option<u128>>,
-    seats: Vec<Seat>,
+    peers: Vec<PeerState>,
     pub(super) versions: PeerVersions,
 }
 
 #[derive(Debug, Default)]
-struct Seat {
-    newest_life: Mutex<Incarnation>,
-    /// Why this node and that one do not talk.
+struct PeerState {
+    newest_incarnation: Mutex<Incarnation>,
+    /// Why the last outgoing handshake with this peer was refused, if it was.
     refusal: Mutex<Option<String>>,
 }
 
-impl Acquaintance {
-    pub(super) fn new(config: &PeersConfig) -> Acquaintance {
-        Acquaintance {
+impl HandshakeState {
+    pub(super) fn new(config: &PeersConfig) -> HandshakeState {
+        HandshakeState {
             identity: watch::Sender::new(config.identity),
-            seats: config.membership.ids().map(|_| Seat::default()).collect(),
+            peers: config.membership.ids().map(|_| PeerState::default()).collect(),
             versions: PeerVersions::new(config.membership.count()),
         }
     }
@@ -62,21 +66,23 @@ impl Acquaintance {
         self.identity.send_if_modified(|known| known.replace(identity) != Some(identity));
     }
 
-    /// Returns when a connection is to be made anew, because this node has learned of its cluster since it
-    /// greeted with `ours` and heard `theirs`: the other node may belong to another one.
-    pub(super) async fn must_greet_anew(&self, ours: Option<u128>, theirs: Option<u128>) {
+    /// Completes when a connection must repeat its handshake. `ours` and `theirs` are the
+    /// identities exchanged in it. If this node learns its identity later, the peer may turn out to
+    /// belong to another cluster.
+    pub(super) async fn handshake_outdated(&self, ours: Option<u128>, theirs: Option<u128>) {
         let mut identity = self.identity.subscribe();
-        // The sender is in `self`.
+        // This cannot fail, because `self` holds the sender.
         let known = identity.wait_for(|known| *known != ours).await.map_or(ours, |known| *known);
         match theirs {
             Some(_) if theirs == known => std::future::pending().await,
             Some(_) => {}
-            // Most likely both have just founded it, and have better things to do.
-            None => tokio::time::sleep(GREETS_ANEW_AFTER).await,
+            // Most likely both nodes have just bootstrapped the cluster, so avoid disrupting its
+            // first election.
+            None => tokio::time::sleep(REPEAT_HANDSHAKE_AFTER).await,
         }
     }
 
-    /// What this node says.
+    /// Returns this node's description of its cluster.
     pub(super) fn greeting(&self, config: &PeersConfig) -> Greeting {
         Greeting {
             version: config.version,
@@ -85,50 +91,50 @@ impl Acquaintance {
         }
     }
 
-    /// Returns the newest life that was heard of that seat, this one included.
-    pub(super) fn note_life(&self, from: NodeId, life: Incarnation) -> Incarnation {
-        let Some(seat) = self.seat(from) else { return life };
-        let mut newest = seat.newest_life.lock();
-        *newest = newest.max(life);
+    /// Records an incarnation of a peer, and returns the newest one seen so far.
+    pub(super) fn note_incarnation(&self, from: NodeId, incarnation: Incarnation) -> Incarnation {
+        let Some(peer) = self.peer(from) else { return incarnation };
+        let mut newest = peer.newest_incarnation.lock();
+        *newest = newest.max(incarnation);
         *newest
     }
 
     pub(super) fn refusal(&self, node: NodeId) -> Option<String> {
-        self.seat(node)?.refusal.lock().clone()
+        self.peer(node)?.refusal.lock().clone()
     }
 
     pub(super) fn set_refusal(&self, node: NodeId, reason: Option<String>) {
-        if let Some(seat) = self.seat(node) {
-            *seat.refusal.lock() = reason;
+        if let Some(peer) = self.peer(node) {
+            *peer.refusal.lock() = reason;
         }
     }
 
-    fn seat(&self, node: NodeId) -> Option<&Seat> {
-        self.seats.get(usize::from(node.0))
+    fn peer(&self, node: NodeId) -> Option<&PeerState> {
+        self.peers.get(usize::from(node.0))
     }
 }
 
-/// Why two nodes do not belong together, if so. `theirs` comes from the node `name`.
-pub(super) fn reason_to_part(
+/// Returns why the node `name`, which sent `theirs`, does not belong to this node's cluster, or
+/// `None` if it does.
+pub(super) fn cluster_mismatch(
     name: &str,
     theirs: &Greeting,
     membership: &Membership,
     identity: Option<u128>,
 ) -> Option<String> {
-    let here = &membership.own().name;
+    let own_name = &membership.own().name;
     if let (Some(theirs), Some(ours)) = (theirs.identity, identity)
         && theirs != ours
     {
         return Some(format!(
-            "the data of {name} are of another cluster than those of {here}, though both have the id \
-             {:?}: one was founded as {theirs:032x}, the other as {ours:032x}; the directory of one of \
-             them belongs elsewhere",
+            "{name} has data from another cluster than {own_name}, although both clusters are named {:?} \
+             (identities {theirs:032x} and {ours:032x}); check the data directories of both nodes",
             membership.cluster_name()
         ));
     }
     let ours = membership.names();
     (theirs.members != ours).then(|| {
         let theirs = theirs.members.join(", ");
-        format!("{name} counts the nodes {theirs}; {here} counts {}", ours.join(", "))
+        format!("{name} lists the members {theirs}, but {own_name} lists {}", ours.join(", "))
     })
 }

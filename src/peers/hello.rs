@@ -1,8 +1,9 @@
-//! The first words on a connection between nodes.
+//! The handshake that opens a peer connection.
 //!
-//! The dialer sends a magic number, the version of the peer protocol (u16, little endian) and a
-//! frame with its [`Hello`]; the acceptor answers with a frame that holds an [`Answer`]. What comes
-//! before the frames stays as it is in every version, so that versions can refuse each other.
+//! The dialer sends a magic number, the peer protocol version (u16, little endian) and a frame with
+//! its [`Hello`]. The acceptor responds with a frame that holds a [`Reply`]. The bytes before the
+//! first frame must stay the same in every version, so that incompatible versions can refuse each
+//! other.
 
 use std::io;
 
@@ -14,33 +15,33 @@ use crate::paxos::{Incarnation, Membership, NodeId};
 
 use super::decode::decode;
 use super::frame::{invalid, put_frame, read_frame, read_more};
-use super::greeting::{Greeting, reason_to_part};
+use super::greeting::{Greeting, cluster_mismatch};
 
 const MAGIC: &[u8; 8] = b"ARAKOON\n";
 const VERSION: u16 = 3;
 const PREFIX_BYTES: usize = MAGIC.len() + 2;
-/// A hello is small; until it is accepted a stranger gets no more memory than this.
+/// The limit on a handshake frame, which bounds the memory that an unidentified connection can use.
 const HELLO_BYTES_MAX: usize = 4096;
 
-/// What a connection carries. Apart, so that neither a large entry nor a head delays a heartbeat:
-/// a lease must not depend on how fast 16 MiB get through.
+/// The kind of traffic on a connection. Each channel has its own connection, so that large entries
+/// and snapshots cannot delay heartbeats and cause a lease to expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Channel {
-    /// Messages of the protocol.
+    /// Protocol messages, including log entries.
     Stream,
-    /// Chunks of heads.
+    /// Snapshot chunks and other bulk traffic.
     Bulk,
-    /// Heartbeats and their answers.
+    /// Heartbeats and their replies.
     Pulse,
 }
 
 impl Channel {
-    /// Every channel, in the order of `Channel::position`.
+    /// All channels, in the order of `Channel::position`.
     pub const ALL: [Channel; Channel::COUNT] = [Channel::Stream, Channel::Bulk, Channel::Pulse];
-    /// How many there are.
+    /// The number of channels.
     pub const COUNT: usize = 3;
 
-    /// Its place in arrays with one element per channel.
+    /// Returns the channel's index in arrays that have one element per channel.
     pub(super) fn position(self) -> usize {
         match self {
             Channel::Stream => 0,
@@ -50,7 +51,7 @@ impl Channel {
     }
 }
 
-/// Who dials, whom, and what for.
+/// The dialer's first message, which identifies the cluster, both nodes and the channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub(super) cluster_id: String,
@@ -60,27 +61,27 @@ pub(super) struct Hello {
     pub(super) incarnation: Incarnation,
     pub(super) to: NodeId,
     pub(super) channel: Channel,
-    /// Not from nodes of cluster version 0.
+    /// Nodes of cluster version 0 send `None`.
     pub(super) greeting: Option<Greeting>,
 }
 
-/// What the acceptor says.
+/// The acceptor's reply to a [`Hello`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Reply {
-    pub(super) answer: Answer,
-    /// Not from nodes of cluster version 0.
+    pub(super) verdict: Verdict,
+    /// Nodes of cluster version 0 send `None`.
     pub(super) greeting: Option<Greeting>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Answer {
-    Welcome,
-    /// With the reason, for the dialer's log.
+pub(super) enum Verdict {
+    Accepted,
+    /// The connection is refused for this reason, which the dialer logs.
     Refused(String),
 }
 
 impl Hello {
-    /// What we say when we dial a node.
+    /// Creates the message that this node sends when it dials `to`.
     pub(super) fn ours(
         membership: &Membership,
         incarnation: Incarnation,
@@ -100,7 +101,7 @@ impl Hello {
         }
     }
 
-    /// Why we do not talk to that node, if so.
+    /// Returns why this node refuses the connection, or `None` if it accepts it.
     pub(super) fn reason_to_refuse(
         &self,
         membership: &Membership,
@@ -108,13 +109,15 @@ impl Hello {
     ) -> Option<String> {
         if self.cluster_id != membership.cluster_name() {
             return Some(format!(
-                "it belongs to the cluster {:?}, this node to {:?}",
+                "{} belongs to the cluster {:?}, but {} belongs to {:?}; check the peer addresses",
+                self.from_name,
                 self.cluster_id,
+                membership.own().name,
                 membership.cluster_name()
             ));
         }
         if let Some(greeting) = &self.greeting
-            && let Some(reason) = reason_to_part(&self.from_name, greeting, membership, identity)
+            && let Some(reason) = cluster_mismatch(&self.from_name, greeting, membership, identity)
         {
             return Some(reason);
         }
@@ -122,27 +125,32 @@ impl Hello {
         if known.is_none_or(|peer| peer.name != self.from_name) || self.from == membership.own_id()
         {
             return Some(format!(
-                "no other node of this config is {:?} at place {}",
-                self.from_name, self.from.0
+                "{} has no peer named {:?} with member id {}; compare the config files",
+                membership.own().name,
+                self.from_name,
+                self.from.0
             ));
         }
         if self.to != membership.own_id() {
             return Some(format!(
-                "it wants to talk to {}, this is {}",
+                "{} dialed {} but reached {}; check the peer addresses",
+                self.from_name,
                 membership.name(self.to),
                 membership.own().name
             ));
         }
         if self.greeting.is_none() && self.fingerprint != membership.fingerprint() {
-            return Some("its config differs from this node's".to_owned());
+            return Some(format!(
+                "the config of {} lists different nodes or zones; compare the config files",
+                self.from_name
+            ));
         }
         None
     }
 }
 
-/// Sends our hello and waits for the answer. The error when we are refused is of the kind
-/// `PermissionDenied`.
-pub(super) async fn greet(
+/// Sends `hello` and returns the acceptor's reply.
+pub(super) async fn send_hello(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     hello: &Hello,
 ) -> io::Result<Reply> {
@@ -152,13 +160,13 @@ pub(super) async fn greet(
     put_message(hello, &mut out);
     stream.write_all(&out).await?;
     stream.flush().await?;
-    // The acceptor sends nothing but single signs of life after its answer, so what is read beyond
-    // the answer need not be kept.
-    let answer = read_frame(stream, &mut BytesMut::new(), HELLO_BYTES_MAX).await?;
-    decode(&answer).ok_or_else(|| invalid("an answer that makes no sense".to_owned()))
+    // After its reply the acceptor sends only keepalive bytes, so any bytes read past the reply can
+    // be discarded.
+    let verdict = read_frame(stream, &mut BytesMut::new(), HELLO_BYTES_MAX).await?;
+    decode(&verdict).ok_or_else(|| invalid("malformed handshake reply".to_owned()))
 }
 
-/// Waits for the hello of whoever dialed. Bytes after it stay in the buffer.
+/// Reads the dialer's [`Hello`]. Any bytes after it stay in the buffer.
 pub(super) async fn receive_hello(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     buffer: &mut BytesMut,
@@ -166,7 +174,10 @@ pub(super) async fn receive_hello(
     loop {
         let known = buffer.len().min(MAGIC.len());
         if buffer[..known] != MAGIC[..known] {
-            return Err(invalid("no node speaks like this".to_owned()));
+            return Err(invalid(
+                "this port accepts only other Arakoon nodes; clients must use the client port"
+                    .to_owned(),
+            ));
         }
         if buffer.len() >= PREFIX_BYTES {
             break;
@@ -176,13 +187,14 @@ pub(super) async fn receive_hello(
     let prefix = buffer.split_to(PREFIX_BYTES);
     let version = u16::from_le_bytes([prefix[8], prefix[9]]);
     if version != VERSION {
-        let reason = format!("it speaks version {version} of the peer protocol, not {VERSION}");
-        let answer = Answer::Refused(reason.clone());
-        reply(stream, &Reply { answer, greeting: None }).await?;
+        let reason =
+            format!("peer protocol version {version} is not supported; expected {VERSION}");
+        let verdict = Verdict::Refused(reason.clone());
+        reply(stream, &Reply { verdict, greeting: None }).await?;
         return Err(invalid(reason));
     }
     let frame = read_frame(stream, buffer, HELLO_BYTES_MAX).await?;
-    decode(&frame).ok_or_else(|| invalid("a hello that makes no sense".to_owned()))
+    decode(&frame).ok_or_else(|| invalid("malformed handshake".to_owned()))
 }
 
 pub(super) async fn reply(stream: &mut (impl AsyncWrite + Unpin), reply: &Reply) -> io::Result<()> {

@@ -1,7 +1,7 @@
-//! The accepting side: checks who dials, reads frames and hands them on.
+//! The accepting side: checks each handshake, reads frames and passes them to the callback.
 //!
-//! For each node and channel the newest connection wins, because a node dials again only when it
-//! has given up its older one, of which late bytes may still arrive here.
+//! For each peer and channel, the newest connection replaces the previous one. A peer dials again
+//! only after abandoning its old connection, although late bytes may still arrive on it.
 
 use std::io;
 use std::sync::Arc;
@@ -15,33 +15,35 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::config::{OnFrame, PeersConfig};
 use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
-use super::greeting::{Acquaintance, version_of};
-use super::hello::{Answer, Channel, Hello, Reply, receive_hello, reply};
+use super::greeting::{HandshakeState, version_of};
+use super::hello::{Channel, Hello, Reply, Verdict, receive_hello, reply};
 use super::log_limit::LogLimit;
 use crate::net::Stream;
 
-/// How long a stranger may take to say who it is.
+/// How long a new connection may take to complete its handshake.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
-/// Connections at a time whose hello has not come yet; the others wait to be accepted.
-const STRANGERS_MAX: usize = 64;
-/// How long a dialer may be silent; it says that it lives once a second.
+/// The limit on concurrent handshakes. Further connections wait to be accepted.
+const HANDSHAKES_MAX: usize = 64;
+/// The connection is closed after this long without input. The dialer sends a keepalive every
+/// second.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How often the dialer is told that we live.
-const SIGN_INTERVAL: Duration = Duration::from_secs(1);
-/// The room that is kept while nothing arrives.
-const KEPT_BYTES: usize = 256 * 1024;
+/// How often a keepalive byte is sent to the dialer.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+/// The largest read buffer that is kept when it is empty.
+const IDLE_BUFFER_BYTES_MAX: usize = 256 * 1024;
 
-/// The newest connection of one node and channel, counted from 1. Locked while a frame is handed
-/// on, so that an older connection cannot slip one in behind a newer one.
+/// Tracks the newest connection for one peer and channel. Connections are numbered from 1. `newest`
+/// stays locked while a frame is delivered, so a frame from an older connection never follows one
+/// from a newer connection.
 #[derive(Debug, Default)]
-pub(super) struct Line {
+pub(super) struct ConnectionSlot {
     newest: Mutex<u64>,
     replaced: Notify,
     connected: Mutex<bool>,
 }
 
-impl Line {
-    /// A connection of it is open.
+impl ConnectionSlot {
+    /// Returns whether the newest connection is still open.
     pub(super) fn is_connected(&self) -> bool {
         *self.connected.lock()
     }
@@ -65,31 +67,33 @@ impl Line {
 pub(super) struct Inbound {
     pub(super) config: Arc<PeersConfig>,
     pub(super) on_frame: OnFrame,
-    /// By seat, then by channel.
-    pub(super) lines: Vec<[Line; Channel::COUNT]>,
-    /// By seat: the node has just dialed us.
+    /// Indexed by member id, then by channel.
+    pub(super) slots: Vec<[ConnectionSlot; Channel::COUNT]>,
+    /// Wakes the outgoing connections to a peer when that peer dials this node. Indexed like
+    /// `slots`.
     pub(super) peers_seen: Vec<[Arc<Notify>; Channel::COUNT]>,
     pub(super) stopping: watch::Receiver<bool>,
     pub(super) log_limit: LogLimit,
-    pub(super) acquaintance: Arc<Acquaintance>,
+    pub(super) handshake_state: Arc<HandshakeState>,
 }
 
 impl Inbound {
-    /// Accepts until the node stops.
+    /// Accepts connections until the node stops.
     pub(super) async fn run(self: Arc<Self>, listener: TcpListener) {
-        let strangers = Arc::new(Semaphore::new(STRANGERS_MAX));
+        let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
         let mut stopping = self.stopping.clone();
         loop {
             let accepted = tokio::select! {
-                accepted = accept(&listener, &strangers) => accepted,
+                accepted = accept(&listener, &handshakes) => accepted,
                 _ = stopping.wait_for(|stopping| *stopping) => return,
             };
             let (stream, permit) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    // Out of file descriptors, most likely: it passes, or somebody reads this.
+                    // The likely cause is a lack of file descriptors. Keep retrying, because it may
+                    // be temporary.
                     if self.log_limit.permits() {
-                        tracing::warn!("cannot accept connections of other nodes: {error}");
+                        tracing::warn!("cannot accept peer connections: {error}");
                     }
                     sleep(Duration::from_millis(100)).await;
                     continue;
@@ -108,11 +112,11 @@ impl Inbound {
                     io::ErrorKind::UnexpectedEof
                     | io::ErrorKind::ConnectionReset
                     | io::ErrorKind::BrokenPipe => {
-                        tracing::debug!("a connection of another node ended: {error}");
+                        tracing::debug!("incoming peer connection closed: {error}");
                     }
                     _ if inbound.log_limit.permits() => {
                         let address = address.map_or("?".to_owned(), |address| address.to_string());
-                        tracing::warn!("dropped a connection from {address}: {error}");
+                        tracing::warn!("closed the peer connection from {address}: {error}");
                     }
                     _ => {}
                 }
@@ -127,57 +131,58 @@ impl Inbound {
     ) -> io::Result<()> {
         let mut stream = Stream::accept(socket)?;
         let mut buffer = BytesMut::new();
-        let greeted = self.acquaintance.identity();
-        let hello = timeout(HELLO_TIMEOUT, self.welcome(&mut stream, &mut buffer))
+        let ours = self.handshake_state.identity();
+        let hello = timeout(HELLO_TIMEOUT, self.handshake(&mut stream, &mut buffer))
             .await
-            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "no hello"))??;
+            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "handshake timed out"))??;
         drop(permit);
         let theirs = hello.greeting.as_ref().and_then(|greeting| greeting.identity);
 
         let version = version_of(hello.greeting.as_ref());
-        let _counted = self.acquaintance.versions.count(hello.from, version);
+        let _counted = self.handshake_state.versions.count(hello.from, version);
 
-        let seat = usize::from(hello.from.0);
-        let line = &self.lines[seat][hello.channel.position()];
-        let number = line.start();
-        for seen in &self.peers_seen[seat] {
+        let id = usize::from(hello.from.0);
+        let slot = &self.slots[id][hello.channel.position()];
+        let number = slot.start();
+        for seen in &self.peers_seen[id] {
             seen.notify_one();
         }
         let result = tokio::select! {
-            result = self.receive(&mut stream, &mut buffer, &hello, line, number) => result,
-            () = wait_until_replaced(line, number) => Ok(()),
-            () = self.acquaintance.must_greet_anew(greeted, theirs) => Ok(()),
-            () = self.acquaintance.versions.exceeded(version) => Ok(()),
+            result = self.receive(&mut stream, &mut buffer, &hello, slot, number) => result,
+            () = wait_until_replaced(slot, number) => Ok(()),
+            () = self.handshake_state.handshake_outdated(ours, theirs) => Ok(()),
+            () = self.handshake_state.versions.exceeded(version) => Ok(()),
         };
-        line.end(number);
+        slot.end(number);
         result
     }
 
-    async fn welcome(&self, stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<Hello> {
+    async fn handshake(&self, stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<Hello> {
         let hello = receive_hello(stream, buffer).await?;
         let version = version_of(hello.greeting.as_ref());
         let reason = hello
-            .reason_to_refuse(&self.config.membership, self.acquaintance.identity())
-            .or_else(|| self.acquaintance.versions.reason_to_refuse(&hello.from_name, version))
-            .or_else(|| self.rival(&hello));
-        let greeting = Some(self.acquaintance.greeting(&self.config));
+            .reason_to_refuse(&self.config.membership, self.handshake_state.identity())
+            .or_else(|| self.handshake_state.versions.reason_to_refuse(&hello.from_name, version))
+            .or_else(|| self.duplicate_name(&hello));
+        let greeting = Some(self.handshake_state.greeting(&self.config));
         if let Some(reason) = reason {
-            let answer = Answer::Refused(reason.clone());
-            reply(stream, &Reply { answer, greeting }).await?;
+            let verdict = Verdict::Refused(reason.clone());
+            reply(stream, &Reply { verdict, greeting }).await?;
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
         }
-        reply(stream, &Reply { answer: Answer::Welcome, greeting }).await?;
+        reply(stream, &Reply { verdict: Verdict::Accepted, greeting }).await?;
         Ok(hello)
     }
 
-    /// Two processes may call themselves the same. The one that lost its disk last is the node; they
-    /// would only close each other's connections.
-    fn rival(&self, hello: &Hello) -> Option<String> {
-        let newest = self.acquaintance.note_life(hello.from, hello.incarnation);
-        let runs = self.lines[usize::from(hello.from.0)].iter().any(Line::is_connected);
-        (newest > hello.incarnation && runs).then(|| {
+    /// Detects two processes that use the same node name, and returns the reason to refuse the one
+    /// with the lower incarnation. Otherwise they would keep replacing each other's connections.
+    fn duplicate_name(&self, hello: &Hello) -> Option<String> {
+        let newest = self.handshake_state.note_incarnation(hello.from, hello.incarnation);
+        let is_connected =
+            self.slots[usize::from(hello.from.0)].iter().any(ConnectionSlot::is_connected);
+        (newest > hello.incarnation && is_connected).then(|| {
             let name = &hello.from_name;
-            format!("two nodes call themselves {name}; the one that came later is heard")
+            format!("two running nodes are named {name}; only the one with the newer data directory is accepted, so stop the other")
         })
     }
 
@@ -186,30 +191,31 @@ impl Inbound {
         stream: &mut Stream,
         buffer: &mut BytesMut,
         hello: &Hello,
-        line: &Line,
+        slot: &ConnectionSlot,
         number: u64,
     ) -> io::Result<()> {
-        let mut last_sign = Instant::now();
+        let mut last_keepalive = Instant::now();
         loop {
             while let Some(frame) = take_frame(buffer, FRAME_BYTES_MAX)? {
                 if frame.is_empty() {
                     continue;
                 }
-                let newest = line.newest.lock();
+                let newest = slot.newest.lock();
                 if *newest != number {
                     return Ok(());
                 }
                 (self.on_frame)(hello.from, hello.incarnation, hello.channel, frame);
             }
-            if buffer.is_empty() && buffer.capacity() > KEPT_BYTES {
+            if buffer.is_empty() && buffer.capacity() > IDLE_BUFFER_BYTES_MAX {
                 *buffer = BytesMut::new();
             }
-            timeout(SILENCE_MAX, read_more(stream, buffer))
-                .await
-                .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "silent for too long"))??;
-            if last_sign.elapsed() >= SIGN_INTERVAL {
-                last_sign = Instant::now();
-                // Without room for one byte the dialer has not read the earlier ones: no loss.
+            timeout(SILENCE_MAX, read_more(stream, buffer)).await.map_err(|_| {
+                io::Error::new(io::ErrorKind::TimedOut, "no keepalive received in time")
+            })??;
+            if last_keepalive.elapsed() >= KEEPALIVE_INTERVAL {
+                last_keepalive = Instant::now();
+                // If the socket is full, earlier keepalives are still unread, so this one can be
+                // skipped.
                 stream.try_send(&[0]);
             }
         }
@@ -218,17 +224,17 @@ impl Inbound {
 
 async fn accept(
     listener: &TcpListener,
-    strangers: &Arc<Semaphore>,
+    handshakes: &Arc<Semaphore>,
 ) -> io::Result<(TcpStream, tokio::sync::OwnedSemaphorePermit)> {
-    let permit = Arc::clone(strangers).acquire_owned().await.map_err(io::Error::other)?;
+    let permit = Arc::clone(handshakes).acquire_owned().await.map_err(io::Error::other)?;
     let (stream, _) = listener.accept().await?;
     Ok((stream, permit))
 }
 
-async fn wait_until_replaced(line: &Line, number: u64) {
+async fn wait_until_replaced(slot: &ConnectionSlot, number: u64) {
     loop {
-        let replaced = line.replaced.notified();
-        if *line.newest.lock() != number {
+        let replaced = slot.replaced.notified();
+        if *slot.newest.lock() != number {
             return;
         }
         replaced.await;

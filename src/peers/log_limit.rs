@@ -1,4 +1,4 @@
-//! At most one line per ten seconds about one kind of trouble.
+//! Rate limiting for repeated log messages.
 
 use std::time::{Duration, Instant};
 
@@ -6,14 +6,14 @@ use parking_lot::Mutex;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// Remembers when it last let a line through.
+/// Allows at most one log message every ten seconds.
 #[derive(Debug, Default)]
 pub(super) struct LogLimit {
     last: Mutex<Option<Instant>>,
 }
 
 impl LogLimit {
-    /// True if a line may be written now.
+    /// Returns whether a message may be logged now. If so, the next interval begins.
     pub(super) fn permits(&self) -> bool {
         let now = Instant::now();
         let mut last = self.last.lock();

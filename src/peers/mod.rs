@@ -1,14 +1,19 @@
-//! Connections between nodes.
+//! The connections between nodes.
 //!
-//! Each node dials every other node, once per [`Channel`]; the dialer sends, the acceptor receives.
-//! A connection opens with a hello that names the cluster, both ends, the sender's life and the
-//! config; whoever does not fit is refused with one line in the log. After it come frames:
-//! opaque bytes with a length and a checksum.
+//! Each node dials every other node once per [`Channel`]. The dialer sends frames and the acceptor
+//! receives them. A connection begins with a handshake that identifies the cluster, both nodes, the
+//! dialer's incarnation and the members. A node that does not match is refused, and the reason is
+//! logged. After the handshake, the connection carries opaque frames, each with a length and a
+//! checksum.
 //!
-//! Invariants: frames of one channel arrive in the order they were sent or not at all; a frame of
-//! an older connection is never delivered after one of a newer connection of the same node and
-//! channel; memory per node and channel is bounded, and a node that does not read delays nobody
-//! else. Nothing is sent twice here: what is lost is the protocol's to send again.
+//! Invariants:
+//! - The frames of one channel may be lost, but are never reordered.
+//! - For one peer and channel, a frame from an older connection is never delivered after one from a
+//!   newer connection.
+//! - Memory for each peer and channel is bounded, and a peer that does not read delays no other
+//!   peer.
+//!
+//! This module never retransmits. The protocol resends what it still needs.
 
 mod config;
 mod decode;

@@ -1,8 +1,9 @@
-//! The dialing side: keeps one connection to one node for one channel, and writes what is queued.
+//! The dialing side: maintains the connection to one peer for one channel, and writes the queued
+//! frames.
 //!
-//! Everything that gathered while the last write ran goes out in the next one. The acceptor sends a
-//! byte about once a second; a connection on which neither side hears the other for a while is
-//! given up, because TCP alone takes many minutes to notice a node whose power is gone.
+//! Frames that are queued during one write are batched into the next. Both sides send a keepalive
+//! about once a second and close a connection that stays silent, because TCP alone takes many
+//! minutes to detect a peer that has lost power.
 
 use std::io;
 use std::sync::Arc;
@@ -15,8 +16,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::config::{OnOtherOrder, PeersConfig};
 use super::frame::{put_frame, put_header};
-use super::greeting::{Acquaintance, Greeting, version_of};
-use super::hello::{Answer, Channel, Hello, Reply, greet};
+use super::greeting::{Greeting, HandshakeState, version_of};
+use super::hello::{Channel, Hello, Reply, Verdict, send_hello};
 use super::log_limit::LogLimit;
 use super::queue::{Piece, Queue};
 use crate::net::{ReadHalf, Stream, WriteHalf};
@@ -24,30 +25,30 @@ use crate::paxos::{Incarnation, NodeId};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
-/// To connect and to be welcomed.
+/// The time limit for connecting and completing the handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often the dialer says that it lives when it has nothing to send.
-const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the acceptor may be silent.
+/// How often the dialer sends a keepalive while it has nothing else to send.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+/// The connection is closed after this long without a keepalive from the acceptor.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// Payloads from here on are written from where they are instead of being copied together.
+/// Smaller payloads are copied into one buffer for writing. Larger ones are written directly.
 const COPY_BYTES_MAX: usize = 32 * 1024;
-/// The room for gathering that an idle connection keeps.
-const KEPT_BYTES: usize = 64 * 1024;
+/// The largest write buffer that is kept between batches.
+const IDLE_BUFFER_BYTES_MAX: usize = 64 * 1024;
 
-/// One way to one node.
+/// The task that sends to one peer on one channel.
 pub(super) struct Outbound {
     pub(super) config: Arc<PeersConfig>,
     pub(super) to: NodeId,
     pub(super) channel: Channel,
     pub(super) queue: Arc<Queue>,
-    /// The life that we say we are.
+    /// This node's incarnation. A change causes a reconnect.
     pub(super) incarnation: watch::Receiver<Incarnation>,
-    /// True: write what waits, then end.
+    /// Once this is true, the task writes the queued frames and ends.
     pub(super) stopping: watch::Receiver<bool>,
-    /// The other node has just dialed us, so it is worth trying at once.
+    /// Notified when the peer dials this node, which ends the backoff early.
     pub(super) peer_seen: Arc<Notify>,
-    pub(super) acquaintance: Arc<Acquaintance>,
+    pub(super) handshake_state: Arc<HandshakeState>,
     pub(super) on_other_order: OnOtherOrder,
 }
 
@@ -60,13 +61,13 @@ enum Ended {
 }
 
 impl Outbound {
-    /// Runs until the node stops.
+    /// Connects and reconnects until the node stops.
     pub(super) async fn run(mut self) {
         let log_limit = LogLimit::default();
         let mut backoff = BACKOFF_MIN;
         while !*self.stopping.borrow() {
             let mut stopping = self.stopping.clone();
-            let greeted = self.acquaintance.identity();
+            let ours = self.handshake_state.identity();
             let connected = tokio::select! {
                 connected = timeout(CONNECT_TIMEOUT, self.connect()) => connected,
                 _ = stopping.wait_for(|stopping| *stopping) => return,
@@ -74,7 +75,7 @@ impl Outbound {
             let error = match connected {
                 Ok(Ok((stream, theirs))) => {
                     backoff = BACKOFF_MIN;
-                    let ended = self.serve(stream, greeted, theirs).await;
+                    let ended = self.serve(stream, ours, theirs).await;
                     self.queue.close();
                     match ended {
                         Ok(Ended::Stopping) => return,
@@ -85,22 +86,23 @@ impl Outbound {
                     }
                 }
                 Ok(Err(error)) => error,
-                Err(_) => io::Error::new(io::ErrorKind::TimedOut, "no answer"),
+                Err(_) => io::Error::new(io::ErrorKind::TimedOut, "connecting timed out"),
             };
             if log_limit.permits() {
                 let name = self.config.membership.name(self.to);
                 match error.kind() {
-                    // The other node is down, has stopped, or has closed the connection to greet again.
+                    // These errors are routine: the peer is down, or has closed the connection to
+                    // repeat the handshake.
                     io::ErrorKind::ConnectionRefused
                     | io::ErrorKind::UnexpectedEof
                     | io::ErrorKind::ConnectionReset
                     | io::ErrorKind::BrokenPipe => {
-                        tracing::debug!("no connection to {name}: {error}");
+                        tracing::debug!("no connection to peer {name}: {error}");
                     }
-                    _ => tracing::warn!("no connection to {name}: {error}"),
+                    _ => tracing::warn!("no connection to peer {name}: {error}"),
                 }
             }
-            // Between half of it and all of it, so that nodes do not dial in step.
+            // Add jitter, so that nodes do not dial in lockstep.
             let pause = backoff.mul_f64(0.5 + fastrand::f64() / 2.0);
             backoff = (backoff * 2).min(BACKOFF_MAX);
             tokio::select! {
@@ -111,132 +113,144 @@ impl Outbound {
         }
     }
 
-    /// Returns the connection and the other node's greeting.
+    /// Connects and completes the handshake. Returns the stream and the peer's description of its
+    /// cluster.
     async fn connect(&mut self) -> io::Result<(Stream, Option<Greeting>)> {
         let incarnation = *self.incarnation.borrow_and_update();
         let member = self.config.membership.get(self.to).expect("only members are dialed");
         let mut stream = Stream::connect(&member.peer_address).await?;
-        let greeting = self.acquaintance.greeting(&self.config);
+        let greeting = self.handshake_state.greeting(&self.config);
         let hello =
             Hello::ours(&self.config.membership, incarnation, self.to, self.channel, greeting);
-        let Reply { answer, greeting } = greet(&mut stream, &hello).await?;
-        // An old node welcomes us whatever the cluster version is, so this side has to refuse.
+        let Reply { verdict, greeting } = send_hello(&mut stream, &hello).await?;
+        // An old node accepts the connection whatever the cluster version is, so this side must
+        // refuse.
         let (name, version) = (self.config.membership.name(self.to), version_of(greeting.as_ref()));
-        let answer = match (answer, self.acquaintance.versions.reason_to_refuse(name, version)) {
-            (Answer::Welcome, Some(reason)) => Answer::Refused(reason),
-            (answer, _) => answer,
+        let verdict = match (verdict, self.handshake_state.versions.reason_to_refuse(name, version))
+        {
+            (Verdict::Accepted, Some(reason)) => Verdict::Refused(reason),
+            (verdict, _) => verdict,
         };
-        match answer {
-            Answer::Welcome => {
-                self.acquaintance.set_refusal(self.to, None);
+        match verdict {
+            Verdict::Accepted => {
+                self.handshake_state.set_refusal(self.to, None);
                 Ok((stream, greeting))
             }
-            Answer::Refused(reason) => {
-                self.take_refusal(&reason, greeting);
-                Err(io::Error::new(io::ErrorKind::PermissionDenied, format!("refused: {reason}")))
+            Verdict::Refused(reason) => {
+                self.record_refusal(&reason, greeting);
+                Err(io::Error::new(
+                    io::ErrorKind::PermissionDenied,
+                    format!("handshake refused: {reason}"),
+                ))
             }
         }
     }
 
-    fn take_refusal(&self, reason: &str, greeting: Option<Greeting>) {
-        // The cluster's data say which seat is whose, not the order in this node's config.
+    fn record_refusal(&self, reason: &str, greeting: Option<Greeting>) {
+        // The order stored by the cluster determines the member ids, not the order in this node's
+        // config.
         if let Some(greeting) = greeting
             && greeting.identity.is_some()
-            && self.acquaintance.identity().is_none()
+            && self.handshake_state.identity().is_none()
             && let Some(reordered) = self.config.membership.reordered(&greeting.members)
             && reordered != *self.config.membership
         {
             return (self.on_other_order)(greeting);
         }
-        self.acquaintance.set_refusal(self.to, Some(reason.to_owned()));
+        self.handshake_state.set_refusal(self.to, Some(reason.to_owned()));
     }
 
     async fn serve(
         &mut self,
         stream: Stream,
-        greeted: Option<u128>,
+        ours: Option<u128>,
         greeting: Option<Greeting>,
     ) -> io::Result<Ended> {
         let version = version_of(greeting.as_ref());
-        let _counted = self.acquaintance.versions.count(self.to, version);
+        let _counted = self.handshake_state.versions.count(self.to, version);
         let theirs = greeting.and_then(|greeting| greeting.identity);
-        let (read_half, line) = stream.into_split();
-        self.queue.open(line.clone());
+        let (read_half, writer) = stream.into_split();
+        self.queue.open(writer.clone());
         let incarnation = &mut self.incarnation;
         tokio::select! {
-            error = watch_other_side(read_half) => Err(error),
-            result = write_queue(&self.queue, &line, &mut self.stopping) => {
+            error = read_keepalives(read_half) => Err(error),
+            result = write_queue(&self.queue, &writer, &mut self.stopping) => {
                 result.map(|()| Ended::Stopping)
             }
             _ = incarnation.changed() => Ok(Ended::NewIncarnation),
-            () = self.acquaintance.must_greet_anew(greeted, theirs) => Ok(Ended::NewIdentity),
-            () = self.acquaintance.versions.exceeded(version) => Ok(Ended::NewClusterVersion),
+            () = self.handshake_state.handshake_outdated(ours, theirs) => Ok(Ended::NewIdentity),
+            () = self.handshake_state.versions.exceeded(version) => Ok(Ended::NewClusterVersion),
         }
     }
 }
 
-/// Returns when the other side is gone.
-async fn watch_other_side(mut read_half: ReadHalf) -> io::Error {
-    let mut signs = [0; 64];
+/// Reads the peer's keepalives, and returns an error once the connection is closed or silent.
+async fn read_keepalives(mut read_half: ReadHalf) -> io::Error {
+    let mut keepalives = [0; 64];
     loop {
-        match timeout(SILENCE_MAX, read_half.read(&mut signs)).await {
+        match timeout(SILENCE_MAX, read_half.read(&mut keepalives)).await {
             Ok(Ok(0)) => {
-                return io::Error::new(io::ErrorKind::UnexpectedEof, "closed by the other node");
+                return io::Error::new(
+                    io::ErrorKind::UnexpectedEof,
+                    "connection closed by the peer",
+                );
             }
             Ok(Ok(_)) => {}
             Ok(Err(error)) => return error,
-            Err(_) => return io::Error::new(io::ErrorKind::TimedOut, "silent for too long"),
+            Err(_) => {
+                return io::Error::new(io::ErrorKind::TimedOut, "no keepalive received in time");
+            }
         }
     }
 }
 
-/// Writes until the connection fails, or until the node stops and everything is written.
+/// Writes until the connection fails, or until the node is stopping and the queue is empty.
 async fn write_queue(
     queue: &Queue,
-    line: &WriteHalf,
+    writer: &WriteHalf,
     stopping: &mut watch::Receiver<bool>,
 ) -> io::Result<()> {
-    let mut gather = BytesMut::new();
+    let mut buffer = BytesMut::new();
     let mut last_write = Instant::now();
     loop {
         tokio::select! {
             biased;
             batch = queue.take() => {
-                write_batch(&batch, &mut gather, line).await?;
+                write_batch(&batch, &mut buffer, writer).await?;
                 queue.written(&batch);
             }
-            () = told_to_stop(stopping) => return Ok(()),
-            // Says that this node lives. Also when frames were written at once meanwhile: one too many
-            // does no harm.
-            () = sleep_until(last_write + IDLE_INTERVAL) => {
+            () = stop_requested(stopping) => return Ok(()),
+            // Send a keepalive. `Queue::push` may have written frames directly in the meantime, but
+            // an extra keepalive is harmless.
+            () = sleep_until(last_write + KEEPALIVE_INTERVAL) => {
                 queue.push(Bytes::new());
             }
         };
         last_write = Instant::now();
-        if gather.capacity() > KEPT_BYTES {
-            gather = BytesMut::new();
+        if buffer.capacity() > IDLE_BUFFER_BYTES_MAX {
+            buffer = BytesMut::new();
         }
     }
 }
 
-/// Also when nobody is left to tell.
-async fn told_to_stop(stopping: &mut watch::Receiver<bool>) {
+/// Completes when the node is stopping or the sender has been dropped.
+async fn stop_requested(stopping: &mut watch::Receiver<bool>) {
     let _ = stopping.wait_for(|stopping| *stopping).await;
 }
 
-async fn write_batch(batch: &[Piece], gather: &mut BytesMut, line: &WriteHalf) -> io::Result<()> {
-    gather.clear();
+async fn write_batch(batch: &[Piece], buffer: &mut BytesMut, writer: &WriteHalf) -> io::Result<()> {
+    buffer.clear();
     for piece in batch {
         match piece {
-            Piece::Frame(payload) if payload.len() < COPY_BYTES_MAX => put_frame(payload, gather),
+            Piece::Frame(payload) if payload.len() < COPY_BYTES_MAX => put_frame(payload, buffer),
             Piece::Frame(payload) => {
-                put_header(payload, gather);
-                line.send(gather).await?;
-                gather.clear();
-                line.send(payload).await?;
+                put_header(payload, buffer);
+                writer.send(buffer).await?;
+                buffer.clear();
+                writer.send(payload).await?;
             }
-            Piece::Rest(bytes) => gather.extend_from_slice(bytes),
+            Piece::Rest(bytes) => buffer.extend_from_slice(bytes),
         }
     }
-    line.send(gather).await
+    writer.send(buffer).await
 }

@@ -1,12 +1,12 @@
-//! Frames that wait to be written to one node on one channel.
+//! The queue of outgoing frames for one peer and channel.
 //!
-//! Open only while connected: what would wait for a dead node is stale by the time it is back, and
-//! the protocol sends again what matters. Bytes count until they are written, not until they are
-//! taken.
+//! The queue accepts frames only while connected. Frames for an unreachable peer would be stale by
+//! the time it returns, and the protocol resends what it needs. Bytes count against the limit until
+//! they have been written.
 //!
-//! A small frame for which nothing is in the way is written by who brings it: to have the connection's
-//! task do it takes longer than the write. Invariant: that happens only while no bytes count, so the
-//! task is not writing, and frames stay whole and in order.
+//! The caller of `push` writes a small frame directly to the stream, because waking the
+//! connection's task takes longer than the write. It does so only when no bytes are queued or being
+//! written, so frames stay whole and in order.
 
 use std::collections::VecDeque;
 
@@ -17,53 +17,56 @@ use tokio::sync::Notify;
 use super::frame::{HEADER_BYTES, put_frame};
 use crate::net::WriteHalf;
 
-/// How much is taken, and written, at once.
+/// The size limit of one batch of writes, unless a single frame is larger.
 const BATCH_BYTES: usize = 1024 * 1024;
-/// Larger frames are left to the connection's task: they are entries of many clients, which the driver
-/// first hands to its own disk.
-const AT_ONCE_BYTES_MAX: usize = 1024;
+/// The largest payload that is written directly. Larger frames hold many clients' entries and are
+/// left to the connection's task, so that the driver can start its own disk write first.
+const DIRECT_WRITE_BYTES_MAX: usize = 1024;
 
-/// What waits to be written.
+/// An item in the queue.
 #[derive(Debug)]
 pub(super) enum Piece {
-    /// A frame, without its header.
+    /// A frame's payload, without the header.
     Frame(Bytes),
-    /// What the socket did not take of a frame that was written at once.
-    Rest(Bytes),
+    /// The unwritten remainder of a frame that was partly written directly.
+    Remainder(Bytes),
 }
 
 impl Piece {
     fn size_bytes(&self) -> usize {
         match self {
             Piece::Frame(payload) => HEADER_BYTES + payload.len(),
-            Piece::Rest(bytes) => bytes.len(),
+            Piece::Remainder(bytes) => bytes.len(),
         }
     }
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// While connected.
-    line: Option<WriteHalf>,
+    /// The stream, or `None` while disconnected.
+    writer: Option<WriteHalf>,
     pieces: VecDeque<Piece>,
-    /// Of waiting and taken pieces.
+    /// The size of all pieces that are queued or being written.
     bytes: usize,
     dropped_frames: u64,
-    /// Where a frame gets its header.
-    room: BytesMut,
+    /// A reusable buffer for encoding a frame that is written directly.
+    frame_buffer: BytesMut,
 }
 
 impl State {
-    /// Writes what the socket takes of a frame at this moment. Returns what is left to do.
-    fn write_at_once(&mut self, payload: Bytes) -> Option<Piece> {
-        let line = self.line.as_ref().filter(|_| payload.len() <= AT_ONCE_BYTES_MAX);
-        let Some(line) = line else { return Some(Piece::Frame(payload)) };
-        self.room.clear();
-        put_frame(&payload, &mut self.room);
-        match line.try_send(&self.room) {
-            count if count == self.room.len() => None,
-            count @ 1.. => Some(Piece::Rest(Bytes::copy_from_slice(&self.room[count..]))),
-            // It takes nothing now, or never will again: the task finds out.
+    /// Writes as much of a small frame as the stream accepts without waiting. Returns the part that
+    /// must be queued.
+    fn write_directly(&mut self, payload: Bytes) -> Option<Piece> {
+        let writer = self.writer.as_ref().filter(|_| payload.len() <= DIRECT_WRITE_BYTES_MAX);
+        let Some(writer) = writer else { return Some(Piece::Frame(payload)) };
+        self.frame_buffer.clear();
+        put_frame(&payload, &mut self.frame_buffer);
+        match writer.try_send(&self.frame_buffer) {
+            count if count == self.frame_buffer.len() => None,
+            count @ 1.. => {
+                Some(Piece::Remainder(Bytes::copy_from_slice(&self.frame_buffer[count..])))
+            }
+            // The stream is full or broken. The connection's task handles both cases.
             0 => Some(Piece::Frame(payload)),
         }
     }
@@ -81,16 +84,17 @@ impl Queue {
         Queue { bytes_max, state: Mutex::new(State::default()), filled: Notify::new() }
     }
 
-    /// False: dropped, because there is no connection or no room. Never waits.
+    /// Writes or queues a frame without waiting. Returns false if the frame was dropped, because
+    /// there is no connection or the queue is full.
     pub(super) fn push(&self, frame: Bytes) -> bool {
         let mut state = self.state.lock();
         let bytes = state.bytes + HEADER_BYTES + frame.len();
-        if state.line.is_none() || (bytes > self.bytes_max && state.bytes > 0) {
+        if state.writer.is_none() || (bytes > self.bytes_max && state.bytes > 0) {
             state.dropped_frames += 1;
             return false;
         }
         let piece = match state.bytes {
-            0 => state.write_at_once(frame),
+            0 => state.write_directly(frame),
             _ => Some(Piece::Frame(frame)),
         };
         let Some(piece) = piece else { return true };
@@ -104,7 +108,7 @@ impl Queue {
         true
     }
 
-    /// Waits for pieces and takes those that were put first. Cancel safe.
+    /// Waits until the queue has pieces, then removes a batch of the oldest. Cancel safe.
     pub(super) async fn take(&self) -> Vec<Piece> {
         loop {
             let batch = self.take_waiting();
@@ -115,7 +119,7 @@ impl Queue {
         }
     }
 
-    /// What waits right now, up to a batch.
+    /// Removes a batch of the oldest pieces without waiting.
     fn take_waiting(&self) -> Vec<Piece> {
         let mut state = self.state.lock();
         let mut bytes = 0;
@@ -131,30 +135,30 @@ impl Queue {
         state.pieces.drain(..count).collect()
     }
 
-    /// The taken pieces are written.
+    /// Reports that a batch has been written, so its bytes no longer count against the limit.
     pub(super) fn written(&self, batch: &[Piece]) {
         let bytes: usize = batch.iter().map(Piece::size_bytes).sum();
         let mut state = self.state.lock();
-        assert!(bytes <= state.bytes, "wrote {bytes} bytes of {} in the queue", state.bytes);
+        assert!(bytes <= state.bytes, "wrote {bytes} bytes, but only {} were queued", state.bytes);
         state.bytes -= bytes;
     }
 
-    /// A connection is there.
-    pub(super) fn open(&self, line: WriteHalf) {
-        self.state.lock().line = Some(line);
+    /// Starts accepting frames for a new connection.
+    pub(super) fn open(&self, writer: WriteHalf) {
+        self.state.lock().writer = Some(writer);
     }
 
-    /// The connection is lost, and with it everything that waited or was being written.
+    /// Drops the stream and all unwritten frames.
     pub(super) fn close(&self) {
         let mut state = self.state.lock();
-        state.line = None;
+        state.writer = None;
         state.dropped_frames += state.pieces.len() as u64;
         state.pieces = VecDeque::new();
         state.bytes = 0;
     }
 
     pub(super) fn is_open(&self) -> bool {
-        self.state.lock().line.is_some()
+        self.state.lock().writer.is_some()
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -1,4 +1,4 @@
-//! Nodes over real sockets of this machine.
+//! Tests of the peer transport over loopback sockets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::frame::{put_frame, read_frame};
-use super::greeting::Acquaintance;
-use super::hello::{Answer, Hello, Reply, greet, receive_hello, reply};
+use super::greeting::HandshakeState;
+use super::hello::{Hello, Reply, Verdict, receive_hello, reply, send_hello};
 use super::*;
 use crate::paxos::{Incarnation, Member, Membership, NodeId};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 type Received = (NodeId, Incarnation, Channel, Bytes);
 
@@ -26,7 +26,7 @@ struct Node {
 
 impl Node {
     async fn next_frame(&mut self) -> Received {
-        timeout(PATIENCE, self.frames.recv()).await.expect("a frame in time").expect("node runs")
+        timeout(TIMEOUT, self.frames.recv()).await.expect("a frame in time").expect("node runs")
     }
 
     async fn connected_to(&self, node: u8) {
@@ -34,17 +34,17 @@ impl Node {
     }
 }
 
-/// What that node would say when it dials.
+/// Returns the handshake message that the node with this config would send.
 fn hello(config: &PeersConfig, to: NodeId, channel: Channel) -> Hello {
-    let greeting = Acquaintance::new(config).greeting(config);
+    let greeting = HandshakeState::new(config).greeting(config);
     Hello::ours(&config.membership, Incarnation(1), to, channel, greeting)
 }
 
-/// Dials as that node; why it is refused, if so.
+/// Performs the dialer's handshake, and returns the reason if it is refused.
 async fn refusal(stream: &mut TcpStream, hello: &Hello) -> Option<String> {
-    match greet(stream, hello).await.expect("an answer").answer {
-        Answer::Welcome => None,
-        Answer::Refused(reason) => Some(reason),
+    match send_hello(stream, hello).await.expect("a reply").verdict {
+        Verdict::Accepted => None,
+        Verdict::Refused(reason) => Some(reason),
     }
 }
 
@@ -54,17 +54,17 @@ async fn wait_for(condition: impl Fn() -> bool) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(PATIENCE, reached).await.expect("the condition holds in time");
+    timeout(TIMEOUT, reached).await.expect("the condition holds in time");
 }
 
 async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
     let mut listeners = Vec::new();
     let mut nodes = Vec::new();
-    for seat in 0..count {
+    for id in 0..count {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound").to_string();
         nodes.push(Member {
-            name: format!("n{}", seat + 1),
+            name: format!("n{}", id + 1),
             peer_address: address,
             ..Member::default()
         });
@@ -104,13 +104,10 @@ fn start(config: &PeersConfig, node: u8, listener: TcpListener) -> Node {
 
 async fn start_all(count: usize) -> (Vec<Node>, PeersConfig) {
     let (listeners, config) = listeners(count).await;
-    let nodes: Vec<Node> = listeners
-        .into_iter()
-        .zip(0..)
-        .map(|(listener, seat)| start(&config, seat, listener))
-        .collect();
-    for (seat, node) in nodes.iter().enumerate() {
-        for other in (0..count).filter(|other| *other != seat) {
+    let nodes: Vec<Node> =
+        listeners.into_iter().zip(0..).map(|(listener, id)| start(&config, id, listener)).collect();
+    for (id, node) in nodes.iter().enumerate() {
+        for other in (0..count).filter(|other| *other != id) {
             node.connected_to(other as u8).await;
         }
     }
@@ -137,7 +134,7 @@ async fn frames_arrive_in_order_and_whole() {
                 expected += 1;
             }
             Channel::Bulk => bulk = Some((from, frame)),
-            Channel::Pulse => panic!("nobody sent {frame:?}"),
+            Channel::Pulse => panic!("unexpected frame {frame:?}"),
         }
     }
     assert_eq!(bulk, Some((NodeId(2), large)));
@@ -164,7 +161,7 @@ async fn a_restarted_node_is_reached_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_orderly_end_writes_what_is_queued() {
+async fn shutdown_writes_queued_frames() {
     let (mut nodes, _) = start_all(2).await;
     for _ in 0..100 {
         assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from(vec![1; 10_000])));
@@ -176,7 +173,7 @@ async fn an_orderly_end_writes_what_is_queued() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_incarnation_is_told() {
+async fn a_new_incarnation_reaches_peers() {
     let (mut nodes, _) = start_all(2).await;
     nodes[0].peers.set_incarnation(Incarnation(9));
     let arrived = async {
@@ -188,33 +185,33 @@ async fn a_new_incarnation_is_told() {
             }
         }
     };
-    timeout(PATIENCE, arrived).await.expect("a frame under the new incarnation");
+    timeout(TIMEOUT, arrived).await.expect("a frame under the new incarnation");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_are_refused_with_a_reason() {
+async fn mismatched_handshakes_are_refused_with_a_reason() {
     let (nodes, config) = start_all(2).await;
     let ours = config_of(&config, 1);
     let hello = hello(&ours, NodeId(0), Channel::Stream);
     for (hello, reason) in [
         (Hello { cluster_id: "other".into(), ..hello.clone() }, "belongs to the cluster"),
-        (Hello { fingerprint: 8, greeting: None, ..hello.clone() }, "config differs"),
-        (Hello { from_name: "n9".into(), ..hello.clone() }, "no other node"),
-        (Hello { from: NodeId(200), ..hello.clone() }, "no other node"),
-        (Hello { from: NodeId(0), from_name: "n1".into(), ..hello.clone() }, "no other node"),
-        (Hello { to: NodeId(1), ..hello.clone() }, "wants to talk to"),
+        (Hello { fingerprint: 8, greeting: None, ..hello.clone() }, "different nodes or zones"),
+        (Hello { from_name: "n9".into(), ..hello.clone() }, "has no peer named"),
+        (Hello { from: NodeId(200), ..hello.clone() }, "has no peer named"),
+        (Hello { from: NodeId(0), from_name: "n1".into(), ..hello.clone() }, "has no peer named"),
+        (Hello { to: NodeId(1), ..hello.clone() }, "dialed n2 but reached n1"),
     ] {
-        let mut stream = TcpStream::connect(address(&config, 0)).await.expect("listens");
-        let told = refusal(&mut stream, &hello).await.expect("refused");
-        assert!(told.contains(reason), "{told}, wanted: {reason}");
+        let mut stream = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
+        let actual = refusal(&mut stream, &hello).await.expect("refused");
+        assert!(actual.contains(reason), "{actual}, wanted: {reason}");
     }
-    let mut stream = TcpStream::connect(address(&config, 0)).await.expect("listens");
+    let mut stream = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
     assert_eq!(refusal(&mut stream, &hello).await, None);
     drop(nodes);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn garbage_is_dropped_and_harms_nobody() {
+async fn garbage_closes_only_its_own_connection() {
     let (mut nodes, config) = start_all(2).await;
     let mut wrong_version = b"ARAKOON\n".to_vec();
     wrong_version.extend_from_slice(&[9, 9, 0, 0]);
@@ -225,19 +222,19 @@ async fn garbage_is_dropped_and_harms_nobody() {
     for garbage in
         [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0; 1000], &wrong_version, &bad_hello, &huge_hello]
     {
-        let mut stream = TcpStream::connect(address(&config, 1)).await.expect("listens");
+        let mut stream = TcpStream::connect(address(&config, 1)).await.expect("the node listens");
         stream.write_all(garbage).await.expect("sent");
-        // Closed, in order or with a reset.
-        let closed = timeout(PATIENCE, stream.read_to_end(&mut Vec::new())).await;
+        // The connection may be closed gracefully or reset.
+        let closed = timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await;
         assert!(closed.is_ok(), "still open after {garbage:?}");
     }
-    // A welcome node whose frames are damaged is dropped as well.
+    // A connection is also closed if it sends a damaged frame after a valid handshake.
     let ours = config_of(&config, 0);
     let hello = hello(&ours, NodeId(1), Channel::Bulk);
-    let mut stream = TcpStream::connect(address(&config, 1)).await.expect("listens");
+    let mut stream = TcpStream::connect(address(&config, 1)).await.expect("the node listens");
     assert_eq!(refusal(&mut stream, &hello).await, None);
     stream.write_all(&[1, 0, 0, 0, 0, 0, 0, 0, 1]).await.expect("sent");
-    let closed = timeout(PATIENCE, stream.read_to_end(&mut Vec::new())).await;
+    let closed = timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await;
     assert!(closed.is_ok(), "still open after a wrong checksum");
 
     assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from_static(b"fine")));
@@ -248,37 +245,37 @@ async fn garbage_is_dropped_and_harms_nobody() {
 async fn an_older_connection_is_closed_by_a_newer_one() {
     let (listeners, config) = listeners(2).await;
     let mut listeners = listeners.into_iter();
-    let mut node = start(&config, 0, listeners.next().expect("two"));
+    let mut node = start(&config, 0, listeners.next().expect("two listeners"));
     let ours = config_of(&config, 1);
     let hello = hello(&ours, NodeId(0), Channel::Stream);
-    let mut older = TcpStream::connect(address(&config, 0)).await.expect("listens");
+    let mut older = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
     assert_eq!(refusal(&mut older, &hello).await, None);
     let mut out = BytesMut::new();
     put_frame(b"older", &mut out);
     older.write_all(&out).await.expect("sent");
     assert_eq!(node.next_frame().await.3, &b"older"[..]);
 
-    let mut newer = TcpStream::connect(address(&config, 0)).await.expect("listens");
+    let mut newer = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
     assert_eq!(refusal(&mut newer, &hello).await, None);
-    let closed = timeout(PATIENCE, older.read_to_end(&mut Vec::new())).await;
+    let closed = timeout(TIMEOUT, older.read_to_end(&mut Vec::new())).await;
     assert!(closed.is_ok(), "the older connection is still open");
 }
 
-/// One node accepts and never reads. What is meant for it is dropped at the bound; the other node
-/// gets everything.
+/// One peer accepts connections but never reads. Its frames are dropped at the queue's limit, while
+/// the other peer receives all of its frames.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stuck_node_delays_nobody_else() {
+async fn a_stuck_peer_does_not_delay_other_peers() {
     let (listeners, config) = listeners(3).await;
     let mut listeners = listeners.into_iter();
-    let node = start(&config, 0, listeners.next().expect("three"));
-    let mut other = start(&config, 1, listeners.next().expect("three"));
-    let stuck = listeners.next().expect("three");
+    let node = start(&config, 0, listeners.next().expect("three listeners"));
+    let mut other = start(&config, 1, listeners.next().expect("three listeners"));
+    let stuck = listeners.next().expect("three listeners");
     let stuck = tokio::spawn(async move {
         let mut held = Vec::new();
         loop {
             let (mut stream, _) = stuck.accept().await.expect("accepts");
             receive_hello(&mut stream, &mut BytesMut::new()).await.expect("a hello");
-            reply(&mut stream, &Reply { answer: Answer::Welcome, greeting: None })
+            reply(&mut stream, &Reply { verdict: Verdict::Accepted, greeting: None })
                 .await
                 .expect("sent");
             held.push(stream);
@@ -293,7 +290,7 @@ async fn a_stuck_node_delays_nobody_else() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, full).await.expect("the queue has a bound");
+    timeout(TIMEOUT, full).await.expect("the queue has a bound");
     let status = node.peers.status(NodeId(2));
     assert!(status.queue_bytes <= config.queue_bytes_max, "{status:?}");
     assert!(status.dropped_frames > 0, "{status:?}");
@@ -305,19 +302,19 @@ async fn a_stuck_node_delays_nobody_else() {
     stuck.abort();
 }
 
-/// Small frames are written at once until the other node's buffers are full, in the middle of one of them.
+/// Small frames are written directly until the socket's buffers fill up in the middle of a frame.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn frames_stay_whole_and_in_order_when_a_socket_takes_a_part() {
+async fn frames_stay_whole_and_in_order_after_a_partial_write() {
     let (listeners, config) = listeners(2).await;
     let mut listeners = listeners.into_iter();
-    let node = start(&config, 0, listeners.next().expect("two"));
-    let late = listeners.next().expect("two");
+    let node = start(&config, 0, listeners.next().expect("two listeners"));
+    let late = listeners.next().expect("two listeners");
     let accepted = tokio::spawn(async move {
         loop {
             let (mut stream, _) = late.accept().await.expect("accepts");
             let mut buffer = BytesMut::new();
             let hello = receive_hello(&mut stream, &mut buffer).await.expect("a hello");
-            reply(&mut stream, &Reply { answer: Answer::Welcome, greeting: None })
+            reply(&mut stream, &Reply { verdict: Verdict::Accepted, greeting: None })
                 .await
                 .expect("sent");
             if hello.channel == Channel::Stream {
@@ -328,18 +325,18 @@ async fn frames_stay_whole_and_in_order_when_a_socket_takes_a_part() {
     let (mut stream, mut buffer) = accepted.await.expect("accepts");
     let payload = |number: u32| Bytes::from([number.to_le_bytes(); 250].concat());
     let mut sent = 0;
-    // Nobody reads yet.
+    // The receiver is not reading yet.
     let fills = async {
         while node.peers.status(NodeId(1)).queue_bytes < 100_000 {
             sent += u32::from(node.peers.send(NodeId(1), Channel::Stream, payload(sent)));
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, fills).await.expect("its buffers have an end");
+    timeout(TIMEOUT, fills).await.expect("the socket buffers fill up");
     for number in 0..sent {
         let frame = loop {
             let frame = read_frame(&mut stream, &mut buffer, FRAME_BYTES_MAX);
-            let frame = timeout(PATIENCE, frame).await.expect("in time").expect("whole");
+            let frame = timeout(TIMEOUT, frame).await.expect("in time").expect("whole");
             if !frame.is_empty() {
                 break frame;
             }
@@ -348,16 +345,16 @@ async fn frames_stay_whole_and_in_order_when_a_socket_takes_a_part() {
     }
 }
 
-/// Both clusters have the same id and names, as from one template.
+/// Both clusters have the same name and member names, as if configured from one template.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_of_another_founding_are_refused_and_told_why() {
+async fn nodes_with_different_cluster_identities_refuse_each_other() {
     let (listeners, config) = listeners(2).await;
     let ours = PeersConfig { identity: Some(5), ..config };
     let theirs = PeersConfig { identity: Some(6), ..ours.clone() };
     let mut listeners = listeners.into_iter();
-    let node = start(&ours, 0, listeners.next().expect("two"));
-    let stranger = start(&theirs, 1, listeners.next().expect("two"));
-    for (node, other) in [(&node, 1), (&stranger, 0)] {
+    let node = start(&ours, 0, listeners.next().expect("two listeners"));
+    let foreign = start(&theirs, 1, listeners.next().expect("two listeners"));
+    for (node, other) in [(&node, 1), (&foreign, 0)] {
         wait_for(|| node.peers.refusal(NodeId(other)).is_some()).await;
         let reason = node.peers.refusal(NodeId(other)).expect("just seen");
         assert!(reason.contains("another cluster"), "{reason}");
@@ -365,48 +362,50 @@ async fn nodes_of_another_founding_are_refused_and_told_why() {
     }
 }
 
-/// The order of an old node's config is what its seats are; a new node with another order must ask.
+/// The bootstrapped node's order determines the member ids. An empty node with another order must
+/// learn it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_without_data_learns_the_order_of_the_seats() {
+async fn an_empty_node_learns_the_member_order() {
     let (listeners, config) = listeners(2).await;
     let mut listeners = listeners.into_iter();
     let founded = PeersConfig { identity: Some(5), ..config.clone() };
-    let _node = start(&founded, 0, listeners.next().expect("two"));
+    let _node = start(&founded, 0, listeners.next().expect("two listeners"));
     let reversed = config_of(&config, 1).membership.reordered(&["n2".into(), "n1".into()]);
     let membership = Arc::new(reversed.expect("the same members"));
-    let turned = PeersConfig { membership, ..config };
+    let reversed_config = PeersConfig { membership, ..config };
     let (sender, mut learned) = mpsc::unbounded_channel();
     let peers = Peers::start(
-        turned,
-        listeners.next().expect("two"),
+        reversed_config,
+        listeners.next().expect("two listeners"),
         Incarnation(1),
         Arc::new(|_, _, _, _| ()),
         Arc::new(move |greeting| drop(sender.send(greeting))),
     );
-    let greeting = timeout(PATIENCE, learned.recv()).await.expect("in time").expect("runs");
+    let greeting = timeout(TIMEOUT, learned.recv()).await.expect("in time").expect("runs");
     assert_eq!((greeting.identity, greeting.members), (Some(5), vec!["n1".into(), "n2".into()]));
     drop(peers);
 }
 
-/// A second process calls itself n2, on another disk: it came later, so it is the node.
+/// A second process uses the name n2 with another disk. Its incarnation is higher, so it replaces
+/// the first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_nodes_of_one_name_the_older_one_hears_of_the_other() {
+async fn the_older_of_two_nodes_with_one_name_is_refused() {
     let (mut nodes, config) = start_all(2).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let second = start(&config, 1, listener);
     second.peers.set_incarnation(Incarnation(2));
-    let first = nodes.pop().expect("two");
+    let first = nodes.pop().expect("two nodes");
     wait_for(|| {
-        // Whoever dials anew is told.
+        // The first process learns of the conflict only when it reconnects.
         first.peers.set_incarnation(Incarnation(0));
-        first.peers.refusal(NodeId(0)).is_some_and(|reason| reason.contains("call themselves n2"))
+        first.peers.refusal(NodeId(0)).is_some_and(|reason| reason.contains("are named n2"))
     })
     .await;
 }
 
-/// Two nodes of different clusters that had not heard of their own when they met.
+/// Two nodes of different clusters connect before either knows its cluster's identity.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_learns_of_its_cluster_greets_anew() {
+async fn learning_the_cluster_identity_repeats_the_handshake() {
     let (nodes, _) = start_all(2).await;
     for (node, identity) in nodes.iter().zip([5, 6]) {
         node.peers.set_identity(identity);

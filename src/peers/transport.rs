@@ -1,4 +1,4 @@
-//! What the rest of the node sees of the connections.
+//! The public interface of the peer connections.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::config::{OnFrame, OnOtherOrder, PeersConfig};
 use super::frame::FRAME_BYTES_MAX;
-use super::greeting::Acquaintance;
+use super::greeting::HandshakeState;
 use super::hello::Channel;
 use super::inbound::Inbound;
 use super::log_limit::LogLimit;
@@ -21,29 +21,29 @@ use super::queue::Queue;
 use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, NodeId};
 
-/// How long an orderly end may take to write what is queued.
+/// How long a graceful shutdown may take to write the queued frames.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// How it stands with one node.
+/// The state of the connections to and from one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// We reach it, on all channels.
+    /// Whether this node is connected to the peer on all channels.
     pub sending: bool,
-    /// It reaches us, on all channels.
+    /// Whether the peer is connected to this node on all channels.
     pub receiving: bool,
-    /// Frames that were dropped since the start: no connection, no room, or left in the queue of a
-    /// lost connection.
+    /// The number of frames dropped since startup, because there was no connection, the queue was
+    /// full, or the connection was lost.
     pub dropped_frames: u64,
-    /// Bytes that wait or are being written.
+    /// The bytes that are queued or being written.
     pub queue_bytes: usize,
 }
 
-/// The connections to all other nodes. Dropping it ends them without writing what is queued.
+/// The connections to all other nodes. Dropping it closes them without writing the queued frames.
 pub struct Peers {
     config: Arc<PeersConfig>,
     inbound: Arc<Inbound>,
-    acquaintance: Arc<Acquaintance>,
-    /// By seat, then by channel; our own stay unused.
+    handshake_state: Arc<HandshakeState>,
+    /// Indexed by member id, then by channel. This node's own queues are unused.
     queues: Vec<[Arc<Queue>; Channel::COUNT]>,
     incarnation: watch::Sender<Incarnation>,
     stopping: watch::Sender<bool>,
@@ -51,8 +51,8 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Starts to dial all other nodes and to accept their connections. Must be called inside a
-    /// Tokio runtime. `listener` is bound to our own peer address.
+    /// Starts dialing all other members and accepting their connections. `listener` must be bound
+    /// to this node's peer address. Must be called inside a Tokio runtime.
     pub fn start(
         config: PeersConfig,
         listener: TcpListener,
@@ -61,7 +61,7 @@ impl Peers {
         on_other_order: OnOtherOrder,
     ) -> Peers {
         let config = Arc::new(config);
-        let acquaintance = Arc::new(Acquaintance::new(&config));
+        let handshake_state = Arc::new(HandshakeState::new(&config));
         let (incarnation, incarnation_receiver) = watch::channel(incarnation);
         let (stopping, stopping_receiver) = watch::channel(false);
         let queue = || Arc::new(Queue::new(config.queue_bytes_max));
@@ -72,41 +72,42 @@ impl Peers {
         let inbound = Arc::new(Inbound {
             config: Arc::clone(&config),
             on_frame,
-            lines: config.membership.ids().map(|_| Default::default()).collect(),
+            slots: config.membership.ids().map(|_| Default::default()).collect(),
             peers_seen: peers_seen.clone(),
             stopping: stopping_receiver.clone(),
             log_limit: LogLimit::default(),
-            acquaintance: acquaintance.clone(),
+            handshake_state: handshake_state.clone(),
         });
         let mut tasks = vec![tokio::spawn(Arc::clone(&inbound).run(listener))];
         for to in config.membership.other_ids() {
-            let seat = usize::from(to.0);
+            let id = usize::from(to.0);
             for channel in Channel::ALL {
                 let outbound = Outbound {
                     config: Arc::clone(&config),
                     to,
                     channel,
-                    queue: Arc::clone(&queues[seat][channel.position()]),
+                    queue: Arc::clone(&queues[id][channel.position()]),
                     incarnation: incarnation_receiver.clone(),
                     stopping: stopping_receiver.clone(),
-                    peer_seen: Arc::clone(&peers_seen[seat][channel.position()]),
-                    acquaintance: acquaintance.clone(),
+                    peer_seen: Arc::clone(&peers_seen[id][channel.position()]),
+                    handshake_state: handshake_state.clone(),
                     on_other_order: on_other_order.clone(),
                 };
                 tasks.push(tokio::spawn(outbound.run()));
             }
         }
         let tasks = Mutex::new(tasks);
-        Peers { config, inbound, acquaintance, queues, incarnation, stopping, tasks }
+        Peers { config, inbound, handshake_state, queues, incarnation, stopping, tasks }
     }
 
-    /// Queues a frame. False: it was dropped, for lack of a connection or of room, or because it is empty or longer
-    /// than [`FRAME_BYTES_MAX`]. Never waits; may be called from any thread.
+    /// Queues a frame without waiting; this may be called from any thread. Returns false if the
+    /// frame was dropped, because there is no connection, the queue is full, or the frame is empty
+    /// or longer than [`FRAME_BYTES_MAX`].
     pub fn send(&self, to: NodeId, channel: Channel, frame: Bytes) -> bool {
-        assert!(to != self.config.membership.own_id(), "a frame from {to} to itself");
+        assert!(to != self.config.membership.own_id(), "{to} sent a frame to itself");
         if !(1..=FRAME_BYTES_MAX).contains(&frame.len()) {
             let bytes = frame.len();
-            tracing::warn!(%to, bytes, "dropped a message: the limit is {FRAME_BYTES_MAX} bytes");
+            tracing::warn!(%to, bytes, "dropped a peer message that is empty or exceeds {FRAME_BYTES_MAX} bytes");
             return false;
         }
         self.queues
@@ -114,8 +115,8 @@ impl Peers {
             .is_some_and(|queues| queues[channel.position()].push(frame))
     }
 
-    /// This node lives under another incarnation from now on: all connections that we dialed are
-    /// made anew, and what is queued on them is dropped.
+    /// Changes this node's incarnation. All outgoing connections reconnect, and their queued frames
+    /// are dropped.
     pub fn set_incarnation(&self, incarnation: Incarnation) {
         self.incarnation.send_if_modified(|current| {
             let changed = *current != incarnation;
@@ -124,43 +125,43 @@ impl Peers {
         });
     }
 
-    /// This node has learned which cluster its data belong to.
+    /// Sets the identity of this node's cluster. Connections whose peer has not confirmed it repeat
+    /// their handshake.
     pub fn set_identity(&self, identity: u128) {
-        self.acquaintance.set_identity(identity);
+        self.handshake_state.set_identity(identity);
     }
 
     /// Returns the versions of the cluster and of the connected nodes.
     pub fn versions(&self) -> &PeerVersions {
-        &self.acquaintance.versions
+        &self.handshake_state.versions
     }
 
-    /// Why that node and this one do not talk to each other, if one refuses.
+    /// Returns why the last outgoing handshake with a peer was refused, by either side.
     pub fn refusal(&self, node: NodeId) -> Option<String> {
-        self.acquaintance.refusal(node)
+        self.handshake_state.refusal(node)
     }
 
-    /// How it stands with that node; all zero for a seat that does not exist.
+    /// Returns the state of a peer's connections, or the default value if no member has this id.
     pub fn status(&self, node: NodeId) -> PeerStatus {
-        let seat = usize::from(node.0);
-        let (Some(queues), Some(lines)) = (self.queues.get(seat), self.inbound.lines.get(seat))
-        else {
+        let id = usize::from(node.0);
+        let (Some(queues), Some(slots)) = (self.queues.get(id), self.inbound.slots.get(id)) else {
             return PeerStatus::default();
         };
         PeerStatus {
             sending: queues.iter().all(|queue| queue.is_open()),
-            receiving: lines.iter().all(|line| line.is_connected()),
+            receiving: slots.iter().all(|slot| slot.is_connected()),
             dropped_frames: queues.iter().map(|queue| queue.dropped_frames()).sum(),
             queue_bytes: queues.iter().map(|queue| queue.bytes()).sum(),
         }
     }
 
-    /// Writes what is queued, for 100 ms at most, and closes everything.
+    /// Writes the queued frames for at most 100 ms, then closes all connections.
     pub async fn shutdown(&self) {
         self.stopping.send_replace(true);
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         let all = async {
             for task in &mut tasks {
-                // It ended, or it panicked and has said so itself.
+                // An error means that the task panicked, which has already been reported.
                 let _ = task.await;
             }
         };

@@ -1,6 +1,7 @@
-//! The cluster versions that the other nodes support, as their open connections say.
+//! Tracks the cluster versions that peers support, as reported in the handshakes of their open
+//! connections.
 //!
-//! A closed connection says nothing, because its node may have been rolled back since.
+//! A closed connection does not count, because its node may have been rolled back since.
 
 use std::sync::Arc;
 
@@ -10,18 +11,18 @@ use tokio::sync::watch;
 use crate::paxos::NodeId;
 use crate::planted::{Bug, plants};
 
-/// The versions in the greetings of one node's open connections.
+/// The version reported on each of one peer's open connections.
 type Open = Arc<Mutex<Vec<u16>>>;
 
-/// What one node knows about versions: the cluster's, and the highest that each connected node supports.
+/// The current cluster version, and the highest version that each connected peer supports.
 #[derive(Debug)]
 pub struct PeerVersions {
     cluster: watch::Sender<u16>,
-    /// By seat.
+    /// Indexed by member id.
     open: Vec<Open>,
 }
 
-/// Makes a node's version count until it is dropped with the connection.
+/// A guard that keeps a connection's version registered until it is dropped.
 #[derive(Debug)]
 pub struct CountedVersion {
     open: Open,
@@ -29,19 +30,20 @@ pub struct CountedVersion {
 }
 
 impl PeerVersions {
-    /// Starts without connections, at cluster version 0.
-    pub fn new(seats: usize) -> PeerVersions {
-        let open = (0..seats).map(|_| Open::default()).collect();
+    /// Creates the state for cluster version 0, without any connections.
+    pub fn new(member_count: usize) -> PeerVersions {
+        let open = (0..member_count).map(|_| Open::default()).collect();
         PeerVersions { cluster: watch::Sender::new(0), open }
     }
 
-    /// Records the cluster version that this node has applied. It never falls.
+    /// Records the cluster version that this node has applied. The version never decreases.
     pub fn set_cluster_version(&self, version: u16) {
         self.cluster.send_modify(|known| *known = version.max(*known));
     }
 
-    /// Returns why a node that supports only `version` must stay out, if it must. An old program checks the version
-    /// only in log entries, so it would install a newer snapshot and then apply entries by the old rules.
+    /// Returns the reason to refuse a node that supports only `version`, if the cluster's version
+    /// is higher. An old program checks the version only in log entries, so it would install a
+    /// newer snapshot and then apply entries by the old rules.
     pub fn reason_to_refuse(&self, name: &str, version: u16) -> Option<String> {
         let cluster = *self.cluster.borrow();
         (version < cluster && !plants(Bug::OldNodeTakesNewHead)).then(|| {
@@ -52,13 +54,14 @@ impl PeerVersions {
         })
     }
 
-    /// Returns once the cluster version is above `version`.
+    /// Completes once the cluster version is above `version`.
     pub(super) async fn exceeded(&self, version: u16) {
-        // The sender is in `self`, so this cannot fail.
+        // This cannot fail, because `self` holds the sender.
         let _ = self.cluster.subscribe().wait_for(|cluster| *cluster > version).await;
     }
 
-    /// Counts a connection that both sides have accepted. The seat must exist.
+    /// Registers the version of a connection that both sides have accepted. `node` must be a
+    /// member.
     pub fn count(&self, node: NodeId, version: u16) -> CountedVersion {
         let open = self.open[usize::from(node.0)].clone();
         if plants(Bug::GateTrustsClosedLink) {
@@ -68,8 +71,8 @@ impl PeerVersions {
         CountedVersion { open, version }
     }
 
-    /// Returns the highest version that a node supports, or `None` while it is not connected. If the connections of
-    /// two of its processes overlap, the lower version counts.
+    /// Returns the highest version that a peer supports, or `None` while it is not connected. If
+    /// connections from two of its processes overlap, the lower version counts.
     pub fn of(&self, node: NodeId) -> Option<u16> {
         self.open.get(usize::from(node.0))?.lock().iter().copied().min()
     }

@@ -1,49 +1,50 @@
-//! Buffers for arguments of which only the length has come.
+//! A node-wide budget for buffers that are allocated when a client announces an argument's length.
 //!
-//! They can be memory even where nothing was written yet, in huge pages; so what all connections have
-//! together is bounded.
+//! With huge pages, such a buffer can occupy memory before any byte has arrived, so the total is
+//! bounded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The most of them.
+/// The limit on the total size of all reservations.
 const BYTES_MAX: usize = 32 << 20;
 
-/// The bytes of all [`Announced`] of a node.
+/// The total size of a node's [`Announced`] reservations.
 #[derive(Debug, Default)]
 pub struct AnnouncedBytes(AtomicUsize);
 
-/// Counts as long as it is there.
+/// A reservation, which counts against the budget until it is dropped.
 #[derive(Debug)]
 pub struct Announced {
-    all: Arc<AnnouncedBytes>,
+    total: Arc<AnnouncedBytes>,
     bytes: usize,
 }
 
 impl Announced {
-    /// `None`: there are too many already.
-    pub fn reserve(all: &Arc<AnnouncedBytes>, bytes: usize) -> Option<Announced> {
-        let before = all.0.fetch_add(bytes, Ordering::Relaxed);
-        let announced = Announced { all: all.clone(), bytes };
-        // Otherwise dropped, and so no longer counted.
+    /// Reserves `bytes`, or returns `None` if that would exceed the budget.
+    pub fn reserve(total: &Arc<AnnouncedBytes>, bytes: usize) -> Option<Announced> {
+        let before = total.0.fetch_add(bytes, Ordering::Relaxed);
+        let announced = Announced { total: total.clone(), bytes };
+        // If the budget is exceeded, dropping the reservation subtracts its bytes again.
         Some(announced).filter(|_| before + bytes <= BYTES_MAX)
     }
 }
 
 impl Drop for Announced {
     fn drop(&mut self) {
-        self.all.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.total.0.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
 #[test]
-fn they_are_bounded_and_come_back() {
-    let all = Arc::default();
-    let half = Announced::reserve(&all, BYTES_MAX / 2).expect("there is room");
-    assert!(Announced::reserve(&all, BYTES_MAX / 2 + 1).is_none());
-    let other = Announced::reserve(&all, BYTES_MAX / 2).expect("what was refused does not count");
+fn reservations_are_bounded_and_released_on_drop() {
+    let total = Arc::default();
+    let half = Announced::reserve(&total, BYTES_MAX / 2).expect("it fits the budget");
+    assert!(Announced::reserve(&total, BYTES_MAX / 2 + 1).is_none());
+    let other =
+        Announced::reserve(&total, BYTES_MAX / 2).expect("a refused reservation does not count");
     drop(half);
-    assert!(Announced::reserve(&all, BYTES_MAX / 2).is_some());
+    assert!(Announced::reserve(&total, BYTES_MAX / 2).is_some());
     drop(other);
-    assert_eq!(all.0.load(Ordering::Relaxed), 0);
+    assert_eq!(total.0.load(Ordering::Relaxed), 0);
 }

@@ -1,10 +1,10 @@
-//! Replies that the socket has not taken yet.
+//! The queue of replies that have not been written to the stream yet.
 
 use std::collections::VecDeque;
 
 use bytes::{Buf, BytesMut};
 
-/// Pieces are joined up to this size, so that many short replies do not each keep a buffer.
+/// Pieces are merged up to this size, so that short replies do not each hold a buffer.
 const JOINED_BYTES_MAX: usize = 64 * 1024;
 
 /// A queue of bytes that never copies more than [`JOINED_BYTES_MAX`] at once.
@@ -37,7 +37,7 @@ impl Backlog {
         self.pieces.front().map(|piece| &piece[..])
     }
 
-    /// Removes so many bytes of [`Backlog::front`].
+    /// Removes `count` bytes from the start of [`Backlog::front`].
     pub fn advance(&mut self, count: usize) {
         self.bytes -= count;
         if let Some(piece) = self.pieces.front_mut() {

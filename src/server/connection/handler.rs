@@ -1,4 +1,4 @@
-//! What a connection asks of the session behind it.
+//! The interface between a connection and the session that handles its requests.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,37 +9,38 @@ use resp::{DecodeError, Protocol, Request};
 use super::super::parameters::Parameters;
 use crate::config::OutputLimit;
 
-/// What a handler wants next.
+/// The action that a handler asks its connection to take next.
 #[derive(Debug)]
 pub enum Step<Ticket> {
-    /// Nothing to wait for. Requests left in the queue are handled after the replies so far are
-    /// written; a handler leaves them there when `out` has passed
-    /// [`crate::server::limits::OUTPUT_TURN_BYTES`] or its time slice has ended.
+    /// Write the replies, then continue with any requests left in the queue. A handler leaves
+    /// requests there when `out` exceeds [`crate::server::limits::OUTPUT_TURN_BYTES`] or its time
+    /// slice has ended.
     Idle,
-    /// Wait for this, call [`ConnectionHandler::resume`], then `handle` again.
+    /// Wait for the ticket, call [`ConnectionHandler::resume`], then call `handle` again.
     Wait(Ticket),
-    /// The first request would hold this thread up: call [`ConnectionHandler::handle_for_long`] on another.
+    /// The first request would block this I/O thread. Call [`ConnectionHandler::handle_for_long`]
+    /// on a blocking thread.
     Long,
-    /// Write the replies, then close.
+    /// Write the replies, then close the connection.
     Close,
 }
 
-/// The session behind a connection: a plain state machine. Dropped when the connection ends, also
-/// while it waits.
+/// A state machine that handles one connection's requests. It is dropped when the connection ends,
+/// even while it waits for a ticket.
 pub trait ConnectionHandler: Send + 'static {
-    /// Ready once the handler can go on.
+    /// A future that completes when the handler can continue.
     type Ticket: Future<Output: Send> + Send + Unpin + 'static;
 
-    /// Takes requests from the front, in order, and appends replies to `out`; stops early when it
-    /// must wait. Called when requests are there, and after every `resume`, then perhaps with an
-    /// empty queue: it only goes on with what it has begun.
+    /// Handles requests from the front of the queue and appends their replies to `out`, stopping
+    /// early if it must wait. It is called when requests have arrived and after every `resume`. In
+    /// the second case the queue may be empty, and the handler only continues what it has started.
     fn handle(
         &mut self,
         requests: &mut VecDeque<Request>,
         out: &mut BytesMut,
     ) -> Step<Self::Ticket>;
 
-    /// The same after [`Step::Long`], on a thread that nobody else needs.
+    /// Like `handle`, but called after [`Step::Long`] on a thread that may block.
     fn handle_for_long(
         &mut self,
         requests: &mut VecDeque<Request>,
@@ -48,43 +49,44 @@ pub trait ConnectionHandler: Send + 'static {
         self.handle(requests, out)
     }
 
-    /// The outcome of what the last `handle` waited for.
+    /// Delivers the result of the ticket that the last `handle` returned.
     fn resume(&mut self, outcome: <Self::Ticket as Future>::Output, out: &mut BytesMut);
 
-    /// Whether the client is gone once it has closed its half of the connection, although something it asked for
-    /// is not answered yet.
+    /// Returns whether the connection ends as soon as the client closes its sending side, even
+    /// though a reply is pending.
     fn ends_when_closed(&self) -> bool {
         false
     }
 
-    /// Whether the first queued request has started and must get its outcome before a graceful close.
+    /// Returns whether the first queued request has started and must get its outcome before a
+    /// graceful close.
     fn awaits_outcome(&self) -> bool {
         false
     }
 
-    /// How long the connection may be silent before TCP probes the other side; `None`: for ever.
-    /// Asked once, at the start.
+    /// Returns the idle time after which TCP keepalive probes start, or `None` to disable them. It
+    /// is called once, when the connection is accepted.
     fn keepalive(&self) -> Option<Duration> {
         Parameters::default().keepalive()
     }
 
-    /// Returns how many bytes of replies may wait for the client.
+    /// Returns the limit on the client's pending replies.
     fn output_limit(&self) -> OutputLimit {
         OutputLimit::default()
     }
 
-    /// Bytes were read from the client.
+    /// Called after bytes were read from the client.
     fn on_read(&self, _bytes: usize) {}
 
-    /// Bytes were written to the client.
+    /// Called after bytes were written to the client.
     fn on_written(&self, _bytes: usize) {}
 
-    /// Appends what the client is told without having asked just now. Called between replies, after
-    /// [`crate::server::registry::Client::call`].
+    /// Appends pushed messages, such as Pub/Sub messages and invalidations. It is called between
+    /// replies, after the client's connection has been woken.
     fn deliver(&mut self, _out: &mut BytesMut) {}
 
-    /// The client sent what cannot be understood, after requests that all have been handled. The
-    /// connection is closed after the reply.
+    /// Appends the reply to malformed input. All earlier requests have been handled, and the
+    /// connection is closed after this reply.
     fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
         error.reply().encode(Protocol::Resp2, out);
     }

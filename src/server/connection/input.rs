@@ -1,4 +1,4 @@
-//! What has come from a client and was not handled: bytes, and the requests that were in them.
+//! A connection's unhandled input: received bytes, and the requests decoded from them.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -11,62 +11,64 @@ use tokio::io::AsyncReadExt;
 
 use super::announced::{Announced, AnnouncedBytes};
 use super::thread_buffers;
-use super::wrong_protocol::Stranger;
+use super::wrong_protocol::WrongProtocol;
 use crate::net::Stream;
 
-/// The least to read at once: as a rule into the thread's buffer, and into the connection's own for the
-/// rest of what has begun.
+/// The smallest read size. Reads normally use the thread's shared buffer; the rest of an incomplete
+/// request is read into the connection's own buffer.
 const READ_BYTES_MIN: usize = thread_buffers::SHARED_READ_BYTES;
-/// The largest buffer that is made ahead for an argument that has been announced.
+/// The largest buffer that is preallocated for an argument whose length has been announced.
 const ANNOUNCED_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The same when all connections together have made much: this much, then as much as has come.
+/// The preallocation limit once the node-wide budget is exhausted. The buffer then at most doubles
+/// with each read.
 const ANNOUNCED_BYTES_MIN: usize = 64 * 1024;
-/// The most room for reading, unless it is known how much comes.
+/// The largest read size, unless an argument's length has been announced.
 const READ_BYTES_MAX: usize = 256 * 1024;
-/// While requests wait, the buffer takes this much more. The rest is queued in chunks, since a buffer that
-/// requests point into is copied whenever it grows.
+/// How much input the main buffer takes while requests are waiting. Further input is queued in
+/// chunks, because a buffer that requests point into is copied whenever it grows.
 pub(super) const READ_AHEAD_BYTES: usize = 64 * 1024;
-/// The most requests of one turn.
+/// The most requests that are decoded for one turn.
 const TURN_REQUESTS: usize = 1024;
-/// The bytes of arguments after which a turn takes no further request.
+/// A turn takes no further request once its arguments reach this size.
 const TURN_BYTES: usize = 1024 * 1024;
 
-/// Why nothing more can be decoded.
+/// The reason that no further input can be decoded.
 #[derive(Clone, Copy)]
 pub(super) enum Undecodable {
     Malformed(DecodeError),
-    /// Its lines must not be taken for commands.
-    Stranger(Stranger),
+    /// The client speaks another protocol, and its input must not be interpreted as commands.
+    WrongProtocol(WrongProtocol),
 }
 
-pub(super) struct Intake {
+pub(super) struct Input {
     decoder: RequestDecoder,
-    /// Received, not decoded.
+    /// Bytes that were received but not decoded.
     pub buffer: BytesMut,
-    /// Received after what is in `buffer`, oldest first.
+    /// Bytes that were received after those in `buffer`, oldest first.
     queued: VecDeque<BytesMut>,
     queued_bytes: usize,
-    /// Decoded, not handled.
+    /// Requests that were decoded but not handled.
     pub requests: VecDeque<Request>,
-    /// How much to ask for in the next read.
+    /// The size of the next read.
     read_bytes: usize,
-    /// The buffer has room for an argument that was announced.
+    /// Whether `buffer` was enlarged for an announced argument.
     has_announced: bool,
-    /// Nothing has come since.
+    /// The reservation for that enlargement, which is held until more bytes arrive.
     announced: Option<Announced>,
-    /// The client has been silent within a request: no buffer is kept for what it may say.
-    rests: bool,
-    /// What the requests of this turn took in the buffer.
+    /// Whether the client went idle in the middle of a request. No spare capacity is kept for it
+    /// then.
+    is_idle: bool,
+    /// The encoded size of this turn's requests.
     pub decoded_bytes: usize,
-    /// Nothing of what came was looked at yet.
-    fresh: bool,
+    /// True until the connection's first bytes have been checked for another protocol.
+    is_new: bool,
     pub undecodable: Option<Undecodable>,
 }
 
-impl Intake {
-    /// Of a client that has said nothing yet.
-    pub fn new(limits: RequestLimits) -> Intake {
-        Intake {
+impl Input {
+    /// Creates the state for a new connection.
+    pub fn new(limits: RequestLimits) -> Input {
+        Input {
             decoder: RequestDecoder::new(limits),
             buffer: BytesMut::new(),
             queued: VecDeque::new(),
@@ -75,20 +77,20 @@ impl Intake {
             read_bytes: READ_BYTES_MIN,
             has_announced: false,
             announced: None,
-            rests: false,
+            is_idle: false,
             decoded_bytes: 0,
-            fresh: true,
+            is_new: true,
             undecodable: None,
         }
     }
 
-    /// Moves whole requests from the buffer to the queue, as many as one turn takes.
+    /// Decodes complete requests from the buffer into the queue, up to the limits of one turn.
     pub fn decode(&mut self) {
         if self.buffer.len() >= 2
-            && std::mem::take(&mut self.fresh)
-            && let Some(stranger) = Stranger::by_bytes(&self.buffer)
+            && std::mem::take(&mut self.is_new)
+            && let Some(protocol) = WrongProtocol::from_first_bytes(&self.buffer)
         {
-            self.undecodable = Some(Undecodable::Stranger(stranger));
+            self.undecodable = Some(Undecodable::WrongProtocol(protocol));
             return;
         }
         let mut bytes = 0;
@@ -98,8 +100,8 @@ impl Intake {
             && bytes < TURN_BYTES
         {
             match self.decoder.decode(&mut self.buffer) {
-                Ok(Some(request)) => match Stranger::by_request(&request) {
-                    Some(stranger) => self.undecodable = Some(Undecodable::Stranger(stranger)),
+                Ok(Some(request)) => match WrongProtocol::from_request(&request) {
+                    Some(protocol) => self.undecodable = Some(Undecodable::WrongProtocol(protocol)),
                     None => {
                         bytes += request.byte_count();
                         self.requests.push_back(request);
@@ -114,8 +116,8 @@ impl Intake {
             }
         }
         self.decoded_bytes += before - self.undecoded_bytes();
-        if self.buffer.is_empty() && !self.keeps_room() {
-            // The requests have it, and it goes with them.
+        if self.buffer.is_empty() && !self.keeps_buffer() {
+            // The requests keep the allocation alive, and it is freed with them.
             self.buffer = BytesMut::new();
         }
     }
@@ -125,13 +127,15 @@ impl Intake {
         self.buffer.len() + self.queued_bytes
     }
 
-    /// More comes at once than the shared room takes, or is announced.
-    fn keeps_room(&self) -> bool {
+    /// Returns whether the buffer is worth keeping: the client sends more than the shared buffer
+    /// holds, or has announced a large argument.
+    fn keeps_buffer(&self) -> bool {
         self.has_announced || self.read_bytes > READ_BYTES_MIN
     }
 
-    /// Makes the buffer for what is to come next, if it is to have one of its own.
-    pub fn make_room(&mut self, all: &Arc<AnnouncedBytes>) {
+    /// Sizes the connection's own buffer for the next read, unless that read uses the shared
+    /// buffer.
+    pub fn prepare_buffer(&mut self, budget: &Arc<AnnouncedBytes>) {
         if self.buffer.is_empty() {
             (self.read_bytes, self.has_announced) = (READ_BYTES_MIN, false);
             self.buffer = BytesMut::new();
@@ -139,26 +143,27 @@ impl Intake {
         if self.reads_shared() {
             return;
         }
-        // An argument that was announced is not copied from one buffer to the next as it grows.
+        // Allocate for the whole announced argument, so that it is not copied repeatedly as it
+        // grows.
         let missing_bytes = self.decoder.missing_bytes(&self.buffer);
         let mut announced_bytes = missing_bytes.min(ANNOUNCED_BYTES_MAX);
         if announced_bytes > self.read_bytes && self.announced.is_none() {
-            self.announced = Announced::reserve(all, announced_bytes);
+            self.announced = Announced::reserve(budget, announced_bytes);
         }
         if self.announced.is_none() {
-            let least = ANNOUNCED_BYTES_MIN.max(self.buffer.len());
-            announced_bytes = announced_bytes.min(least);
+            let limit = ANNOUNCED_BYTES_MIN.max(self.buffer.len());
+            announced_bytes = announced_bytes.min(limit);
         }
         self.has_announced |= announced_bytes > self.read_bytes;
         self.buffer.reserve(self.read_bytes.max(announced_bytes));
     }
 
-    /// What comes next goes through the buffer that the connections of a thread share.
+    /// Returns whether the next read uses the thread's shared buffer.
     fn reads_shared(&self) -> bool {
-        self.buffer.is_empty() || self.rests
+        self.buffer.is_empty() || self.is_idle
     }
 
-    /// Waits for bytes and appends them to the buffer; returns how many. Cancel safe.
+    /// Waits for bytes, appends them to the buffer and returns their count. Cancel safe.
     pub async fn read(&mut self, stream: &mut Stream) -> io::Result<usize> {
         match self.reads_shared() {
             true => {
@@ -171,7 +176,8 @@ impl Intake {
         }
     }
 
-    /// The same while earlier requests wait: it may be called any number of times without decoding. Cancel safe.
+    /// Like `read`, but for use while earlier requests are waiting. It may be called repeatedly
+    /// without decoding. Cancel safe.
     pub async fn read_ahead(&mut self, stream: &mut Stream) -> io::Result<usize> {
         if self.queued.is_empty() && self.buffer.len() < READ_AHEAD_BYTES {
             return self.read(stream).await;
@@ -180,31 +186,33 @@ impl Intake {
         if last.is_none_or(|chunk| chunk.capacity() - chunk.len() < READ_BYTES_MIN) {
             self.queued.push_back(BytesMut::with_capacity(READ_BYTES_MAX));
         }
-        let count = stream.read_buf(self.queued.back_mut().expect("there is a chunk")).await?;
+        let count =
+            stream.read_buf(self.queued.back_mut().expect("a chunk was added above")).await?;
         self.queued_bytes += count;
         Ok(count)
     }
 
-    /// So much has come. Nothing: there will be no more.
-    pub fn took(&mut self, count: usize) {
-        (self.announced, self.rests) = (None, false);
+    /// Records a read of `count` bytes.
+    pub fn record_read(&mut self, count: usize) {
+        (self.announced, self.is_idle) = (None, false);
         if count >= self.read_bytes {
-            // There is more: ask for more next time.
+            // The read filled the buffer, so more is probably waiting.
             self.read_bytes = (self.read_bytes * 4).min(READ_BYTES_MAX);
         }
     }
 
-    /// No more is kept than what has come.
-    pub fn rest(&mut self) {
+    /// Frees the spare capacity of an idle connection.
+    pub fn shrink(&mut self) {
         self.buffer = BytesMut::from(&self.buffer[..]);
-        (self.announced, self.rests) = (None, true);
+        (self.announced, self.is_idle) = (None, true);
         (self.read_bytes, self.has_announced) = (READ_BYTES_MIN, false);
     }
 
-    /// All requests of a turn were handled.
+    /// Resets the per-turn state after all requests were handled.
     pub fn end_turn(&mut self) {
         self.requests.shrink_to(16);
-        // The next one lies where this one's first was, which the processor has at hand.
+        // Clearing moves the ring buffer's start back to offset 0, which is still in the
+        // processor's cache.
         self.requests.clear();
         self.decoded_bytes = 0;
     }

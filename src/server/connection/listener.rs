@@ -1,4 +1,4 @@
-//! Accepts clients.
+//! Accepts clients and distributes them over the I/O threads.
 
 use std::io;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::server::io_threads::IoThreads;
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry};
 
-/// Everything that serves clients on one port. Dropping it stops accepting; connections go on.
+/// Accepts clients on one port. Dropping it stops accepting, but existing connections continue.
 #[derive(Debug)]
 pub struct ClientListener {
     registry: Arc<ClientRegistry>,
@@ -25,11 +25,11 @@ pub struct ClientListener {
 }
 
 impl ClientListener {
-    /// Accepts from now on, each connection with a handler of its own, which is told the number of its
-    /// thread.
+    /// Starts accepting clients. `make_handler` creates each connection's handler from the client
+    /// and the index of its I/O thread.
     ///
     /// # Errors
-    /// The operating system cannot watch the listener.
+    /// The socket cannot be registered with the runtime.
     pub fn start<H: ConnectionHandler>(
         listener: std::net::TcpListener,
         limits: ConnectionLimits,
@@ -40,21 +40,22 @@ impl ClientListener {
         let runtime = threads.clients()[threads.next_for_client()].clone();
         let _entered = runtime.enter();
         let listener = TcpListener::from_std(listener)?;
-        let door = Door { listener, registry: registry.clone(), limits, threads, make_handler };
-        Ok(ClientListener { registry, accepting: runtime.spawn(door.accept_all()) })
+        let accept_loop =
+            AcceptLoop { listener, registry: registry.clone(), limits, threads, make_handler };
+        Ok(ClientListener { registry, accepting: runtime.spawn(accept_loop.run()) })
     }
 
-    /// Who is connected.
+    /// Returns the registry of connected clients.
     pub fn registry(&self) -> &Arc<ClientRegistry> {
         &self.registry
     }
 
-    /// Stops accepting, lets every connection finish what it began, for `patience` at most, and
-    /// closes all.
-    pub async fn shutdown(&self, patience: Duration) {
+    /// Stops accepting and closes all connections. They get at most `grace_period` to finish the
+    /// requests that have started.
+    pub async fn shutdown(&self, grace_period: Duration) {
         self.accepting.abort();
         self.registry.close_clients(|_| true);
-        if timeout(patience, self.registry.wait_until_empty()).await.is_err() {
+        if timeout(grace_period, self.registry.wait_until_empty()).await.is_err() {
             for client in self.registry.list() {
                 client.kill();
             }
@@ -68,8 +69,8 @@ impl Drop for ClientListener {
     }
 }
 
-/// Where clients come in.
-struct Door<F> {
+/// The task that accepts connections.
+struct AcceptLoop<F> {
     listener: TcpListener,
     registry: Arc<ClientRegistry>,
     limits: ConnectionLimits,
@@ -77,16 +78,17 @@ struct Door<F> {
     make_handler: F,
 }
 
-impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> Door<F> {
-    async fn accept_all(self) {
+impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
+    async fn run(self) {
         let mut failing = false;
         loop {
             match self.accept_one().await {
                 Ok(()) => failing = false,
                 Err(error) => {
-                    // One line, not one per attempt: out of file descriptors, it can last.
+                    // Log only the first failure, because a lack of file descriptors can last a
+                    // long time.
                     if !failing {
-                        tracing::warn!("cannot accept clients: {error}");
+                        tracing::warn!("cannot accept clients; retrying: {error}");
                     }
                     failing = true;
                     sleep(Duration::from_millis(50)).await;
@@ -104,40 +106,43 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> Door<F> {
 
         let thread = self.threads.next_for_client();
         let handler = (self.make_handler)(Arc::clone(registration.client()), thread);
-        if let Some(silence) = handler.keepalive() {
-            // Without probes it serves all the same.
-            let _ = keep_alive(&stream, silence);
+        if let Some(idle) = handler.keepalive() {
+            // The connection also works without keepalive probes.
+            let _ = enable_keepalive(&stream, idle);
         }
         let (stream, limits) = (stream.into_std()?, self.limits);
         self.threads.clients()[thread].spawn(async move {
-            // Readiness of a socket is told to the thread that it is registered on.
+            // A socket's readiness events go to the runtime that registers it, so register it on
+            // the I/O thread.
             match TcpStream::from_std(stream) {
                 Ok(socket) => {
                     // An error means that the client has already disconnected.
                     let Ok(stream) = Stream::accept(socket) else { return };
                     Connection::new(stream, handler, registration, limits).run().await;
                 }
-                Err(error) => tracing::warn!(%error, "cannot serve a client"),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot register a client's socket; closing it")
+                }
             }
         });
         Ok(())
     }
 }
 
-/// Linux takes no longer interval between probes.
+/// The longest keepalive time that Linux accepts.
 const KEEPALIVE_MAX: Duration = Duration::from_secs(32_767);
 
-/// Has TCP probe the client's machine after that much silence, and close the connection when three
-/// probes in a row are lost: after twice as long, as with Redis.
-fn keep_alive(stream: &TcpStream, silence: Duration) -> io::Result<()> {
-    let silence = silence.min(KEEPALIVE_MAX);
+/// Enables TCP keepalive. Probes start after `idle`, and three lost probes close the connection. As
+/// in Redis, a dead client is thus detected after twice the idle time.
+fn enable_keepalive(stream: &TcpStream, idle: Duration) -> io::Result<()> {
+    let idle = idle.min(KEEPALIVE_MAX);
     set_socket_keepalive(stream, true)?;
-    set_tcp_keepidle(stream, silence)?;
-    set_tcp_keepintvl(stream, Duration::from_secs((silence.as_secs() / 3).max(1)))?;
+    set_tcp_keepidle(stream, idle)?;
+    set_tcp_keepintvl(stream, Duration::from_secs((idle.as_secs() / 3).max(1)))?;
     Ok(set_tcp_keepcnt(stream, 3)?)
 }
 
 fn refuse(stream: &TcpStream) {
-    // A fresh socket has room for a line; if not, the client sees only that it was closed.
+    // This is best effort. If the write fails, the client sees only that the connection was closed.
     let _ = stream.try_write(b"-ERR max number of clients reached\r\n");
 }

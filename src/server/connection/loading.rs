@@ -1,5 +1,5 @@
-//! What clients hear while a node opens its log and rebuilds its store: LOADING, at once, instead
-//! of silence. `INFO` is answered, so that `arakoon status` can show the node.
+//! Serves clients while the node opens its log and rebuilds its store. Commands fail immediately
+//! with LOADING instead of hanging. `INFO` works, so that `arakoon status` can show the node.
 
 use std::collections::VecDeque;
 use std::future::Ready;
@@ -18,7 +18,7 @@ use crate::server::statistics::process::with_process;
 use crate::server::statistics::report;
 use crate::server::{NodeInfo, Shared};
 
-/// What a node tells that is not open yet.
+/// The state that a loading node reports in `INFO`.
 pub struct Loading {
     node: NodeInfo,
     shared: Shared,
@@ -57,12 +57,12 @@ impl Loading {
     }
 }
 
-/// A connection to a node that is not open yet. It ends when the node opens: whatever the client has asked
-/// for and was refused, such as a database, it asks for again.
+/// Handles a connection to a loading node. The connection is closed when loading ends, so that the
+/// client reconnects and repeats setup commands such as SELECT that were refused.
 pub struct LoadingHandler(Arc<Loading>);
 
 impl LoadingHandler {
-    /// For one client.
+    /// Creates the handler for one client.
     pub fn new(loading: Arc<Loading>) -> LoadingHandler {
         LoadingHandler(loading)
     }
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everything_but_info_is_answered_loading() {
+    fn all_commands_except_info_fail_with_loading() {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, "d".as_ref());
         let mut handler = LoadingHandler::new(Arc::new(Loading::new(&config, NodeId(0))));
         let request = |name: &'static str| Request { arguments: vec![Bytes::from(name)] };

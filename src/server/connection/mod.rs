@@ -1,12 +1,18 @@
-//! One client's connection: bytes to requests, requests to the handler, replies to bytes.
+//! One client's connection: decodes requests, passes them to a [`ConnectionHandler`], and writes
+//! the replies.
 //!
-//! A task that stays on the I/O thread it was given to. It works in turns: decode what has arrived, let the
-//! handler answer, write all its replies at once, read again. Invariants: replies leave in the order of the
-//! requests; an idle connection keeps no buffer, or soon none; a request is dropped only with the whole connection.
+//! A connection is a task that stays on one I/O thread. It works in *turns*: decode the input that
+//! has arrived, let the handler process it, write all replies at once, and read again.
 //!
-//! A client may write a whole pipeline before it reads. So the connection goes on reading while replies wait, and
-//! handles requests as long as the waiting replies are smaller than the waiting requests. Unless an output limit
-//! allows more, a client that does not read therefore costs one turn's output and twice what it has sent.
+//! Invariants:
+//! - Replies are sent in the order of the requests.
+//! - An idle connection soon holds no buffers.
+//! - A request is dropped only when the whole connection closes.
+//!
+//! A client may write a whole pipeline before it reads. The connection therefore keeps reading
+//! while replies are pending, and handles requests as long as the pending replies are smaller than
+//! the pending requests. Unless an output limit allows more, a client that does not read costs at
+//! most one turn's output plus twice what it has sent.
 
 pub mod announced;
 mod backlog;
@@ -35,77 +41,78 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
-use self::input::{Intake, READ_AHEAD_BYTES, Undecodable};
+use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::io_threads::LONG_STEP_THREADS_MAX;
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
 use crate::net::Stream;
 
-/// How long what a client still sends is read and dropped before closing. Closing with unread bytes
-/// would reset the connection, and with it replies that the client has not read yet.
+/// How long input is read and discarded before closing. Closing with unread input would reset the
+/// connection and destroy replies that the client has not read yet.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// Why a connection ends.
+/// How a connection ends.
 enum End {
-    /// After replies that the client should be able to read.
-    Orderly,
-    /// It is of no use any more, or must go at once.
-    AtOnce,
+    /// The client gets time to read the remaining replies.
+    Graceful,
+    /// The connection is broken or must be closed without delay.
+    Immediate,
 }
 
 impl From<io::Error> for End {
     fn from(_: io::Error) -> End {
-        End::AtOnce
+        End::Immediate
     }
 }
 
-/// How a connection goes on.
+/// The next step of a connection's loop.
 enum Next {
     Turn,
-    /// The handler needs a thread that it may hold up.
+    /// The handler must run on a blocking thread.
     LongTurn(OwnedSemaphorePermit),
 }
 
 thread_local! {
-    /// One permit for each blocking thread of this I/O thread. Connections wait here and not in the pool's queue, where
-    /// the requests of clients that have left would still run.
+    /// One permit for each blocking thread of this I/O thread. Connections wait here and not in the
+    /// pool's queue, where the requests of disconnected clients would still run.
     static LONG_TURNS: Arc<Semaphore> = Arc::new(Semaphore::new(LONG_STEP_THREADS_MAX));
 }
 
-/// Whether a client may still send.
+/// The state of the client's sending side.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sending {
     Open,
-    /// It closed its half, at this time.
+    /// The client has closed its sending side. The time is that of the close, or of the last write
+    /// since.
     Closed(Instant),
 }
 
-/// A connection and its handler.
+/// A client's stream and its handler.
 pub struct Connection<H: ConnectionHandler> {
     stream: Stream,
     state: Box<State<H>>,
 }
 
-/// All of a connection but its stream.
+/// The parts of a connection that can move to a blocking thread: everything except the stream.
 struct State<H: ConnectionHandler> {
     handler: H,
     registration: Registration,
     limits: ConnectionLimits,
-    intake: Intake,
+    input: Input,
     /// The replies of this turn.
     out: BytesMut,
-    /// Earlier replies that the socket has not taken.
+    /// Earlier replies that have not been written yet.
     backlog: Backlog,
     /// Whether bytes were written to the stream since it was last flushed.
     needs_flush: bool,
-    /// When bytes were last read or written while there was a backlog.
+    /// Since when the pending output has been stalled. Every read and write resets it to `None`.
     progress_at: Option<Instant>,
     watch: OutputWatch,
     sending: Sending,
 }
 
 impl<H: ConnectionHandler> Connection<H> {
-    /// Of a client that was just accepted.
+    /// Creates the connection for a newly accepted client.
     pub fn new(
         stream: Stream,
         handler: H,
@@ -116,7 +123,7 @@ impl<H: ConnectionHandler> Connection<H> {
             handler,
             registration,
             limits,
-            intake: Intake::new(limits.requests),
+            input: Input::new(limits.requests),
             out: BytesMut::new(),
             backlog: Backlog::default(),
             needs_flush: false,
@@ -127,12 +134,12 @@ impl<H: ConnectionHandler> Connection<H> {
         Connection { stream, state: Box::new(state) }
     }
 
-    /// Runs until it ends.
+    /// Serves the client until the connection ends.
     pub async fn run(mut self) {
-        let mut begun = None;
+        let mut pending_step = None;
         loop {
-            let next = match begun.take() {
-                Some(step) => self.go_on(step).await,
+            let next = match pending_step.take() {
+                Some(step) => self.run_step(step).await,
                 None => self.turn().await,
             };
             match next {
@@ -142,26 +149,27 @@ impl<H: ConnectionHandler> Connection<H> {
                     let handled = spawn_blocking(move || {
                         let step = state
                             .handler
-                            .handle_for_long(&mut state.intake.requests, &mut state.out);
+                            .handle_for_long(&mut state.input.requests, &mut state.out);
                         drop(permit);
                         (state, step)
                     });
-                    // It is not run any more when the node stops.
+                    // Blocking tasks are cancelled when the node stops.
                     let Ok((state, step)) = handled.await else { return };
                     self = Connection { stream, state };
-                    // Nothing was written meanwhile, which is not the client's fault.
+                    // The client is not to blame for the lack of progress during the long turn.
                     self.state.progress_at = None;
-                    begun = Some(step);
+                    pending_step = Some(step);
                 }
-                Err(End::Orderly) => return self.linger().await,
-                Err(End::AtOnce) => return,
+                Err(End::Graceful) => return self.linger().await,
+                Err(End::Immediate) => return,
             }
-            // A client that always has more to say must not keep its thread to itself.
+            // Yield now and then, so that a client that always has input cannot monopolize the
+            // thread.
             consume_budget().await;
         }
     }
 
-    /// Handles what is there, or waits for more.
+    /// Handles the input that has arrived, or waits for more.
     async fn turn(&mut self) -> Result<Next, End> {
         let state = &mut *self.state;
         if state.registration.client().take_call() {
@@ -171,31 +179,33 @@ impl<H: ConnectionHandler> Connection<H> {
         }
         let state = &mut *self.state;
         if state.registration.client().take_rest() {
-            state.intake.rest();
+            state.input.shrink();
         }
         if state.registration.client().must_finish() {
-            return Err(End::Orderly);
+            return Err(End::Graceful);
         }
-        state.intake.decode();
-        if !state.intake.requests.is_empty() {
+        state.input.decode();
+        if !state.input.requests.is_empty() {
             state.registration.client().touch();
-            state.tell_input();
+            state.publish_input_size();
             let step = state.handle();
-            return self.go_on(step).await;
+            return self.run_step(step).await;
         }
-        match (state.intake.undecodable, state.sending) {
+        match (state.input.undecodable, state.sending) {
             (Some(Undecodable::Malformed(error)), _) => {
                 state.handler.on_decode_error(error, &mut state.out);
                 self.write().await?;
-                Err(End::Orderly)
+                Err(End::Graceful)
             }
-            (Some(Undecodable::Stranger(stranger)), _) => {
+            (Some(Undecodable::WrongProtocol(protocol)), _) => {
                 let address = state.registration.client().address();
-                let language = stranger.language();
-                tracing::warn!("closed a connection from {address}: it speaks {language}");
-                stranger.reply().encode(Protocol::Resp2, &mut state.out);
+                let name = protocol.name();
+                tracing::warn!(
+                    "closed the connection from {address}: the client speaks {name} instead of RESP"
+                );
+                protocol.reply().encode(Protocol::Resp2, &mut state.out);
                 self.write().await?;
-                Err(End::Orderly)
+                Err(End::Graceful)
             }
             (None, _) if state.has_unsent_output() => {
                 let client = state.registration.client().clone();
@@ -206,14 +216,14 @@ impl<H: ConnectionHandler> Connection<H> {
                 }
                 Ok(Next::Turn)
             }
-            (None, Sending::Closed(_)) => Err(End::AtOnce),
+            (None, Sending::Closed(_)) => Err(End::Immediate),
             (None, Sending::Open) => {
-                state.intake.make_room(state.registration.announced_bytes());
-                state.tell_input();
+                state.input.prepare_buffer(state.registration.announced_bytes());
+                state.publish_input_size();
                 tokio::select! {
                     biased;
-                    count = state.intake.read(&mut self.stream) => state.took(count?),
-                    // The next turn sees what for.
+                    count = state.input.read(&mut self.stream) => state.record_read(count?),
+                    // The next turn checks why the connection was woken.
                     () = state.registration.client().told() => {}
                 }
                 Ok(Next::Turn)
@@ -221,27 +231,31 @@ impl<H: ConnectionHandler> Connection<H> {
         }
     }
 
-    /// Writes replies and waits, until the handler has nothing to wait for.
-    async fn go_on(&mut self, mut step: Step<H::Ticket>) -> Result<Next, End> {
+    /// Writes replies and waits for tickets until the handler is idle.
+    async fn run_step(&mut self, mut step: Step<H::Ticket>) -> Result<Next, End> {
         loop {
             self.write().await?;
             match step {
                 Step::Idle => {
-                    let intake = &mut self.state.intake;
-                    if intake.requests.is_empty() {
-                        intake.end_turn();
+                    let input = &mut self.state.input;
+                    if input.requests.is_empty() {
+                        input.end_turn();
                     }
-                    if !intake.requests.is_empty() || intake.undecoded_bytes() > 0 {
-                        // A pipeline lets the other connections of its thread go first.
+                    if !input.requests.is_empty() || input.undecoded_bytes() > 0 {
+                        // Between the turns of a pipeline, let the thread's other connections run.
                         yield_now().await;
                     }
                     return Ok(Next::Turn);
                 }
                 Step::Long => {
                     let turn = Box::pin(LONG_TURNS.with(Arc::clone).acquire_owned());
-                    return self.wait_for(turn).await?.map(Next::LongTurn).map_err(|_| End::AtOnce);
+                    return self
+                        .wait_for(turn)
+                        .await?
+                        .map(Next::LongTurn)
+                        .map_err(|_| End::Immediate);
                 }
-                Step::Close => return Err(End::Orderly),
+                Step::Close => return Err(End::Graceful),
                 Step::Wait(ticket) => {
                     let outcome = self.wait_for(ticket).await?;
                     let state = &mut *self.state;
@@ -252,8 +266,8 @@ impl<H: ConnectionHandler> Connection<H> {
                     }
                     if state.registration.client().must_finish() && !state.handler.awaits_outcome()
                     {
-                        // Only what was begun is answered.
-                        state.intake.requests.clear();
+                        // Reply only to the requests that have already started.
+                        state.input.requests.clear();
                     }
                 }
             }
@@ -264,29 +278,31 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn wait_for<T>(&mut self, mut ticket: impl Future<Output = T> + Unpin) -> Result<T, End> {
         loop {
             let state = &*self.state;
-            // The end of the input can only be seen behind all that was sent before it.
-            let watches_end = state.handler.ends_when_closed();
-            let is_full = state.intake.undecoded_bytes() >= state.limits.input_bytes_max;
+            // A disconnect can be detected only after reading everything that the client sent
+            // before it.
+            let detects_disconnect = state.handler.ends_when_closed();
+            let is_full = state.input.undecoded_bytes() >= state.limits.input_bytes_max;
             let half_closed_end = match state.sending {
-                Sending::Open if watches_end && is_full => {
-                    return Err(state.close("it has sent too much behind a blocking command"));
+                Sending::Open if detects_disconnect && is_full => {
+                    return Err(state
+                        .close("its input buffer filled up while a blocking command was waiting"));
                 }
                 Sending::Open => None,
-                Sending::Closed(_) if watches_end => return Err(End::AtOnce),
+                Sending::Closed(_) if detects_disconnect => return Err(End::Immediate),
                 Sending::Closed(_) if state.has_unsent_output() => None,
                 Sending::Closed(since) => Some(since + state.limits.half_closed_timeout),
             };
-            let read_bytes = if watches_end { usize::MAX } else { READ_AHEAD_BYTES };
+            let read_bytes = if detects_disconnect { usize::MAX } else { READ_AHEAD_BYTES };
             tokio::select! {
                 biased;
                 outcome = &mut ticket => return Ok(outcome),
                 transferred = self.transfer(read_bytes) => transferred?,
-                () = until(half_closed_end) => return Err(End::AtOnce),
+                () = until(half_closed_end) => return Err(End::Immediate),
             }
         }
     }
 
-    /// Writes the replies of a turn. Returns when the backlog is small enough for the next turn.
+    /// Writes the replies of a turn. Returns once the backlog is small enough for the next turn.
     async fn write(&mut self) -> Result<(), End> {
         let state = &mut *self.state;
         state.check_output()?;
@@ -295,13 +311,13 @@ impl<H: ConnectionHandler> Connection<H> {
                 Poll::Ready(Pin::new(&mut self.stream).poll_write(context, &state.out))
             });
             let Poll::Ready(written) = written.await else { break };
-            let count = state.wrote(written)?;
+            let count = state.record_write(written)?;
             state.out.advance(count);
         }
         state.backlog.push(&mut state.out);
         thread_buffers::give_back(&mut state.out);
         if state.has_unsent_output() {
-            // Without a wait: replies leave while further requests are handled.
+            // Poll once without waiting, so that replies go out while further requests are handled.
             let written =
                 poll_fn(|context| Poll::Ready(state.poll_write(&mut self.stream, context)));
             if let Poll::Ready(written) = written.await {
@@ -314,14 +330,14 @@ impl<H: ConnectionHandler> Connection<H> {
         Ok(())
     }
 
-    /// Waits until some of the backlog is written or some input is read. Reads only while less than `read_bytes`
-    /// is buffered. Cancel safe.
+    /// Waits until some output is written or some input is read. It reads only while fewer than
+    /// `read_bytes` are buffered. Cancel safe.
     async fn transfer(&mut self, read_bytes: usize) -> Result<(), End> {
         let Connection { stream, state } = self;
         state.check_output()?;
         let deadline = state.output_deadline();
         let reads = state.sending == Sending::Open
-            && state.intake.undecoded_bytes() < read_bytes.min(state.limits.input_bytes_max);
+            && state.input.undecoded_bytes() < read_bytes.min(state.limits.input_bytes_max);
         let client = state.registration.client().clone();
         let transferred = poll_fn(|context| {
             if let Poll::Ready(written) = state.poll_write(stream, context) {
@@ -330,22 +346,23 @@ impl<H: ConnectionHandler> Connection<H> {
             if !reads {
                 return Poll::Pending;
             }
-            let read = pin!(state.intake.read_ahead(stream)).poll(context);
+            let read = pin!(state.input.read_ahead(stream)).poll(context);
             read.map(|count| {
-                state.took(count?);
-                state.tell_input();
+                state.record_read(count?);
+                state.publish_input_size();
                 Ok(())
             })
         });
         tokio::select! {
             biased;
-            () = client.killed() => Err(End::AtOnce),
+            () = client.killed() => Err(End::Immediate),
             transferred = transferred => transferred,
-            () = until(deadline) => Err(state.close("it does not take its replies")),
+            () = until(deadline) => Err(state.close("it has stopped reading its replies")),
         }
     }
 
-    /// Tells the client that there is no more, and gives it a little time to read what there is.
+    /// Writes the remaining replies, closes the sending side, and gives the client a moment to read
+    /// them.
     async fn linger(mut self) {
         while self.state.has_unsent_output() {
             if self.transfer(usize::MAX).await.is_err() {
@@ -354,15 +371,15 @@ impl<H: ConnectionHandler> Connection<H> {
         }
         let Connection { mut stream, state } = self;
         let State { handler, registration, .. } = *state;
-        // For all others the client is gone.
+        // Drop the session now, so that other clients see this one as disconnected.
         drop(handler);
         if stream.shutdown().await.is_err() {
             return;
         }
         let mut ignored = vec![0; 16 * 1024];
-        let drained = async { while let Ok(1..) = stream.read(&mut ignored).await {} };
+        let discard = async { while let Ok(1..) = stream.read(&mut ignored).await {} };
         tokio::select! {
-            _ = timeout(LINGER, drained) => {}
+            _ = timeout(LINGER, discard) => {}
             () = registration.client().killed() => {}
         }
     }
@@ -371,35 +388,36 @@ impl<H: ConnectionHandler> Connection<H> {
 impl<H: ConnectionHandler> State<H> {
     fn handle(&mut self) -> Step<H::Ticket> {
         thread_buffers::borrow(&mut self.out);
-        self.handler.handle(&mut self.intake.requests, &mut self.out)
+        self.handler.handle(&mut self.input.requests, &mut self.out)
     }
 
-    /// For CLIENT LIST.
-    fn tell_input(&self) {
-        let Intake { buffer, decoded_bytes, .. } = &self.intake;
-        let received = decoded_bytes + self.intake.undecoded_bytes();
-        let room = buffer.capacity() - buffer.len();
-        self.registration.client().set_input_bytes(received, room);
+    /// Publishes the input buffer's size and free space for CLIENT LIST.
+    fn publish_input_size(&self) {
+        let Input { buffer, decoded_bytes, .. } = &self.input;
+        let received = decoded_bytes + self.input.undecoded_bytes();
+        let free_bytes = buffer.capacity() - buffer.len();
+        self.registration.client().set_input_bytes(received, free_bytes);
     }
 
-    fn took(&mut self, count: usize) {
+    fn record_read(&mut self, count: usize) {
         self.handler.on_read(count);
         self.progress_at = None;
-        if self.intake.buffer.len() > count {
-            // A request that comes in pieces: the client is busy saying it.
+        if self.input.buffer.len() > count {
+            // A client that is sending a request in pieces does not count as idle.
             self.registration.client().touch();
         }
         if count == 0 {
             self.sending = Sending::Closed(Instant::now());
         }
-        self.intake.took(count);
+        self.input.record_read(count);
     }
 
-    /// Writes some of the backlog. Pending also when there is none.
+    /// Writes part of the backlog, or flushes the stream if the backlog is empty. Returns `Pending`
+    /// if there is nothing to do.
     fn poll_write(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
         let Some(bytes) = self.backlog.front() else { return self.poll_flush(stream, context) };
         Pin::new(stream).poll_write(context, bytes).map(|written| {
-            let count = self.wrote(written)?;
+            let count = self.record_write(written)?;
             self.backlog.advance(count);
             if let Sending::Closed(since) = &mut self.sending {
                 *since = Instant::now();
@@ -423,21 +441,21 @@ impl<H: ConnectionHandler> State<H> {
         self.backlog.bytes() > 0 || self.needs_flush
     }
 
-    /// Returns how many bytes a write has taken.
-    fn wrote(&mut self, written: io::Result<usize>) -> Result<usize, End> {
-        let count @ 1.. = written? else { return Err(End::AtOnce) };
+    /// Records the result of a write, and returns the number of bytes written.
+    fn record_write(&mut self, written: io::Result<usize>) -> Result<usize, End> {
+        let count @ 1.. = written? else { return Err(End::Immediate) };
         self.handler.on_written(count);
         self.needs_flush = true;
         self.progress_at = None;
         Ok(count)
     }
 
-    /// Returns the backlog up to which further requests are handled. With an output limit the backlog grows until
-    /// that limit closes the connection, as in Redis.
+    /// Returns the backlog size up to which further requests are handled. With an output limit, the
+    /// backlog grows until that limit closes the connection, as in Redis.
     fn backlog_bytes_max(&self) -> usize {
         let limit = self.handler.output_limit();
         match limit.hard_bytes.max(limit.soft_bytes) {
-            0 => self.intake.undecoded_bytes(),
+            0 => self.input.undecoded_bytes(),
             bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
         }
     }
@@ -452,7 +470,7 @@ impl<H: ConnectionHandler> State<H> {
         }
     }
 
-    /// Returns when the connection ends if the client neither reads nor sends.
+    /// Returns the time at which the connection is closed if the client neither reads nor sends.
     fn output_deadline(&mut self) -> Option<Instant> {
         if !self.has_unsent_output() {
             return None;
@@ -465,18 +483,18 @@ impl<H: ConnectionHandler> State<H> {
 
     fn close(&self, reason: &str) -> End {
         tracing::warn!(
-            "closed the connection of client {} from {}: {reason}; {} bytes of replies and {} of \
-             requests wait",
+            "closed the connection of client {} from {}: {reason}; {} bytes of replies and {} \
+             bytes of requests were pending",
             self.registration.client().id(),
             self.registration.client().address(),
             self.backlog.bytes() + self.out.len(),
-            self.intake.undecoded_bytes(),
+            self.input.undecoded_bytes(),
         );
-        End::AtOnce
+        End::Immediate
     }
 }
 
-/// Waits until the deadline, or for ever without one.
+/// Waits until the deadline, or forever if there is none.
 async fn until(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => sleep_until(deadline).await,

@@ -1,4 +1,4 @@
-//! Connections over real sockets, with a handler that stands in for the session.
+//! Tests of connections over loopback sockets, with a fake handler in place of the session.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -19,19 +19,23 @@ use super::{ConnectionHandler, Step};
 use crate::server::io_threads::IoThreads;
 use crate::server::limits::{ConnectionLimits, OUTPUT_TURN_BYTES};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What the handlers of a test share with it.
+/// The state that a test shares with its handlers.
 #[derive(Default)]
 struct Shared {
-    /// Each WAIT puts the sender of its outcome here.
+    /// Each WAIT adds the sender for its result here.
     waiting: Mutex<Vec<oneshot::Sender<i64>>>,
     handled: AtomicUsize,
     dropped_handlers: AtomicUsize,
 }
 
-/// ECHO text; REPEAT count: that many bytes; WAIT: an integer, once the test says which; LONG: the name of the
-/// thread that may take long; QUIT.
+/// A handler with these commands:
+/// - `ECHO text` replies with the text.
+/// - `REPEAT count` replies with that many bytes.
+/// - `WAIT` replies with an integer once the test supplies it.
+/// - `LONG` replies with the name of the blocking thread.
+/// - `QUIT` closes the connection.
 struct Handler {
     shared: Arc<Shared>,
 }
@@ -113,7 +117,7 @@ fn start_on(limits: ConnectionLimits, threads: IoThreads) -> Server {
     let handlers = Arc::clone(&shared);
     let make_handler = move |_, _| Handler { shared: Arc::clone(&handlers) };
     let listener = ClientListener::start(listener, limits, Arc::new(threads), make_handler);
-    Server { listener: listener.expect("it is watched"), address, shared }
+    Server { listener: listener.expect("the listener starts"), address, shared }
 }
 
 struct TestClient {
@@ -124,7 +128,7 @@ struct TestClient {
 
 impl TestClient {
     async fn connect(server: &Server) -> TestClient {
-        let stream = TcpStream::connect(server.address).await.expect("listens");
+        let stream = TcpStream::connect(server.address).await.expect("the server listens");
         TestClient { stream, decoder: ReplyDecoder::default(), buffer: BytesMut::new() }
     }
 
@@ -134,13 +138,13 @@ impl TestClient {
         self.stream.write_all(&out).await.expect("sent");
     }
 
-    /// `None`: the server closed the connection.
+    /// Returns the next reply, or `None` if the server closed the connection.
     async fn next(&mut self) -> Option<Reply> {
         loop {
             if let Some(reply) = self.decoder.decode(&mut self.buffer).expect("valid") {
                 return Some(reply);
             }
-            let read = timeout(PATIENCE, self.stream.read_buf(&mut self.buffer)).await;
+            let read = timeout(TIMEOUT, self.stream.read_buf(&mut self.buffer)).await;
             if matches!(read.expect("an answer in time"), Ok(0) | Err(_)) {
                 return None;
             }
@@ -154,7 +158,7 @@ async fn wait_for(condition: impl Fn() -> bool) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(PATIENCE, reached).await.expect("the condition holds in time");
+    timeout(TIMEOUT, reached).await.expect("the condition holds in time");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -176,7 +180,7 @@ async fn a_deep_pipeline_is_answered_in_order() {
             if let Some(reply) = decoder.decode(&mut buffer).expect("valid") {
                 break reply;
             }
-            let read = timeout(PATIENCE, read_half.read_buf(&mut buffer)).await.expect("in time");
+            let read = timeout(TIMEOUT, read_half.read_buf(&mut buffer)).await.expect("in time");
             assert!(read.expect("open") > 0, "closed before reply {expected}");
         };
         assert_eq!(reply, Reply::bulk(expected.to_string()));
@@ -195,10 +199,14 @@ async fn a_pipeline_may_be_written_whole_before_any_reply_is_read() {
             client.send(&[b"REPEAT", b"20000"]).await;
         }
     };
-    timeout(PATIENCE, written).await.expect("the server reads on");
+    timeout(TIMEOUT, written).await.expect("the server keeps reading");
     client.stream.shutdown().await.expect("open");
-    let known = server.listener.registry().list().remove(0);
-    assert!(known.output_bytes() < 60 << 20, "{} bytes of replies are held", known.output_bytes());
+    let registered = server.listener.registry().list().remove(0);
+    assert!(
+        registered.output_bytes() < 60 << 20,
+        "{} bytes of replies are held",
+        registered.output_bytes()
+    );
     for number in 0..5000 {
         assert_eq!(client.next().await, Some(Reply::Bulk(value(number))));
         assert_eq!(client.next().await, Some(Reply::bulk(vec![b'r'; 20_000])));
@@ -221,7 +229,7 @@ async fn a_large_value_arrives_in_small_pieces() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_does_not_read_costs_one_turn_and_then_its_connection() {
+async fn a_client_that_does_not_read_is_throttled_and_disconnected() {
     let limits = ConnectionLimits {
         drain_timeout: Duration::from_millis(300),
         ..ConnectionLimits::default()
@@ -237,13 +245,13 @@ async fn a_client_that_does_not_read_costs_one_turn_and_then_its_connection() {
     other.send(&[b"ECHO", b"x"]).await;
     assert_eq!(other.next().await, Some(Reply::bulk("x")));
     wait_for(|| server.listener.registry().count() == 1).await;
-    // Sockets of this machine take a few MB; without a bound all 1000 would have been handled.
+    // Socket buffers hold a few MB. Without the limit, all 1000 requests would have been handled.
     let handled = server.shared.handled.load(Ordering::SeqCst);
     assert!(handled < 100, "{handled} of 1000 requests handled");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_is_lost_while_it_waits_is_forgotten() {
+async fn a_client_that_disconnects_while_waiting_is_removed() {
     let limits = ConnectionLimits {
         half_closed_timeout: Duration::from_millis(50),
         ..ConnectionLimits::default()
@@ -258,21 +266,28 @@ async fn a_client_that_is_lost_while_it_waits_is_forgotten() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_sends_no_more_still_gets_its_replies() {
+async fn a_half_closed_client_still_gets_its_replies() {
     let server = start(ConnectionLimits::default()).await;
     let mut client = TestClient::connect(&server).await;
     client.send(&[b"WAIT"]).await;
     client.send(&[b"ECHO", b"after"]).await;
     client.stream.shutdown().await.expect("open");
     wait_for(|| server.shared.waiting.lock().len() == 1).await;
-    server.shared.waiting.lock().pop().expect("one waits").send(7).expect("still waits");
+    server
+        .shared
+        .waiting
+        .lock()
+        .pop()
+        .expect("a handler is waiting")
+        .send(7)
+        .expect("the handler is still waiting");
     assert_eq!(client.next().await, Some(Reply::Integer(7)));
     assert_eq!(client.next().await, Some(Reply::bulk("after")));
     assert_eq!(client.next().await, None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn closing_picks_clients_and_lets_them_finish_what_they_began() {
+async fn closing_selected_clients_lets_started_requests_finish() {
     let server = start(ConnectionLimits::default()).await;
     let registry = server.listener.registry();
     let mut waiting = TestClient::connect(&server).await;
@@ -284,7 +299,14 @@ async fn closing_picks_clients_and_lets_them_finish_what_they_began() {
     registry.list()[1].set_readonly(true);
 
     assert_eq!(registry.close_clients(|client| !client.is_readonly()), 1);
-    server.shared.waiting.lock().pop().expect("one waits").send(1).expect("still waits");
+    server
+        .shared
+        .waiting
+        .lock()
+        .pop()
+        .expect("a handler is waiting")
+        .send(1)
+        .expect("the handler is still waiting");
     assert_eq!(waiting.next().await, Some(Reply::Integer(1)));
     assert_eq!(waiting.next().await, None);
 
@@ -295,7 +317,7 @@ async fn closing_picks_clients_and_lets_them_finish_what_they_began() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_orderly_end_waits_and_then_insists() {
+async fn shutdown_kills_connections_after_the_grace_period() {
     let server = start(ConnectionLimits::default()).await;
     let mut stuck = TestClient::connect(&server).await;
     stuck.send(&[b"WAIT"]).await;
@@ -319,7 +341,8 @@ async fn refusals_reach_the_client() {
     assert_eq!(second.next().await, Some(Reply::error("ERR max number of clients reached")));
     assert_eq!(second.next().await, None);
 
-    // What came before the error is answered; what comes after does not swallow the reply.
+    // Requests before the error get their replies, and input after it does not prevent the error
+    // from arriving.
     let mut bytes = b"*2\r\n$4\r\nECHO\r\n$1\r\na\r\n*1\r\n$100000000\r\n".to_vec();
     bytes.resize(8 * 1024 * 1024, b'x');
     client.stream.write_all(&bytes).await.expect("sent");
@@ -330,7 +353,7 @@ async fn refusals_reach_the_client() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_are_turned_away() {
+async fn http_and_tls_clients_are_refused() {
     let server = start(ConnectionLimits::default()).await;
     let hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfcECHO x\r\nECHO x\r\n";
     let lines = [&b"POST / HTTP/1.1\r\nECHO x\r\n"[..], b"GET / HTTP/1.1\r\nECHO x\r\n", hello];
@@ -339,7 +362,7 @@ async fn strangers_are_turned_away() {
         client.stream.write_all(line).await.expect("sent");
         let Some(Reply::Error(error)) = client.next().await else { panic!("no error") };
         assert!(error.contains("speaks the Redis protocol"), "{error}");
-        assert_eq!(client.next().await, None, "nothing behind it is taken for a command");
+        assert_eq!(client.next().await, None, "later input is not run as a command");
     }
 }
 
@@ -354,18 +377,18 @@ async fn quitting_closes_after_the_reply() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_silent_client_keeps_no_room_and_an_announced_argument_finds_it() {
+async fn idle_clients_hold_no_buffer_and_announced_arguments_are_preallocated() {
     let server = start(ConnectionLimits::default()).await;
     let mut client = TestClient::connect(&server).await;
     client.send(&[b"ECHO", b"x"]).await;
     assert_eq!(client.next().await, Some(Reply::bulk("x")));
-    let known = server.listener.registry().list().remove(0);
-    // What it says in a few words is read into room that is not its own.
-    wait_for(|| known.input_bytes() == (0, 0)).await;
+    let registered = server.listener.registry().list().remove(0);
+    // Short requests are read through the thread's shared buffer.
+    wait_for(|| registered.input_bytes() == (0, 0)).await;
     client.stream.write_all(b"*2\r\n").await.expect("sent");
-    wait_for(|| matches!(known.input_bytes(), (4, 16_384..32_768))).await;
-    known.rest();
-    wait_for(|| known.input_bytes() == (4, 0)).await;
+    wait_for(|| matches!(registered.input_bytes(), (4, 16_384..32_768))).await;
+    registered.rest();
+    wait_for(|| registered.input_bytes() == (4, 0)).await;
     client.stream.write_all(b"$4\r\nECHO\r\n$1\r\nz\r\n").await.expect("sent");
     assert_eq!(client.next().await, Some(Reply::bulk("z")));
     client.send(&[b"ECHO", b"y"]).await;
@@ -374,22 +397,22 @@ async fn a_silent_client_keeps_no_room_and_an_announced_argument_finds_it() {
     let start = b"*2\r\n$4\r\nECHO\r\n$1000000\r\nabc";
     client.stream.write_all(start).await.expect("sent");
     wait_for(|| {
-        let (received, room) = known.input_bytes();
-        received == start.len() && received + room >= 1_000_000
+        let (received, free_bytes) = registered.input_bytes();
+        received == start.len() && received + free_bytes >= 1_000_000
     })
     .await;
-    known.rest();
-    wait_for(|| known.input_bytes() == (start.len(), 0)).await;
+    registered.rest();
+    wait_for(|| registered.input_bytes() == (start.len(), 0)).await;
     let rest = vec![b'd'; 1_000_000 - 3];
     client.stream.write_all(&rest).await.expect("sent");
     client.stream.write_all(b"\r\n").await.expect("sent");
     let expected = [b"abc".to_vec(), rest].concat();
     assert_eq!(client.next().await, Some(Reply::bulk(expected)));
-    wait_for(|| known.input_bytes() == (0, 0)).await;
+    wait_for(|| registered.input_bytes() == (0, 0)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_announcements_get_little_room_and_their_arguments_all_the_same() {
+async fn preallocation_is_bounded_across_clients() {
     let server = start(ConnectionLimits::default()).await;
     const LENGTH: usize = 1 << 20;
     let header = format!("*2\r\n$4\r\nECHO\r\n${LENGTH}\r\n").into_bytes();
@@ -399,10 +422,10 @@ async fn many_announcements_get_little_room_and_their_arguments_all_the_same() {
         client.stream.write_all(&header).await.expect("sent");
         clients.push(client);
     }
-    let known = server.listener.registry().list();
-    wait_for(|| known.iter().all(|it| it.input_bytes().0 == header.len())).await;
-    let room: usize = known.iter().map(|it| it.input_bytes().1).sum();
-    assert!(room < 50 << 20, "{} MiB for 100 announced values", room >> 20);
+    let registered = server.listener.registry().list();
+    wait_for(|| registered.iter().all(|it| it.input_bytes().0 == header.len())).await;
+    let free_bytes: usize = registered.iter().map(|it| it.input_bytes().1).sum();
+    assert!(free_bytes < 50 << 20, "{} MiB for 100 announced values", free_bytes >> 20);
     for client in &mut clients {
         let value = vec![b'v'; LENGTH];
         client.stream.write_all(&value).await.expect("sent");
@@ -412,7 +435,7 @@ async fn many_announcements_get_little_room_and_their_arguments_all_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_takes_long_holds_no_io_thread_up() {
+async fn long_requests_do_not_run_on_the_io_thread() {
     let threads = IoThreads::start(1).expect("a thread starts");
     let server = start_on(ConnectionLimits::default(), threads);
     let mut client = TestClient::connect(&server).await;

@@ -1,53 +1,51 @@
-//! Who connects by mistake, or is made to: browsers and TLS clients. They are told so and parted from
-//! before anything that follows is taken for commands.
+//! Detects HTTP and TLS clients on the Redis port. They get an error and are disconnected before
+//! any further input can be interpreted as commands.
 
 use resp::{Reply, Request};
 
-/// What speaks at the other end.
+/// A protocol other than RESP that a client was found to speak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stranger {
-    /// Perhaps a browser that was tricked into sending us a form.
+pub(super) enum WrongProtocol {
+    /// HTTP, possibly from a browser that was tricked into posting commands.
     Http,
-    /// It waits for our part of a handshake.
+    /// The start of a TLS handshake.
     Tls,
 }
 
-/// Methods of HTTP. With two arguments none of them is a command.
+/// The HTTP methods. None of them is a valid command with two arguments.
 const METHODS: &[&str] =
     &["CONNECT", "DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PRI", "PUT", "TRACE"];
 
-impl Stranger {
-    /// By the first bytes of a connection; `None`: not one of these, or too few to tell.
-    pub(super) fn by_bytes(bytes: &[u8]) -> Option<Stranger> {
-        // A handshake's record, of any version.
-        bytes.starts_with(&[0x16, 0x03]).then_some(Stranger::Tls)
+impl WrongProtocol {
+    /// Detects TLS from a connection's first two bytes.
+    pub(super) fn from_first_bytes(bytes: &[u8]) -> Option<WrongProtocol> {
+        // These bytes start a handshake record in every TLS version.
+        bytes.starts_with(&[0x16, 0x03]).then_some(WrongProtocol::Tls)
     }
 
-    /// By a request. As in Redis: POST, or a header that no Redis client sends; and the first line
-    /// of any other method.
-    pub(super) fn by_request(request: &Request) -> Option<Stranger> {
+    /// Detects HTTP from a request. As in Redis, `POST` and `Host:` are never commands. Other
+    /// methods are recognized by the request line.
+    pub(super) fn from_request(request: &Request) -> Option<WrongProtocol> {
         let name = request.name();
         let named = |it: &str| name.eq_ignore_ascii_case(it.as_bytes());
         let first_line = METHODS.iter().any(|it| named(it))
             && matches!(&request.arguments[1..], [_, version] if version.starts_with(b"HTTP/"));
         let http = first_line || named("post") || named("host:");
-        http.then_some(Stranger::Http)
+        http.then_some(WrongProtocol::Http)
     }
 
-    /// What it is called in the log.
-    pub(super) fn language(self) -> &'static str {
+    /// Returns the protocol's name.
+    pub(super) fn name(self) -> &'static str {
         match self {
-            Stranger::Http => "HTTP",
-            Stranger::Tls => "TLS",
+            WrongProtocol::Http => "HTTP",
+            WrongProtocol::Tls => "TLS",
         }
     }
 
-    /// What it is told.
+    /// Returns the error reply for the client.
     pub(super) fn reply(self) -> Reply {
-        let language = self.language();
-        Reply::error(format!(
-            "ERR Protocol error: this port speaks the Redis protocol, not {language}"
-        ))
+        let name = self.name();
+        Reply::error(format!("ERR Protocol error: this port speaks the Redis protocol, not {name}"))
     }
 }
 
@@ -56,19 +54,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_are_not_taken_for_http() {
-        let by = |line: &str| {
+    fn commands_are_not_mistaken_for_http() {
+        let detect = |line: &str| {
             let arguments = line.split(' ').map(|word| word.to_owned().into()).collect();
-            Stranger::by_request(&Request { arguments })
+            WrongProtocol::from_request(&Request { arguments })
         };
         for line in ["GET / HTTP/1.1", "get /x HTTP/1.0", "POST / HTTP/1.1", "Host: a", "POST"] {
-            assert_eq!(by(line), Some(Stranger::Http), "{line}");
+            assert_eq!(detect(line), Some(WrongProtocol::Http), "{line}");
         }
         for line in ["GET a", "SET a HTTP/1.1", "GET HTTP/1.1", "GET a b", "DEL a HTTP/1.1"] {
-            assert_eq!(by(line), None, "{line}");
+            assert_eq!(detect(line), None, "{line}");
         }
-        assert_eq!(Stranger::by_bytes(b"\x16\x03\x01"), Some(Stranger::Tls));
-        assert_eq!(Stranger::by_bytes(b"\x16"), None);
-        assert_eq!(Stranger::by_bytes(b"*1\r\n"), None);
+        assert_eq!(WrongProtocol::from_first_bytes(b"\x16\x03\x01"), Some(WrongProtocol::Tls));
+        assert_eq!(WrongProtocol::from_first_bytes(b"\x16"), None);
+        assert_eq!(WrongProtocol::from_first_bytes(b"*1\r\n"), None);
     }
 }
