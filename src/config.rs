@@ -51,7 +51,8 @@ pub const DISK_RESERVE_BYTES_DEFAULT: u64 = 256 * MIB;
 pub struct Config {
     /// The settings that apply to all nodes.
     pub cluster: ClusterConfig,
-    /// The nodes by seat: `nodes[0]` is [`NodeId`] 0.
+    /// The nodes in the order of the file. This need not be the order of their member ids; use a
+    /// [`Membership`] to look up an id.
     pub nodes: Vec<NodeConfig>,
 }
 
@@ -223,33 +224,30 @@ impl Config {
         }
     }
 
-    /// The seat of the node of this name.
-    pub fn seat(&self, name: &str) -> Option<NodeId> {
-        let seat = self.nodes.iter().position(|node| node.name == name)?;
-        Some(NodeId(u8::try_from(seat).expect("a config has at most NODES_MAX nodes")))
+    /// Returns the settings of the node with this name.
+    pub fn node(&self, name: &str) -> Option<&NodeConfig> {
+        self.nodes.iter().find(|node| node.name == name)
     }
 
-    /// The settings of one seat, which must be one of this config.
-    pub fn node(&self, seat: NodeId) -> &NodeConfig {
-        &self.nodes[usize::from(seat.0)]
-    }
-
-    /// How many nodes of this config run on the machine of this seat.
-    pub fn nodes_on_machine(&self, seat: NodeId) -> usize {
+    /// Returns how many nodes of this config share the peer host of `node`, including itself.
+    pub fn nodes_on_machine(&self, node: &NodeConfig) -> usize {
         let host = |node: &NodeConfig| node.peer.rsplit_once(':').map(|(host, _)| host.to_owned());
-        let own = host(self.node(seat));
+        let own = host(node);
         self.nodes.iter().filter(|node| host(node) == own).count()
     }
 
-    /// Returns the membership as the node `own_id` sees it, with the members in the order of this config.
-    pub fn membership(&self, own_id: NodeId) -> Membership {
+    /// Returns the membership as seen by the node `name`, or `None` if the config has no such node. The members are
+    /// numbered in the order of the file; [`Membership::reordered`] applies the order that a cluster has stored.
+    pub fn membership(&self, name: &str) -> Option<Membership> {
+        let own_id = NodeId(self.nodes.iter().position(|node| node.name == name)? as u8);
         let member = |node: &NodeConfig| Member {
             name: node.name.clone(),
             zone: node.zone.clone(),
             client_address: node.advertised().to_owned(),
             peer_address: node.peer.clone(),
         };
-        Membership::new(self.cluster.id.clone(), self.nodes.iter().map(member).collect(), own_id)
+        let members = self.nodes.iter().map(member).collect();
+        Some(Membership::new(self.cluster.id.clone(), members, own_id))
     }
 
     /// Returns warnings about settings that are valid but probably unintended, to be logged at

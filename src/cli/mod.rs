@@ -265,7 +265,7 @@ mod tests {
         for line in ["serve --dir=~/data", "dev --dir=~ann/data", "status --config=$HOME/c.toml"] {
             let error = Program::try_parse_from(format!("arakoon {line}").split(' '))
                 .expect_err("it names no directory");
-            assert!(error.to_string().contains("means something to a shell only"), "{error}");
+            assert!(error.to_string().contains("only a shell expands"), "{error}");
         }
         assert!(Program::try_parse_from(["arakoon", "serve", "--dir=./~"]).is_ok());
     }

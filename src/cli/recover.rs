@@ -29,14 +29,14 @@ const TIME_MS_MAX: u64 = 253_402_300_799_000;
 pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let options = ServerOptions::for_node(Config::load(&args.config)?, &args.node, &args.config)?;
     let (config, name) = (&options.config, &args.node);
-    let members: Vec<String> = config.nodes.iter().map(|node| node.name.clone()).collect();
+    let members = options.membership.names();
     let names = members.join(", ");
     if let Some(unknown) = args.without.iter().find(|it| *it == name || !members.contains(it)) {
         bail!("--without {unknown}: name nodes of {} other than {name}", args.config.display());
     }
     let reports = survivors::ask(config);
     let beside_master = survivors::refuse_master(config, &reports);
-    let dir = &config.node(options.seat).dir;
+    let dir = &options.node().dir;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let no_data = || format!("{}: no data is here to go on with", dir.display());
     let surveyed = dir.is_dir().then_some(()).with_context(no_data).and_then(|()| {
@@ -122,7 +122,7 @@ fn new_cluster(
         identity,
         cluster_file: ClusterIdentity { identity, members: members.clone() }.encode(),
         members,
-        seat: options.seat,
+        seat: options.membership.own_id(),
         skips_failed_commands,
         incarnation: open::new_incarnation(),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),

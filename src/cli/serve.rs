@@ -13,7 +13,7 @@ use self::signals::{ExitWhileLoading, StopSignals};
 use super::{ServeArgs, logging, open_files};
 use crate::config::Config;
 use crate::node::{EarlyStop, Ended, clock};
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::{Host, LoadOutcome, Server, ServerOptions, open};
 use crate::store::{distrust_engines_of_this_thread, engine_panic_is_caught};
@@ -71,10 +71,7 @@ async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
 fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let mut options = match (&args.config, &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
-        _ => {
-            let config = Config::single(args.bind, args.port, &args.dir);
-            ServerOptions { config, seat: NodeId(0), standalone: true, skip_failed_commands: false }
-        }
+        _ => ServerOptions::standalone(Config::single(args.bind, args.port, &args.dir)),
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
@@ -130,6 +127,7 @@ mod tests {
     use std::path::PathBuf;
 
     use super::*;
+    use crate::paxos::NodeId;
 
     fn args(config: Option<PathBuf>, node: Option<&str>) -> ServeArgs {
         ServeArgs {
@@ -148,7 +146,7 @@ mod tests {
     fn without_arguments_a_node_runs_alone() {
         let options = options(&args(None, None)).expect("defaults are right");
         assert!(options.standalone);
-        assert_eq!(options.config.node(options.seat).client, "127.0.0.1:4000");
+        assert_eq!(options.node().client, "127.0.0.1:4000");
     }
 
     #[test]
@@ -159,7 +157,7 @@ mod tests {
                     peer = \"h:2\"\ndir = \"a\"\n";
         std::fs::write(&file, text).expect("the file is written");
         assert_eq!(
-            options(&args(Some(file.clone()), Some("a"))).expect("a is there").seat,
+            options(&args(Some(file.clone()), Some("a"))).expect("a is there").membership.own_id(),
             NodeId(0)
         );
         let error = options(&args(Some(file.clone()), Some("b"))).expect_err("no b");

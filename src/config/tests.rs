@@ -39,9 +39,10 @@ fn the_documented_file_is_read() {
     assert_eq!(config.cluster.head_every_bytes, HEAD_EVERY_BYTES_DEFAULT);
     assert_eq!(config.nodes[0].dir, Path::new("etc/data/n1"), "relative to the file");
     assert_eq!(config.nodes[1].dir, Path::new("/var/n2"));
-    assert_eq!(config.seat("n2"), Some(NodeId(1)));
-    assert_eq!(config.node(NodeId(1)).client, "127.0.0.1:4001");
-    assert_eq!(config.seat("n3"), None);
+    let membership = config.membership("n2").expect("n2 is listed");
+    assert_eq!(membership.own_id(), NodeId(1));
+    assert_eq!(membership.own().client_address, "127.0.0.1:4001");
+    assert_eq!(config.membership("n3"), None);
     assert_eq!(
         config.warnings(),
         ["2 nodes tolerate no more failures than 1 would; use an odd number of nodes"]
@@ -201,13 +202,13 @@ fn sizes_engines_names_and_syntax_are_checked() {
 #[test]
 fn nodes_on_one_machine_are_counted() {
     let config = parse(DEMO).expect("the demo is valid");
-    assert_eq!(config.nodes_on_machine(NodeId(0)), config.nodes.len());
+    assert_eq!(config.nodes_on_machine(&config.nodes[0]), config.nodes.len());
     let apart = DEMO.replace("127.0.0.1:4501", "db2:4501");
     let config = parse(&apart).expect("a host name is an address");
-    assert_eq!(config.nodes_on_machine(NodeId(0)), config.nodes.len() - 1);
-    assert_eq!(config.nodes_on_machine(NodeId(1)), 1);
+    assert_eq!(config.nodes_on_machine(&config.nodes[0]), config.nodes.len() - 1);
+    assert_eq!(config.nodes_on_machine(&config.nodes[1]), 1);
     let alone = Config::single("127.0.0.1".parse().expect("an address"), 4000, Path::new("d"));
-    assert_eq!(alone.nodes_on_machine(NodeId(0)), 1);
+    assert_eq!(alone.nodes_on_machine(&alone.nodes[0]), 1);
 }
 
 #[test]
@@ -224,21 +225,17 @@ fn eight_nodes_are_too_many() {
 
 #[test]
 fn the_fingerprint_covers_names_and_order_but_not_addresses() {
+    let fingerprint =
+        |config: &Config| config.membership("n1").expect("n1 is listed").fingerprint();
     let demo = parse(DEMO).expect("the demo is valid");
     let moved =
         parse(&DEMO.replace("4001", "4009").replace("500ms", "1s")).expect("a valid config");
-    assert_eq!(demo.membership(NodeId(0)).fingerprint(), moved.membership(NodeId(0)).fingerprint());
+    assert_eq!(fingerprint(&demo), fingerprint(&moved));
     let renamed = parse(&DEMO.replace("\"n2\"", "\"n3\"")).expect("a valid config");
-    assert_ne!(
-        demo.membership(NodeId(0)).fingerprint(),
-        renamed.membership(NodeId(0)).fingerprint()
-    );
+    assert_ne!(fingerprint(&demo), fingerprint(&renamed));
     let mut swapped = demo.clone();
     swapped.nodes.swap(0, 1);
-    assert_ne!(
-        demo.membership(NodeId(0)).fingerprint(),
-        swapped.membership(NodeId(0)).fingerprint()
-    );
+    assert_ne!(fingerprint(&demo), fingerprint(&swapped));
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::planted::{Bug, plants};
 #[derive(Debug)]
 pub(super) enum Campaign {
     /// The candidate asks which nodes would promise a new ballot.
-    Canvass { willing: NodeSet },
+    PreVote { willing: NodeSet },
     /// The candidate has promised its own ballot and collects promises from the others.
     Prepare { ballot: Ballot, promises: Vec<ReceivedPromise>, resend_at_us: u64 },
     /// A quorum has promised, and the candidate fetches the best log.
@@ -67,7 +67,7 @@ impl ReceivedPromise {
 impl Replica {
     /// Returns a random delay of up to a quarter of a lease, so that candidates rarely collide.
     pub(super) fn jitter_us(&mut self) -> u64 {
-        match self.settings.seats {
+        match self.settings.member_count {
             1 => 0,
             _ => self.random.u64(0..(self.settings.lease_us / 4).max(10_000)),
         }
@@ -76,7 +76,7 @@ impl Replica {
     pub(super) fn tick_election(&mut self) {
         if let Role::Candidate(campaign) = &mut self.role {
             let (to, resend) = match campaign {
-                Campaign::Canvass { .. } => (None, None),
+                Campaign::PreVote { .. } => (None, None),
                 Campaign::Prepare { ballot, resend_at_us, promises } => {
                     let due = *resend_at_us <= self.now_us && !promises.is_empty();
                     (None, due.then_some((Message::Prepare { ballot: *ballot }, resend_at_us)))
@@ -118,20 +118,20 @@ impl Replica {
     pub(super) fn canvass(&mut self) {
         self.attempts += 1;
         let willing = NodeSet::from_iter([self.settings.node]);
-        self.role = Role::Candidate(Campaign::Canvass { willing });
+        self.role = Role::Candidate(Campaign::PreVote { willing });
         let jitter_us = self.jitter_us() / 4;
         self.election_at_us = match self.now_us < self.nominated_until_us {
             true => self.now_us + self.settings.lease_us / 100,
             false => self.now_us + self.settings.lease_us / 16 + 10_000 + jitter_us,
         };
-        self.broadcast(&Message::Canvass { attempt: self.attempts });
+        self.broadcast(&Message::PreVote { attempt: self.attempts });
         self.prepare_if_quorum_is_willing();
     }
 
     pub(super) fn on_canvass(&mut self, from: NodeId, attempt: u64) {
         if self.may_vote() {
             let (willing, round) = (self.willing(), self.round_seen);
-            self.send(from, Message::CanvassReply { attempt, willing, round });
+            self.send(from, Message::PreVoteReply { attempt, willing, round });
         }
     }
 
@@ -143,7 +143,7 @@ impl Replica {
         round: u64,
     ) {
         self.round_seen = self.round_seen.max(round);
-        if let Role::Candidate(Campaign::Canvass { willing }) = &mut self.role
+        if let Role::Candidate(Campaign::PreVote { willing }) = &mut self.role
             && attempt == self.attempts
             && is_willing
         {
@@ -153,7 +153,7 @@ impl Replica {
     }
 
     fn prepare_if_quorum_is_willing(&mut self) {
-        let Role::Candidate(Campaign::Canvass { willing }) = &self.role else { return };
+        let Role::Candidate(Campaign::PreVote { willing }) = &self.role else { return };
         if !self.quorums.prepare(*willing) || !self.willing() {
             return;
         }
@@ -275,7 +275,8 @@ impl Replica {
     }
 
     fn is_prepare_quorum(&self, set: NodeSet) -> bool {
-        let almost_quorum = plants(Bug::MinorityElects) && set.len() >= self.settings.seats / 2;
+        let almost_quorum =
+            plants(Bug::MinorityElects) && set.len() >= self.settings.member_count / 2;
         self.quorums.prepare(set) || almost_quorum
     }
 

@@ -301,7 +301,7 @@ impl Replica {
             return is_new;
         }
         let follows = matches!(self.role, Role::Follower) && self.following.ballot > Ballot::ZERO;
-        let fits = is_origin || members.len() == self.settings.seats;
+        let fits = is_origin || members.len() == self.settings.member_count;
         if !follows || position.index <= self.chosen || !fits {
             return false;
         }

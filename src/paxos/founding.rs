@@ -100,7 +100,7 @@ impl Replica {
         }
         let every_us = if joined { LEARNER_DISCOVER_EVERY_US } else { DISCOVER_EVERY_US };
         self.founding.discover_at_us = self.now_us + every_us;
-        self.broadcast(&Message::Hail);
+        self.broadcast(&Message::Discover);
     }
 
     pub(super) fn on_discover(&mut self, from: NodeId, incarnation: Incarnation) {
@@ -113,7 +113,12 @@ impl Replica {
         // could bootstrap a second cluster.
         self.after_saves(Deferred::Send(
             from,
-            Message::Standing { to: incarnation, members, newest, base: Some(self.log.base()) },
+            Message::DiscoverReply {
+                to: incarnation,
+                members,
+                newest,
+                base: Some(self.log.base()),
+            },
         ));
     }
 
@@ -156,7 +161,7 @@ impl Replica {
     fn bootstrap_if_all_are_empty(&mut self) {
         let own = self.log.base();
         let ready = self.founding.empty.iter().filter(|(.., base)| *base == own).count();
-        if self.settings.node != NodeId(0) || ready + 1 < self.settings.seats {
+        if self.settings.node != NodeId(0) || ready + 1 < self.settings.member_count {
             return;
         }
         self.founding.empty.sort_by_key(|(node, ..)| *node);
@@ -172,7 +177,7 @@ impl Replica {
     }
 
     pub(super) fn join_cluster(&mut self, members: Vec<Incarnation>) {
-        if !self.state.members.is_empty() || members.len() != self.settings.seats {
+        if !self.state.members.is_empty() || members.len() != self.settings.member_count {
             return;
         }
         if self.origin().is_some_and(|origin| predate_recovery(&members, origin)) {
@@ -203,7 +208,7 @@ impl Replica {
     pub(super) fn on_cluster_saved(&mut self, announce: bool) {
         if announce {
             let members = self.state.members.clone();
-            self.broadcast(&Message::Found { members });
+            self.broadcast(&Message::Bootstrap { members });
         }
         // The first member leads a new cluster unless it is slow, because that is the node users
         // try first.

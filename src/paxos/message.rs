@@ -16,9 +16,9 @@ use super::types::{Ballot, Entry, Incarnation, Index, Position, Value};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     /// An empty node or a learner asks all nodes for their view of the cluster.
-    Hail,
-    /// The reply to [`Message::Hail`].
-    Standing {
+    Discover,
+    /// The reply to [`Message::Discover`].
+    DiscoverReply {
         /// The incarnation that asked. Later incarnations ignore the reply, because it may be
         /// outdated.
         to: Incarnation,
@@ -32,17 +32,17 @@ pub enum Message {
         base: Option<Position>,
     },
     /// Announces that all members were empty and that the cluster has been bootstrapped.
-    Found {
+    Bootstrap {
         /// The incarnation of each member.
         members: Vec<Incarnation>,
     },
     /// A pre-vote: asks whether the receiver would promise a new ballot. It changes no state.
-    Canvass {
+    PreVote {
         /// The sender's attempt counter, which lets it ignore replies to earlier attempts.
         attempt: u64,
     },
-    /// The reply to [`Message::Canvass`].
-    CanvassReply {
+    /// The reply to [`Message::PreVote`].
+    PreVoteReply {
         /// The attempt from the request.
         attempt: u64,
         /// Whether the sender may vote and is not bound by a lease.
@@ -195,32 +195,33 @@ pub(super) fn is_plausible_position(position: Position) -> bool {
 impl Message {
     /// Returns whether all numbers are in the range that a correct node can send. Other messages
     /// are dropped.
-    pub(super) fn is_plausible(&self, seats: usize) -> bool {
+    pub(super) fn is_plausible(&self, member_count: usize) -> bool {
         let index = |index: &Index| is_plausible_index(*index);
-        let ballot =
-            |ballot: &Ballot| ballot.round <= COUNT_MAX && usize::from(ballot.node.0) < seats;
+        let ballot = |ballot: &Ballot| {
+            ballot.round <= COUNT_MAX && usize::from(ballot.node.0) < member_count
+        };
         let position = |position: &Position| index(&position.index) && ballot(&position.ballot);
         let valid_incarnation = |incarnation: &Incarnation| incarnation.0 < u64::MAX;
         let entry = |entry: &Entry| match &entry.value {
             Value::Admit { node, incarnation } => {
                 position(&entry.position())
-                    && usize::from(node.0) < seats
+                    && usize::from(node.0) < member_count
                     && valid_incarnation(incarnation)
             }
             _ => position(&entry.position()),
         };
         match self {
-            Message::Hail | Message::Canvass { .. } => true,
-            Message::Standing { members, newest, base, .. } => {
+            Message::Discover | Message::PreVote { .. } => true,
+            Message::DiscoverReply { members, newest, base, .. } => {
                 valid_incarnation(newest)
                     && base.as_ref().is_none_or(position)
-                    && (members.is_empty() || members.len() == seats)
+                    && (members.is_empty() || members.len() == member_count)
                     && members.iter().all(valid_incarnation)
             }
-            Message::Found { members } => {
-                members.len() == seats && members.iter().all(valid_incarnation)
+            Message::Bootstrap { members } => {
+                members.len() == member_count && members.iter().all(valid_incarnation)
             }
-            Message::CanvassReply { round, .. } => *round <= COUNT_MAX,
+            Message::PreVoteReply { round, .. } => *round <= COUNT_MAX,
             Message::Promise {
                 ballot: b,
                 accepted,
@@ -266,11 +267,11 @@ impl Message {
     /// Returns the variant's name, for logs and traces.
     pub fn name(&self) -> &'static str {
         match self {
-            Message::Hail => "Hail",
-            Message::Standing { .. } => "Standing",
-            Message::Found { .. } => "Found",
-            Message::Canvass { .. } => "Canvass",
-            Message::CanvassReply { .. } => "CanvassReply",
+            Message::Discover => "Discover",
+            Message::DiscoverReply { .. } => "DiscoverReply",
+            Message::Bootstrap { .. } => "Bootstrap",
+            Message::PreVote { .. } => "PreVote",
+            Message::PreVoteReply { .. } => "PreVoteReply",
             Message::Prepare { .. } => "Prepare",
             Message::Promise { .. } => "Promise",
             Message::Reject { .. } => "Reject",

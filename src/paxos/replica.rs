@@ -213,7 +213,7 @@ impl Replica {
     pub fn new(settings: Settings, recovered: Recovered, seed: u64, now_us: u64) -> Replica {
         let Recovered { state, base, last, chosen, runs, admissions } = recovered;
         let log = Log::new(base, last, runs, admissions);
-        let quorums = Quorums::new(settings.seats, &settings.zones);
+        let quorums = Quorums::new(settings.member_count, &settings.zones);
         let wait_us = match plants(Bug::NoWaitAfterRestart) {
             true => 0,
             false => settings.lengthened(state.lease_bound_us),
@@ -286,28 +286,28 @@ impl Replica {
     ) {
         self.advance(now_us);
         let known = self.latest_incarnation(from);
-        let seats = self.settings.seats;
-        if from == self.settings.node || usize::from(from.0) >= seats {
+        let member_count = self.settings.member_count;
+        if from == self.settings.node || usize::from(from.0) >= member_count {
             return;
         }
-        if !message.is_plausible(seats) {
+        if !message.is_plausible(member_count) {
             return;
         }
         let is_superseded = incarnation < known && !plants(Bug::WipedNodeVotes);
-        if is_superseded && message != Message::Hail {
+        if is_superseded && message != Message::Discover {
             return; // Its messages are ignored, except for the query that tells it to restart.
         }
         match message {
-            Message::Hail => self.on_discover(from, incarnation),
-            Message::Standing { to, members, newest, base } => {
+            Message::Discover => self.on_discover(from, incarnation),
+            Message::DiscoverReply { to, members, newest, base } => {
                 let base = base.unwrap_or_default();
                 self.on_discover_reply(from, incarnation, to, members, newest, base);
             }
-            Message::Found { members } => self.join_cluster(members),
+            Message::Bootstrap { members } => self.join_cluster(members),
             // A node without a cluster ignores all other messages.
             _ if self.state.members.is_empty() => {}
-            Message::Canvass { attempt } => self.on_canvass(from, attempt),
-            Message::CanvassReply { attempt, willing, round } => {
+            Message::PreVote { attempt } => self.on_canvass(from, attempt),
+            Message::PreVoteReply { attempt, willing, round } => {
                 self.on_canvass_reply(from, attempt, willing, round);
             }
             Message::Prepare { ballot } => self.on_prepare(from, ballot),
@@ -525,7 +525,7 @@ impl Replica {
 
     pub(super) fn others(&self) -> impl Iterator<Item = NodeId> + use<> {
         let me = self.settings.node;
-        (0..self.settings.seats as u8).map(NodeId).filter(move |node| *node != me)
+        (0..self.settings.member_count as u8).map(NodeId).filter(move |node| *node != me)
     }
 
     /// Returns the save for the next [`Ready`], and creates it if necessary.

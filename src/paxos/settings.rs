@@ -18,7 +18,7 @@ pub struct Settings {
     /// This node's incarnation.
     pub incarnation: Incarnation,
     /// The number of members in the cluster.
-    pub seats: usize,
+    pub member_count: usize,
     /// The zone of each member, ordered by id. The list is empty if no zones are configured.
     pub zones: Vec<String>,
     /// The duration of a lease, in microseconds.
@@ -36,11 +36,16 @@ pub struct Settings {
 
 impl Settings {
     /// Returns settings with the default limits and no zones.
-    pub fn new(node: NodeId, incarnation: Incarnation, seats: usize, lease_us: u64) -> Settings {
+    pub fn new(
+        node: NodeId,
+        incarnation: Incarnation,
+        member_count: usize,
+        lease_us: u64,
+    ) -> Settings {
         Settings {
             node,
             incarnation,
-            seats,
+            member_count,
             zones: Vec::new(),
             lease_us,
             chunk_bytes_max: 1 << 20,

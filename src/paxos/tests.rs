@@ -40,9 +40,9 @@ fn ballot(round: u64, id: u8) -> Ballot {
 }
 
 fn willing(replica: &mut Replica, now_us: u64, from: NodeId) -> Option<bool> {
-    replica.receive(now_us, from, Incarnation(2), Message::Canvass { attempt: 1 });
+    replica.receive(now_us, from, Incarnation(2), Message::PreVote { attempt: 1 });
     settle(replica, now_us).into_iter().find_map(|(_, message)| match message {
-        Message::CanvassReply { willing, .. } => Some(willing),
+        Message::PreVoteReply { willing, .. } => Some(willing),
         _ => None,
     })
 }
@@ -61,7 +61,7 @@ fn a_wiped_node_waits_out_leases_of_its_previous_incarnation() {
     let members = vec![Incarnation(2); MEMBER_COUNT];
     let leader = NodeId(0);
     let standing =
-        Message::Standing { to: own_incarnation, members, newest: Incarnation(0), base: None };
+        Message::DiscoverReply { to: own_incarnation, members, newest: Incarnation(0), base: None };
     replica.receive(1_000, leader, Incarnation(2), standing);
     settle(&mut replica, 1_000);
     let leader_ballot = ballot(1, 0);
@@ -120,8 +120,8 @@ fn an_incarnation_below_an_unadmitted_one_must_restart() {
         leader.tick(now_us);
         for (to, message) in settle(&mut leader, now_us) {
             let reply = match message {
-                Message::Canvass { attempt } => {
-                    Message::CanvassReply { attempt, willing: true, round: 0 }
+                Message::PreVote { attempt } => {
+                    Message::PreVoteReply { attempt, willing: true, round: 0 }
                 }
                 Message::Prepare { ballot } => Message::Promise {
                     ballot,
@@ -147,9 +147,9 @@ fn an_incarnation_below_an_unadmitted_one_must_restart() {
         disk_is_healthy: Some(true),
     };
     leader.receive(now_us, id, Incarnation(9), reply);
-    leader.receive(now_us, id, Incarnation(5), Message::Hail);
+    leader.receive(now_us, id, Incarnation(5), Message::Discover);
     let mut replies = settle(&mut leader, now_us).into_iter().filter(|(to, _)| *to == id);
-    let standing = replies.find(|(_, message)| matches!(message, Message::Standing { .. }));
+    let standing = replies.find(|(_, message)| matches!(message, Message::DiscoverReply { .. }));
     let (_, standing) = standing.expect("the leader replies");
 
     let own_incarnation = Incarnation(5);
@@ -175,7 +175,7 @@ fn a_node_that_is_catching_up_does_not_campaign() {
                 replica.tick(now_us);
                 settle(replica, now_us)
             })
-            .any(|(_, message)| matches!(message, Message::Canvass { .. }))
+            .any(|(_, message)| matches!(message, Message::PreVote { .. }))
     };
     assert!(!campaigns(&mut replica, 0));
     assert_eq!(willing(&mut replica, 20 * LEASE_US, NodeId(0)), Some(true), "it votes");
@@ -202,8 +202,8 @@ fn the_log_clock_advances_during_adoption() {
         messages.extend(settle(&mut candidate, at_us));
         for (to, message) in messages {
             let reply = match message {
-                Message::Canvass { attempt } => {
-                    Message::CanvassReply { attempt, willing: true, round: 1 }
+                Message::PreVote { attempt } => {
+                    Message::PreVoteReply { attempt, willing: true, round: 1 }
                 }
                 Message::Prepare { ballot } if to == NodeId(1) => {
                     let (base, chosen) = (Index(0), Index(0));
@@ -241,13 +241,13 @@ fn the_log_clock_advances_during_adoption() {
 fn a_late_read_does_not_end_a_campaign() {
     let mut replica = voter(0);
     let mut now_us = 0;
-    while !settle(&mut replica, now_us).iter().any(|(_, m)| matches!(m, Message::Canvass { .. })) {
+    while !settle(&mut replica, now_us).iter().any(|(_, m)| matches!(m, Message::PreVote { .. })) {
         now_us += 1_000;
         replica.tick(now_us);
     }
     let request = ReadRequest { reader: Reader::Follower(NodeId(1)), from: Index(1), to: Index(1) };
     replica.entries_read(now_us, request, Vec::new());
-    let reply = Message::CanvassReply { attempt: 1, willing: true, round: 0 };
+    let reply = Message::PreVoteReply { attempt: 1, willing: true, round: 0 };
     replica.receive(now_us, NodeId(1), Incarnation(2), reply);
     let messages = settle(&mut replica, now_us);
     assert!(messages.iter().any(|(_, m)| matches!(m, Message::Prepare { .. })), "{messages:?}");
@@ -283,13 +283,13 @@ fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
         0,
         NodeId(1),
         Incarnation(2),
-        Message::CanvassReply { attempt: 0, willing: true, round: 7 },
+        Message::PreVoteReply { attempt: 0, willing: true, round: 7 },
     );
     let mut prepared = None;
     while prepared.is_none() {
         now_us += 1_000;
         replica.tick(now_us);
-        let reply = Message::CanvassReply { attempt: 1, willing: true, round: 0 };
+        let reply = Message::PreVoteReply { attempt: 1, willing: true, round: 0 };
         replica.receive(now_us, NodeId(1), Incarnation(2), reply);
         prepared = settle(&mut replica, now_us).into_iter().find_map(|(_, m)| match m {
             Message::Prepare { ballot } => Some(ballot),
@@ -321,13 +321,13 @@ fn a_recovered_node_leaves_the_old_cluster_and_does_not_join_it_again() {
     let mut replica =
         Replica::new(Settings { incarnation: own_incarnation, ..settings(2) }, recovered, 1, 0);
     assert!(replica.state().members.is_empty());
-    replica.receive(1, NodeId(0), Incarnation(2), Message::Found { members });
+    replica.receive(1, NodeId(0), Incarnation(2), Message::Bootstrap { members });
     assert!(replica.state().members.is_empty());
     replica.receive(
         2,
         NodeId(0),
         own_incarnation,
-        Message::Found { members: vec![own_incarnation; MEMBER_COUNT] },
+        Message::Bootstrap { members: vec![own_incarnation; MEMBER_COUNT] },
     );
     assert!(replica.state().voting, "the new cluster");
 }
@@ -391,14 +391,14 @@ fn any_message() -> impl Strategy<Value = Message> {
     let members = || prop::collection::vec(any_incarnation(), 0..5);
     let run = || any_position().prop_flat_map(|previous| (Just(previous), any_entries(previous)));
     prop_oneof![
-        Just(Message::Hail),
+        Just(Message::Discover),
         (any_incarnation(), members(), any_incarnation()).prop_map(|(to, members, newest)| {
-            Message::Standing { to, members, newest, base: None }
+            Message::DiscoverReply { to, members, newest, base: None }
         }),
-        members().prop_map(|members| Message::Found { members }),
-        number().prop_map(|attempt| Message::Canvass { attempt }),
+        members().prop_map(|members| Message::Bootstrap { members }),
+        number().prop_map(|attempt| Message::PreVote { attempt }),
         (number(), any::<bool>(), number()).prop_map(|(attempt, willing, round)| {
-            Message::CanvassReply { attempt, willing, round }
+            Message::PreVoteReply { attempt, willing, round }
         }),
         any_ballot().prop_map(|ballot| Message::Prepare { ballot }),
         (any_ballot(), any_ballot(), any_position(), any_index(), any_index()).prop_map(
@@ -495,7 +495,7 @@ fn use_current_ballot(message: &mut Message, from: NodeId, current: Ballot, atte
         | Message::Behind { ballot, .. }
         | Message::Release { ballot }
         | Message::Nominate { ballot } => *ballot = leads,
-        Message::CanvassReply { attempt: replied, willing, .. } => {
+        Message::PreVoteReply { attempt: replied, willing, .. } => {
             *replied = attempt;
             *willing = true;
         }
@@ -522,7 +522,7 @@ fn play(replica: &mut Replica, steps: Vec<Step>) {
             }
             Step::Sync => {
                 for (_, message) in settle(replica, now_us) {
-                    if let Message::Canvass { attempt: newest } = message {
+                    if let Message::PreVote { attempt: newest } = message {
                         attempt = newest;
                     }
                 }
@@ -533,7 +533,7 @@ fn play(replica: &mut Replica, steps: Vec<Step>) {
             replica.entries_read(now_us, request, Vec::new());
         }
         for (_, message) in &ready.messages {
-            if let Message::Canvass { attempt: newest } = message {
+            if let Message::PreVote { attempt: newest } = message {
                 attempt = *newest;
             }
         }
@@ -563,7 +563,7 @@ proptest! {
 #[test]
 fn a_large_write_gets_more_time_before_the_disk_counts_as_stalled() {
     for (bytes, extra_us) in [(1000, 0), (8 << 20, 2_000_000)] {
-        let mut replica = founded(1);
+        let mut replica = voter(1);
         let leader = ballot(1, 0);
         let entry =
             Entry { index: Index(1), ballot: leader, value: Value::Batch(vec![0; bytes].into()) };

@@ -1,4 +1,4 @@
-//! Connections from Redis clients: accepted by [`listener`], driven by [`connection`], listed in
+//! Connections from Redis clients: accepted by [`connection::listener`], driven by [`connection`], listed in
 //! [`registry`].
 //!
 //! A [`Session`] is one client's side of the conversation as a state machine: requests in, encoded
@@ -29,7 +29,6 @@ mod versions;
 pub use backend::node;
 pub use backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
 pub use clients::{limits, registry};
-pub use connection::{listener, loading};
 pub use handover::{HandOver, HandOverRefused, Target};
 pub use refusal::Refusal;
 pub use session::{Session, Step};

@@ -2,36 +2,37 @@
 
 use std::time::Duration;
 
-use crate::config::Config;
 use crate::keyspace::CLUSTER_VERSION;
 use crate::node::Status;
+use crate::paxos::Membership;
 
 /// Says which members keep the cluster from reaching a version, if any do.
-pub(super) fn obstacles(status: &Status, config: &Config, wanted: u16) -> Option<String> {
-    status.versions.obstacles(wanted, config.nodes.iter().map(|node| node.name.as_str()))
+pub(super) fn obstacles(status: &Status, membership: &Membership, wanted: u16) -> Option<String> {
+    status.versions.obstacles(wanted, membership.iter().map(|(_, member)| member.name.as_str()))
 }
 
 /// Returns the version fields of `INFO arakoon`.
-pub(super) fn info_fields(status: &Status, config: &Config) -> [(String, String); 4] {
+pub(super) fn info_fields(status: &Status, membership: &Membership) -> [(String, String); 4] {
     let current = status.cluster.map_or(0, |(_, version)| version);
-    let members = config.nodes.iter().zip(&status.versions.highest).map(|(node, highest)| {
+    let members = membership.iter().zip(&status.versions.highest).map(|((_, node), highest)| {
         format!("{}={}", node.name, highest.map_or("unknown".to_owned(), |it| it.to_string()))
     });
     [
         ("cluster_version", current.to_string()),
         ("cluster_version_max", CLUSTER_VERSION.to_string()),
         ("node_versions", members.collect::<Vec<_>>().join(",")),
-        ("cluster_upgrade", next_raise(status, config, current)),
+        ("cluster_upgrade", next_raise(status, membership, current)),
     ]
     .map(|(name, value)| (name.to_owned(), value))
 }
 
 /// Describes the next raise. It is empty when the cluster has this program's highest version.
-fn next_raise(status: &Status, config: &Config, current: u16) -> String {
+fn next_raise(status: &Status, membership: &Membership, current: u16) -> String {
     if current >= CLUSTER_VERSION {
         return String::new();
     }
-    let state = match (obstacles(status, config, CLUSTER_VERSION), status.versions.raise_in_us) {
+    let state = match (obstacles(status, membership, CLUSTER_VERSION), status.versions.raise_in_us)
+    {
         (Some(obstacles), _) => format!("is blocked because {obstacles}"),
         (None, None) => "waits for AK.UPGRADE".to_owned(),
         (None, Some(us)) => {

@@ -103,7 +103,7 @@ impl Cluster {
     /// Starts all nodes. If `founded` is set, every member already votes and knows the first
     /// incarnations of the others.
     pub fn new(settings: Settings, founded: bool) -> Cluster {
-        let seats = settings.seats;
+        let seats = settings.member_count;
         let mut disk = Disk::default();
         if founded {
             disk.state.members = vec![Incarnation(1); seats];

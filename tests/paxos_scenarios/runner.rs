@@ -225,7 +225,7 @@ fn elect(cluster: &mut Cluster, node: NodeId) -> Result<(), Failure> {
         cluster.now_us += 1_000;
         cluster.tick(node);
         let canvasses =
-            |e: &crate::cluster::Envelope| e.from == node && e.message.name() == "Canvass";
+            |e: &crate::cluster::Envelope| e.from == node && e.message.name() == "PreVote";
         if cluster.in_flight.iter().any(canvasses) {
             return Ok(());
         }

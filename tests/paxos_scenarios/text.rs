@@ -47,16 +47,16 @@ pub fn lives(members: &[Incarnation]) -> String {
 pub fn message(message: &Message) -> String {
     let name = message.name();
     match message {
-        Message::Hail => name.into(),
-        Message::Standing { to, members, base, .. } => {
+        Message::Discover => name.into(),
+        Message::DiscoverReply { to, members, base, .. } => {
             let base = base.filter(|base| members.is_empty() && base.index > Index(0));
             let begins =
                 base.map_or(String::new(), |base| format!(", begins after {}", base.index));
             format!("{name} to incarnation {to}: {}{begins}", lives(members))
         }
-        Message::Found { members } => format!("{name} {}", lives(members)),
-        Message::Canvass { .. } => name.into(),
-        Message::CanvassReply { willing, .. } => format!("{name} willing={willing}"),
+        Message::Bootstrap { members } => format!("{name} {}", lives(members)),
+        Message::PreVote { .. } => name.into(),
+        Message::PreVoteReply { willing, .. } => format!("{name} willing={willing}"),
         Message::Prepare { ballot: b } => format!("{name} {}", ballot(*b)),
         Message::Promise { ballot: b, accepted, last, base, chosen, .. } => format!(
             "{name} {} accepted={} last={} base={base} chosen={chosen}",

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use arakoon::config::Config;
 use arakoon::node::{Handle, Input, Outcome};
-use arakoon::paxos::NodeId;
 use arakoon::server::backend::node::{NodeBackend, NodeServices};
 use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::registry::{ClientRegistry, Registration};
+use arakoon::server::startup::ServerOptions;
 use arakoon::server::{
     Backend, HandOver, HandOverRefused, NodeInfo, Refusal, Session, Shared, Step, Synced,
 };
@@ -102,15 +102,11 @@ impl Sessions {
         let fail = Arc::new(move |why: &str| {
             failed.lock().get_or_insert(why.to_owned());
         });
-        let config = config(seats);
-        let backend = NodeBackend::new(
-            handle.clone(),
-            config,
-            NodeId(node as u8),
-            1000,
-            fail,
-            NodeServices::default(),
-        );
+        let options =
+            ServerOptions::for_node(config(seats), &format!("n{}", node + 1), "simulated".as_ref())
+                .expect("the node is listed");
+        let backend =
+            NodeBackend::new(handle.clone(), &options, 1000, fail, NodeServices::default());
         let (session_clock, for_waiting) = (clock_us.clone(), Arc::<Mutex<Vec<_>>>::default());
         let shared = Shared::new(seed);
         let shared = shared.with_clocks(move || session_clock.load(Ordering::SeqCst), || 0);

@@ -72,7 +72,7 @@ impl Others {
         stored: Option<&ClusterIdentity>,
         without: &[String],
     ) -> Others {
-        let (config, here) = (&options.config, options.config.node(options.seat));
+        let (config, here) = (&options.config, options.node());
         let identity = stored.map(|stored| stored.identity.to_string());
         let (mut nodes, mut voters) = (Vec::new(), Vec::new());
         for (node, report) in config.nodes.iter().zip(reports) {
@@ -100,7 +100,7 @@ impl Others {
             nodes.push((node.name.clone(), found));
         }
         let members = stored.iter().flat_map(|stored| &stored.members);
-        let removed = members.filter(|name| config.seat(name).is_none());
+        let removed = members.filter(|name| config.node(name).is_none());
         nodes.extend(removed.map(|name| (name.clone(), nothing("no longer in the config"))));
         Others { own: own.rank, seats: own.seats, nodes, voters }
     }

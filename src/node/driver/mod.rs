@@ -402,7 +402,7 @@ impl Driver {
         match message {
             // The log still looks empty while a snapshot is installed, and must not help to bootstrap an empty cluster.
             NodeMessage::Paxos(
-                Message::Hail | Message::Standing { .. } | Message::Found { .. },
+                Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
             NodeMessage::Paxos(message) => {
                 // Its leader hands over, or gives up: another one comes soon.

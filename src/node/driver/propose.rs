@@ -63,7 +63,7 @@ impl Driver {
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
         self.applied.cluster?;
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
-        let (seats, now_us) = (self.settings.seats, self.now_us);
+        let (seats, now_us) = (self.membership.count(), self.now_us);
         let ahead_ms = self.wall_clocks.look(own_ms, known_ms, seats, now_us)?;
         tracing::warn!(
             "the log's clock was {} ms off real time, as the wall clocks of a majority say: corrected",

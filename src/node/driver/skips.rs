@@ -85,7 +85,7 @@ impl Driver {
     fn confirm_or_resign(&mut self, skipped: Skipped, environment: &mut dyn Environment) {
         let is_own = self.lead.is_some_and(|lead| skipped.first_index > lead.establish.0);
         let agreeing = self.skipping.reports.values().filter(|it| **it == skipped.digest).count();
-        let is_agreed = 2 * (agreeing + 1) > self.settings.seats;
+        let is_agreed = 2 * (agreeing + 1) > self.membership.count();
         // An entry that is not applied yet could change the digest.
         let is_settled = self.applied.index >= self.replica.last().index;
         if is_settled

@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
-use crate::config::Config;
+use crate::config::{ClusterConfig, NodeConfig};
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::heads::HeadDirectory;
 use crate::node::{self, HandOverOrder, Handle, PeerOutbox, Role, Status};
-use crate::paxos::{FollowerStatus, NodeId};
+use crate::paxos::{FollowerStatus, Membership, NodeId};
 use crate::server::blocking::phases::Permit;
 use crate::server::blocking::queues::Respond;
 use crate::server::discovery::masters::Masters;
@@ -23,6 +23,7 @@ use crate::server::handover::{HandOver, HandOverRefused, Target};
 use crate::server::long_reads::LongReads;
 use crate::server::outcomes::Outcomes;
 use crate::server::refusal::Refusal;
+use crate::server::startup::ServerOptions;
 use crate::server::status::process::with_process;
 use crate::server::status::trouble::{is_leaderless, trouble};
 use crate::store::{Rows, StoreError};
@@ -50,8 +51,9 @@ impl Default for NodeServices {
 /// What sessions need of a running node.
 pub struct NodeBackend {
     handle: Handle,
-    config: Config,
-    seat: NodeId,
+    cluster: ClusterConfig,
+    own_config: NodeConfig,
+    membership: Arc<Membership>,
     clients_max: usize,
     started: Instant,
     /// By the wall clock, in ms since the epoch.
@@ -72,24 +74,24 @@ pub struct NodeBackend {
 }
 
 impl NodeBackend {
-    /// For the node of that seat.
+    /// Creates the backend of a running node.
     pub fn new(
         handle: Handle,
-        config: Config,
-        seat: NodeId,
+        options: &ServerOptions,
         clients_max: usize,
         fatal: node::runtime::Fatal,
         services: NodeServices,
     ) -> NodeBackend {
         let NodeServices { heads, peers, outcomes } = services;
-        let directory = &config.node(seat).dir;
+        let directory = &options.node().dir;
         let directory = directory.canonicalize().unwrap_or_else(|_| directory.clone());
         NodeBackend {
             directory: directory.display().to_string(),
             started_ms: node::clock::wall_ms(),
             handle,
-            config,
-            seat,
+            cluster: options.config.cluster.clone(),
+            own_config: options.node().clone(),
+            membership: options.membership.clone(),
             clients_max,
             started: Instant::now(),
             outcomes,
@@ -116,20 +118,25 @@ impl NodeBackend {
 
     /// Whether the node has not led or followed since it started, and no other node refuses it.
     pub fn waits_for_others(&self) -> bool {
-        let mut nodes = (0..self.config.nodes.len() as u8).map(NodeId);
+        let mut nodes = self.membership.ids();
         self.handle.status().is_none_or(|status| status.followed_until_us == 0)
             && nodes.all(|node| self.links.refusal(node).is_none())
     }
 
     fn trouble_of(&self, status: &Status) -> Option<String> {
-        let reaches = |node| node == self.seat || self.links.stand(node);
-        trouble(status, self.handle.boot_us(), &self.config, reaches, |node| {
-            self.links.refusal(node)
-        })
+        let reaches = |node| node == self.membership.own_id() || self.links.stand(node);
+        trouble(
+            status,
+            self.handle.boot_us(),
+            self.cluster.lease,
+            &self.membership,
+            reaches,
+            |node| self.links.refusal(node),
+        )
     }
 
     fn is_leaderless(&self, status: &Status) -> bool {
-        let lease_us = self.config.cluster.lease.as_micros() as u64;
+        let lease_us = self.cluster.lease.as_micros() as u64;
         is_leaderless(status, self.handle.boot_us(), lease_us)
     }
 
@@ -148,12 +155,14 @@ impl NodeBackend {
 
     /// The nodes, and who of them is master.
     fn nodes(&self, status: Option<&Status>) -> NodeInfo {
-        let other = status.and_then(|status| status.master).filter(|master| *master != self.seat);
+        let other = status
+            .and_then(|status| status.master)
+            .filter(|master| *master != self.membership.own_id());
         NodeInfo {
             master_disconnected: other.is_some_and(|master| !self.links.stand(master)),
-            cluster_id: self.config.cluster.id.clone(),
-            name: self.config.node(self.seat).name.clone(),
-            address: self.advertised(self.seat),
+            cluster_id: self.membership.cluster_name().to_owned(),
+            name: self.membership.own().name.clone(),
+            address: self.advertised(self.membership.own_id()),
             master_address: status.and_then(|it| self.master(it)).map(|it| self.advertised(it)),
             last_master_address: self.masters.last().map(|it| self.advertised(it)),
             epoch: status.map_or(0, |status| status.ballot.round),
@@ -165,7 +174,7 @@ impl NodeBackend {
     /// The master, if one is known at this very moment: a lease may have ended since the driver's
     /// last step.
     fn master(&self, status: &Status) -> Option<NodeId> {
-        let own = status.master == Some(self.seat);
+        let own = status.master == Some(self.membership.own_id());
         status.master.filter(|_| !own || self.handle.boot_us() < status.serving_until_us)
     }
 
@@ -202,11 +211,11 @@ impl NodeBackend {
 
     /// Where this node listens for clients.
     pub(in crate::server) fn own_address(&self) -> &str {
-        &self.config.node(self.seat).client
+        &self.own_config.client
     }
 
     fn advertised(&self, node: NodeId) -> String {
-        self.config.node(node).advertised().to_owned()
+        self.membership.get(node).map_or_else(String::new, |member| member.client_address.clone())
     }
 
     fn disk_used_bytes(&self) -> u64 {
@@ -216,21 +225,21 @@ impl NodeBackend {
         {
             return bytes;
         }
-        let bytes = directory_bytes(&self.config.node(self.seat).dir);
+        let bytes = directory_bytes(&self.own_config.dir);
         *known = Some((Instant::now(), bytes));
         bytes
     }
 
     fn peers(&self, status: &Status) -> Vec<PeerInfo> {
-        let others = (0..self.config.nodes.len() as u8).map(NodeId).filter(|n| *n != self.seat);
+        let others = self.membership.other_ids();
         let info = |node: NodeId| {
             let seen = status.followers.iter().find(|follower| follower.node == node);
-            let silent_us_max = 2 * self.config.cluster.lease.as_micros() as u64;
+            let silent_us_max = 2 * self.cluster.lease.as_micros() as u64;
             let is_master = status.master == Some(node);
             let matched = seen.map_or(0, |follower| follower.matched.0);
             PeerInfo {
-                name: self.config.node(node).name.clone(),
-                address: self.config.node(node).advertised().to_owned(),
+                name: self.membership.name(node).to_owned(),
+                address: self.advertised(node),
                 reachable: match seen {
                     Some(follower) => follower.silent_us < silent_us_max,
                     None => is_master || self.links.stand(node),
@@ -251,12 +260,12 @@ impl NodeBackend {
     fn more(&self, status: &Status, now_us: u64) -> Vec<(String, String)> {
         let keys: u64 = Meta::read(&self.handle.store().read())
             .map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
-        let master = self.master(status).map(|node| self.config.node(node).advertised().to_owned());
+        let master = self.master(status).map(|node| self.advertised(node));
         let catch_up = status.catch_up.map_or("none".to_string(), |it| {
             format!("head, {} of {} bytes", it.kept_bytes, it.size_bytes)
         });
         let mismatch = status.head_mismatch.map_or(String::new(), |(index, node)| {
-            format!("at index {index}, seen with {}", self.config.node(node).name)
+            format!("at index {index}, seen with {}", self.membership.name(node))
         });
         let serves = now_us < status.serving_until_us && status.updates_lack.is_empty();
         let part = match self.is_leaderless(status) {
@@ -287,14 +296,16 @@ impl NodeBackend {
         .into_iter()
         .map(|(name, value)| (name.to_string(), value))
         .collect::<Vec<_>>();
-        lines.extend(crate::server::versions::info_fields(status, &self.config));
-        for (seat, node) in self.config.nodes.iter().enumerate() {
-            let value =
-                format!("name={},client={},peer={}", node.name, node.advertised(), node.peer);
-            lines.push((format!("member{}", seat + 1), value));
+        lines.extend(crate::server::versions::info_fields(status, &self.membership));
+        for (id, member) in self.membership.iter() {
+            let value = format!(
+                "name={},client={},peer={}",
+                member.name, member.client_address, member.peer_address
+            );
+            lines.push((format!("member{}", id.0 + 1), value));
         }
         for follower in &status.followers {
-            let name = &self.config.node(follower.node).name;
+            let name = self.membership.name(follower.node);
             let value = format!(
                 "matched={},votes={},silent_ms={},behind={}",
                 follower.matched,
@@ -368,10 +379,10 @@ impl Backend for NodeBackend {
 
     fn info(&self) -> NodeInfo {
         let now_us = self.handle.boot_us();
-        let node = self.config.node(self.seat);
+        let node = &self.own_config;
         let status = self.handle.status();
         let base = NodeInfo {
-            lease_ms: self.config.cluster.lease.as_millis() as u64,
+            lease_ms: self.cluster.lease.as_millis() as u64,
             handover: node::HandOverState::None.name(),
             master_lost_ms: self.masters.lost_us(now_us) / 1000,
             started_ms: self.started_ms,
@@ -380,7 +391,7 @@ impl Backend for NodeBackend {
             disk_used_bytes: self.disk_used_bytes(),
             disk_free_bytes: RealDisk.bytes_free(&node.dir).unwrap_or(0),
             directory: self.directory.clone(),
-            debug_command: self.config.cluster.debug_command,
+            debug_command: self.cluster.debug_command,
             events: self.handle.counts().events(),
             script_limits: ScriptLimits::read(&self.handle.store().read()).unwrap_or_default(),
             layers_bytes: self.handle.store().undrained().memory_bytes as u64,
@@ -438,7 +449,8 @@ impl Backend for NodeBackend {
     fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal> {
         self.may_write()?;
         let status = self.handle.status().ok_or(Refusal::Loading)?;
-        if let Some(obstacles) = crate::server::versions::obstacles(&status, &self.config, version)
+        if let Some(obstacles) =
+            crate::server::versions::obstacles(&status, &self.membership, version)
         {
             return Err(Refusal::TryAgain(obstacles.into()));
         }
@@ -472,13 +484,13 @@ impl Backend for NodeBackend {
         if status.handover != node::HandOverState::None {
             return Err(HandOverRefused::UnderWay);
         }
-        let silent_us_max = 2 * self.config.cluster.lease.as_micros() as u64;
+        let silent_us_max = 2 * self.cluster.lease.as_micros() as u64;
         let can = |it: &&FollowerStatus| it.votes && it.silent_us < silent_us_max;
         let mut able = status.followers.iter().filter(can);
         let target = match &order.target {
             Target::Node(id) => {
                 let has_id = |it: &FollowerStatus| {
-                    node_id(&self.config.cluster.id, &self.config.node(it.node).name) == *id
+                    node_id(self.membership.cluster_name(), self.membership.name(it.node)) == *id
                 };
                 let found = able.find(|it| has_id(it)).ok_or(HandOverRefused::NotReplica)?;
                 Some(found.node)

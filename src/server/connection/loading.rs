@@ -10,9 +10,9 @@ use resp::{Protocol, Reply, Request};
 
 use super::{ConnectionHandler, Step};
 use crate::command::parse::is;
-use crate::config::Config;
+use crate::config::ClusterConfig;
 use crate::node::clock;
-use crate::paxos::NodeId;
+use crate::paxos::Membership;
 use crate::server::refusal::Refusal;
 use crate::server::statistics::process::with_process;
 use crate::server::statistics::report;
@@ -26,19 +26,19 @@ pub struct Loading {
 }
 
 impl Loading {
-    /// Of the node of that seat, from now on.
-    pub fn new(config: &Config, seat: NodeId) -> Loading {
+    /// Creates the state for a node that starts loading now.
+    pub fn new(cluster: &ClusterConfig, membership: &Membership) -> Loading {
         let line = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         let mut more = vec![line("loading", "1"), line("part", "loading"), line("quorum", "0")];
-        for (seat, node) in config.nodes.iter().enumerate() {
-            let (name, client, peer) = (&node.name, node.advertised(), &node.peer);
+        for (id, member) in membership.iter() {
+            let (name, client, peer) = (&member.name, &member.client_address, &member.peer_address);
             let value = format!("name={name},client={client},peer={peer}");
-            more.push((format!("member{}", seat + 1), value));
+            more.push((format!("member{}", id.0 + 1), value));
         }
         let node = NodeInfo {
-            cluster_id: config.cluster.id.clone(),
-            name: config.node(seat).name.clone(),
-            address: config.node(seat).advertised().to_owned(),
+            cluster_id: membership.cluster_name().to_owned(),
+            name: membership.own().name.clone(),
+            address: membership.own().client_address.clone(),
             loading: true,
             started_ms: clock::wall_ms(),
             handover: "no-failover",
@@ -46,7 +46,7 @@ impl Loading {
             ..NodeInfo::default()
         };
         let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms);
-        shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);
+        shared.parameters.set_cluster_enabled(cluster.redis_cluster);
         Loading { node, shared, started_us: clock::boot_us() }
     }
 
@@ -88,11 +88,13 @@ impl ConnectionHandler for LoadingHandler {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Config;
 
     #[test]
     fn all_commands_except_info_fail_with_loading() {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, "d".as_ref());
-        let mut handler = LoadingHandler::new(Arc::new(Loading::new(&config, NodeId(0))));
+        let membership = config.membership("n1").expect("n1 is listed");
+        let mut handler = LoadingHandler::new(Arc::new(Loading::new(&config.cluster, &membership)));
         let request = |name: &'static str| Request { arguments: vec![Bytes::from(name)] };
         let mut requests = VecDeque::from([request("GET"), request("info")]);
         let mut out = BytesMut::new();

@@ -3,6 +3,7 @@
 //! file is written again.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::bail;
 use serde::{Deserialize, Serialize};
@@ -75,26 +76,20 @@ impl ClusterIdentity {
     /// # Errors
     /// The config names other nodes than belong to the cluster.
     pub fn arrange(&self, mut options: ServerOptions) -> anyhow::Result<ServerOptions> {
-        let nodes = std::mem::take(&mut options.config.nodes);
-        let own = nodes[usize::from(options.seat.0)].clone();
-        let mut listed: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-        let mut known: Vec<&str> = self.members.iter().map(String::as_str).collect();
-        listed.sort_unstable();
-        known.sort_unstable();
-        if listed != known {
+        let Some(membership) = options.membership.reordered(&self.members) else {
+            let (mut listed, mut known) = (options.membership.names(), self.members.clone());
+            listed.sort_unstable();
+            known.sort_unstable();
             bail!(
                 "{} belongs to a cluster of the nodes {}, but the config lists {}; the nodes of a cluster \
                  are not changed by its config: write the same ones in it (their addresses and order may \
                  change), or choose another directory for a new cluster",
-                own.dir.display(),
+                options.node().dir.display(),
                 known.join(", "),
                 listed.join(", "),
             );
-        }
-        let seat_of = |name: &str| self.members.iter().position(|member| member == name);
-        options.config.nodes = nodes;
-        options.config.nodes.sort_by_key(|node| seat_of(&node.name));
-        options.seat = options.config.seat(&own.name).expect("the same nodes in another order");
+        };
+        options.membership = Arc::new(membership);
         Ok(options)
     }
 }
@@ -113,8 +108,7 @@ mod tests {
             );
         }
         let config = Config::parse(Path::new("c.toml"), &text).expect("a right config");
-        let seat = config.seat(own).expect("one of them");
-        ServerOptions { config, seat, standalone: false, skip_failed_commands: false }
+        ServerOptions::for_node(config, own, Path::new("c.toml")).expect("the node is listed")
     }
 
     #[test]
@@ -128,9 +122,9 @@ mod tests {
         assert_eq!(read.as_ref(), Some(&stored));
 
         let arranged = stored.arrange(options(&["c", "a", "b"], "c")).expect("the same nodes");
-        let names: Vec<_> = arranged.config.nodes.iter().map(|node| &*node.name).collect();
-        assert_eq!((names, arranged.seat), (vec!["a", "b", "c"], NodeId(2)));
-        assert_eq!(arranged.config.node(arranged.seat).client, "h:1", "each keeps its address");
+        assert_eq!(arranged.membership.names(), ["a", "b", "c"]);
+        assert_eq!(arranged.membership.own_id(), NodeId(2));
+        assert_eq!(arranged.node().client, "h:1", "each keeps its address");
 
         let error = stored.arrange(options(&["a", "b"], "a")).expect_err("c is missing");
         let told = error.to_string();

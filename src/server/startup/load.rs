@@ -14,8 +14,8 @@ use crate::keyspace::Identity;
 use crate::node::disaster;
 use crate::node::recovery::{OpenedNode, StartError};
 use crate::paxos::Incarnation;
-use crate::server::listener::ClientListener;
-use crate::server::loading::{Loading, LoadingHandler};
+use crate::server::connection::listener::ClientListener;
+use crate::server::connection::loading::{Loading, LoadingHandler};
 use crate::server::threads::io_threads::{self, IoThreads};
 
 /// The result of [`super::Server::load`].
@@ -68,7 +68,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     if let Some(recovered) = recovered.filter(|recovered| stored.as_ref() != Some(recovered)) {
         // The file was lost, or the node stopped before writing it.
         recovered.write(directory).context("cannot write the file `cluster`")?;
-        if !recovered.members.iter().eq(options.config.nodes.iter().map(|node| &node.name)) {
+        if recovered.members != options.membership.names() {
             return Ok(LoadOutcome::MemberOrderChanged);
         }
     }
@@ -95,7 +95,7 @@ async fn open_while_loading(
     threads: &Arc<IoThreads>,
 ) -> anyhow::Result<OpenedNode> {
     let clients = clients.try_clone().context("cannot listen for clients")?;
-    let loading = Arc::new(Loading::new(&options.config, options.seat));
+    let loading = Arc::new(Loading::new(&options.config.cluster, &options.membership));
     let listener = ClientListener::start(clients, host.limits, threads.clone(), move |_, _| {
         LoadingHandler::new(loading.clone())
     });

@@ -29,11 +29,11 @@ use crate::config::{Config, NodeConfig};
 use crate::node::heads::HeadDirectory;
 use crate::node::runtime::Fatal;
 use crate::node::{EarlyStop, Ended, Handle, Node, PeerOutbox, clock};
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Membership};
 use crate::server::Shared;
 use crate::server::backend::node::{NodeBackend, NodeServices};
+use crate::server::connection::listener::ClientListener;
 use crate::server::limits::ConnectionLimits;
-use crate::server::listener::ClientListener;
 use crate::server::outcomes::Outcomes;
 use crate::server::session_handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
@@ -49,8 +49,8 @@ const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
 pub struct ServerOptions {
     /// The configuration of the whole cluster.
     pub config: Config,
-    /// This node's member id.
-    pub seat: NodeId,
+    /// The members of the cluster, and which of them this node is.
+    pub membership: Arc<Membership>,
     /// The node runs without a config file, and does not listen for peers.
     pub standalone: bool,
     /// Lets the cluster continue without commands that panic on a majority of its nodes.
@@ -60,16 +60,28 @@ pub struct ServerOptions {
 impl ServerOptions {
     /// Returns the options for the node `name` of a config that was read from `file`.
     pub fn for_node(config: Config, name: &str, file: &Path) -> anyhow::Result<ServerOptions> {
-        let Some(seat) = config.seat(name) else {
+        let Some(membership) = config.membership(name).map(Arc::new) else {
             let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
             bail!("--node {name}: {} has the nodes {}", file.display(), names.join(", "));
         };
-        Ok(ServerOptions { config, seat, standalone: false, skip_failed_commands: false })
+        Ok(ServerOptions { config, membership, standalone: false, skip_failed_commands: false })
+    }
+
+    /// Returns the options for the only node of a config from [`Config::single`].
+    pub fn standalone(config: Config) -> ServerOptions {
+        let membership =
+            config.membership(&config.nodes[0].name).expect("the config lists this node");
+        ServerOptions {
+            config,
+            membership: Arc::new(membership),
+            standalone: true,
+            skip_failed_commands: false,
+        }
     }
 
     /// Returns this node's part of the configuration.
     pub fn node(&self) -> &NodeConfig {
-        self.config.node(self.seat)
+        self.config.node(&self.membership.own().name).expect("the config lists this node")
     }
 }
 
@@ -138,8 +150,7 @@ impl Server {
         let services = start_services(node.handle(), heads, &peers, &threads);
         let backend = Arc::new(NodeBackend::new(
             node.handle().clone(),
-            options.config.clone(),
-            options.seat,
+            &options,
             host.limits.clients_max,
             read_failed,
             services,

@@ -11,7 +11,7 @@ use crate::disk::{Disk, RealDisk};
 use crate::keyspace::CLUSTER_VERSION;
 use crate::node::recovery::{self, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, VersionSettings, clock};
-use crate::paxos::{Incarnation, Settings};
+use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
 use crate::store::{EngineChoice, RealFile, StoreOptions, StorePlace, boot_clock_ms, boot_id};
 use crate::transaction_log;
 
@@ -25,11 +25,14 @@ pub fn new_incarnation() -> Incarnation {
 pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Result<OpenedNode> {
     let own = options.node();
     let open_with = |members: &[String]| {
-        let mut options = options.clone();
-        let node = |name: &String| NodeConfig { name: name.clone(), ..own.clone() };
-        options.config.nodes = members.iter().map(node).collect();
-        options.seat =
-            options.config.seat(&own.name).context("the data belongs to another node")?;
+        let own_id = members.iter().position(|name| *name == own.name);
+        let own_id = NodeId(own_id.context("the data belongs to another node")? as u8);
+        let member =
+            |name: &String| Member { name: name.clone(), ..options.membership.own().clone() };
+        let cluster_name = options.membership.cluster_name().to_owned();
+        let membership =
+            Membership::new(cluster_name, members.iter().map(member).collect(), own_id);
+        let options = ServerOptions { membership: Arc::new(membership), ..options.clone() };
         open_on(disk, &options, Incarnation(0), &EarlyStop::default())
     };
     if let Some(stored) = ClusterIdentity::read(&own.dir)? {
@@ -84,7 +87,7 @@ fn open_on(
     early_stop: &EarlyStop,
 ) -> anyhow::Result<OpenedNode> {
     let node = options.node();
-    let caches = CacheSizes::of(node, options.config.nodes_on_machine(options.seat));
+    let caches = CacheSizes::of(node, options.config.nodes_on_machine(node));
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
@@ -113,7 +116,7 @@ fn engine(node: &NodeConfig, caches: &CacheSizes) -> EngineChoice {
 fn settings(options: &ServerOptions, caches: &CacheSizes, early_stop: &EarlyStop) -> NodeSettings {
     let (config, node) = (&options.config, options.node());
     let lease_us = config.cluster.lease.as_micros() as u64;
-    let membership = Arc::new(config.membership(options.seat));
+    let membership = options.membership.clone();
     NodeSettings {
         paxos: Settings::for_membership(&membership, lease_us),
         membership,

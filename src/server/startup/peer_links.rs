@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use super::{ClusterIdentity, ServerOptions, addresses};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::{Inbox, Input, NodeMessage, PeerOutbox};
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::Incarnation;
 use crate::peers::{Greeting, OnFrame, Peers, PeersConfig};
 use crate::server::Shared;
 
@@ -48,7 +48,7 @@ pub(super) async fn start(
 ) -> anyhow::Result<Peers> {
     let listener = addresses::listen(&options.node().peer, "the other nodes").await?;
     let peers = PeersConfig {
-        membership: Arc::new(options.config.membership(options.seat)),
+        membership: options.membership.clone(),
         version: CLUSTER_VERSION,
         identity: identity.map(|identity| identity.0),
         queue_bytes_max: PEER_QUEUE_BYTES,
@@ -83,8 +83,7 @@ pub(super) fn connect_publishing(
     shared: &Shared,
     peers: &Arc<PeerOutbox>,
 ) {
-    let members = (0..options.config.nodes.len() as u8).map(NodeId);
-    let others = members.filter(|node| *node != options.seat).collect();
+    let others = options.membership.other_ids().collect();
     let peers = peers.clone();
     let send = move |to, frame| peers.send_to_subscribers(to, frame);
     shared.publishing.connect(others, Box::new(send));

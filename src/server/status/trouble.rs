@@ -1,9 +1,10 @@
 //! Why a node or its cluster cannot do its part, in one sentence: the same in `arakoon status`, INFO, the
 //! log and errors.
 
-use crate::config::Config;
+use std::time::Duration;
+
 use crate::node::{Refusal, Role, Status, answer_within_us};
-use crate::paxos::NodeId;
+use crate::paxos::{Membership, NodeId};
 
 /// Whether the node has not led or followed anybody for longer than an election takes: what it has may
 /// be of another cluster, or very old.
@@ -17,13 +18,14 @@ pub(in crate::server) fn is_leaderless(status: &Status, now_us: u64, lease_us: u
 pub(in crate::server) fn trouble(
     status: &Status,
     now_us: u64,
-    config: &Config,
+    lease: Duration,
+    membership: &Membership,
     reaches: impl Fn(NodeId) -> bool,
     refusals: impl Fn(NodeId) -> Option<String>,
 ) -> Option<String> {
-    let nodes = || (0..config.nodes.len() as u8).map(NodeId);
+    let nodes = || membership.ids();
     let names = |nodes: Vec<NodeId>| {
-        let names: Vec<&str> = nodes.iter().map(|node| &*config.node(*node).name).collect();
+        let names: Vec<&str> = nodes.iter().map(|node| membership.name(*node)).collect();
         names.join(", ")
     };
     let refusal = || nodes().find_map(&refusals);
@@ -43,7 +45,7 @@ pub(in crate::server) fn trouble(
     if let Some(Refusal::NoReplicas(reason)) = &status.updates_refused {
         return Some(format!("updates cannot be acknowledged: {reason}"));
     }
-    let lease_us = config.cluster.lease.as_micros() as u64;
+    let lease_us = lease.as_micros() as u64;
     is_leaderless(status, now_us, lease_us).then(|| {
         let silent: Vec<NodeId> = nodes().filter(|node| !reaches(*node)).collect();
         let reason = refusal().unwrap_or_else(|| match silent.is_empty() {
