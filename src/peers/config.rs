@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use crate::paxos::{Incarnation, Membership, NodeId};
 
-use super::greeting::Greeting;
-use super::hello::Channel;
+use super::handshake::Channel;
+use super::handshake_state::ClusterDescription;
 
 /// Called for each received frame with the sender's member id and incarnation, the channel, and the
 /// payload. It runs on the connection's task, which reads nothing meanwhile. It may block briefly
@@ -16,7 +16,7 @@ pub type OnFrame = Arc<dyn Fn(NodeId, Incarnation, Channel, Bytes) + Send + Sync
 
 /// Called when this node has no cluster yet and a bootstrapped node lists the same members in a
 /// different order.
-pub type OnOtherOrder = Arc<dyn Fn(Greeting) + Send + Sync>;
+pub type OnMemberOrderMismatch = Arc<dyn Fn(ClusterDescription) + Send + Sync>;
 
 /// The settings of the peer transport.
 #[derive(Clone, Debug, PartialEq, Eq)]

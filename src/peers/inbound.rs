@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::config::{OnFrame, PeersConfig};
 use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
-use super::greeting::{HandshakeState, version_of};
-use super::hello::{Channel, Hello, Reply, Verdict, receive_hello, reply};
+use super::handshake::{Channel, Hello, Reply, Verdict, receive_hello, reply};
+use super::handshake_state::{HandshakeState, version_of};
 use super::log_limit::LogLimit;
 use crate::net::Stream;
 
@@ -136,9 +136,9 @@ impl Inbound {
             .await
             .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "handshake timed out"))??;
         drop(permit);
-        let theirs = hello.greeting.as_ref().and_then(|greeting| greeting.identity);
+        let theirs = hello.description.as_ref().and_then(|description| description.identity);
 
-        let version = version_of(hello.greeting.as_ref());
+        let version = version_of(hello.description.as_ref());
         let _counted = self.handshake_state.versions.count(hello.from, version);
 
         let id = usize::from(hello.from.0);
@@ -159,18 +159,18 @@ impl Inbound {
 
     async fn handshake(&self, stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<Hello> {
         let hello = receive_hello(stream, buffer).await?;
-        let version = version_of(hello.greeting.as_ref());
+        let version = version_of(hello.description.as_ref());
         let reason = hello
             .reason_to_refuse(&self.config.membership, self.handshake_state.identity())
             .or_else(|| self.handshake_state.versions.reason_to_refuse(&hello.from_name, version))
             .or_else(|| self.duplicate_name(&hello));
-        let greeting = Some(self.handshake_state.greeting(&self.config));
+        let description = Some(self.handshake_state.description(&self.config));
         if let Some(reason) = reason {
             let verdict = Verdict::Refused(reason.clone());
-            reply(stream, &Reply { verdict, greeting }).await?;
+            reply(stream, &Reply { verdict, description }).await?;
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
         }
-        reply(stream, &Reply { verdict: Verdict::Accepted, greeting }).await?;
+        reply(stream, &Reply { verdict: Verdict::Accepted, description }).await?;
         Ok(hello)
     }
 

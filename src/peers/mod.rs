@@ -18,8 +18,8 @@
 mod config;
 mod decode;
 mod frame;
-mod greeting;
-mod hello;
+mod handshake;
+mod handshake_state;
 mod inbound;
 mod log_limit;
 mod outbound;
@@ -30,10 +30,10 @@ mod versions;
 #[cfg(test)]
 mod tests;
 
-pub use config::{OnFrame, OnOtherOrder, PeersConfig};
+pub use config::{OnFrame, OnMemberOrderMismatch, PeersConfig};
 pub use decode::decode;
 pub use frame::FRAME_BYTES_MAX;
-pub use greeting::Greeting;
-pub use hello::Channel;
+pub use handshake::Channel;
+pub use handshake_state::ClusterDescription;
 pub use transport::{PeerStatus, Peers};
 pub use versions::{CountedVersion, PeerVersions};

@@ -14,10 +14,10 @@ use tokio::io::AsyncReadExt;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::config::{OnOtherOrder, PeersConfig};
+use super::config::{OnMemberOrderMismatch, PeersConfig};
 use super::frame::{put_frame, put_header};
-use super::greeting::{Greeting, HandshakeState, version_of};
-use super::hello::{Channel, Hello, Reply, Verdict, send_hello};
+use super::handshake::{Channel, Hello, Reply, Verdict, send_hello};
+use super::handshake_state::{ClusterDescription, HandshakeState, version_of};
 use super::log_limit::LogLimit;
 use super::queue::{Piece, Queue};
 use crate::net::{ReadHalf, Stream, WriteHalf};
@@ -49,7 +49,7 @@ pub(super) struct Outbound {
     /// Notified when the peer dials this node, which ends the backoff early.
     pub(super) peer_seen: Arc<Notify>,
     pub(super) handshake_state: Arc<HandshakeState>,
-    pub(super) on_other_order: OnOtherOrder,
+    pub(super) on_member_order_mismatch: OnMemberOrderMismatch,
 }
 
 /// Why a connection ended without an error.
@@ -115,17 +115,18 @@ impl Outbound {
 
     /// Connects and completes the handshake. Returns the stream and the peer's description of its
     /// cluster.
-    async fn connect(&mut self) -> io::Result<(Stream, Option<Greeting>)> {
+    async fn connect(&mut self) -> io::Result<(Stream, Option<ClusterDescription>)> {
         let incarnation = *self.incarnation.borrow_and_update();
         let member = self.config.membership.get(self.to).expect("only members are dialed");
         let mut stream = Stream::connect(&member.peer_address).await?;
-        let greeting = self.handshake_state.greeting(&self.config);
+        let description = self.handshake_state.description(&self.config);
         let hello =
-            Hello::ours(&self.config.membership, incarnation, self.to, self.channel, greeting);
-        let Reply { verdict, greeting } = send_hello(&mut stream, &hello).await?;
+            Hello::ours(&self.config.membership, incarnation, self.to, self.channel, description);
+        let Reply { verdict, description } = send_hello(&mut stream, &hello).await?;
         // An old node accepts the connection whatever the cluster version is, so this side must
         // refuse.
-        let (name, version) = (self.config.membership.name(self.to), version_of(greeting.as_ref()));
+        let (name, version) =
+            (self.config.membership.name(self.to), version_of(description.as_ref()));
         let verdict = match (verdict, self.handshake_state.versions.reason_to_refuse(name, version))
         {
             (Verdict::Accepted, Some(reason)) => Verdict::Refused(reason),
@@ -134,10 +135,10 @@ impl Outbound {
         match verdict {
             Verdict::Accepted => {
                 self.handshake_state.set_refusal(self.to, None);
-                Ok((stream, greeting))
+                Ok((stream, description))
             }
             Verdict::Refused(reason) => {
-                self.record_refusal(&reason, greeting);
+                self.record_refusal(&reason, description);
                 Err(io::Error::new(
                     io::ErrorKind::PermissionDenied,
                     format!("handshake refused: {reason}"),
@@ -146,16 +147,16 @@ impl Outbound {
         }
     }
 
-    fn record_refusal(&self, reason: &str, greeting: Option<Greeting>) {
+    fn record_refusal(&self, reason: &str, description: Option<ClusterDescription>) {
         // The order stored by the cluster determines the member ids, not the order in this node's
         // config.
-        if let Some(greeting) = greeting
-            && greeting.identity.is_some()
+        if let Some(description) = description
+            && description.identity.is_some()
             && self.handshake_state.identity().is_none()
-            && let Some(reordered) = self.config.membership.reordered(&greeting.members)
+            && let Some(reordered) = self.config.membership.reordered(&description.members)
             && reordered != *self.config.membership
         {
-            return (self.on_other_order)(greeting);
+            return (self.on_member_order_mismatch)(description);
         }
         self.handshake_state.set_refusal(self.to, Some(reason.to_owned()));
     }
@@ -164,11 +165,11 @@ impl Outbound {
         &mut self,
         stream: Stream,
         ours: Option<u128>,
-        greeting: Option<Greeting>,
+        description: Option<ClusterDescription>,
     ) -> io::Result<Ended> {
-        let version = version_of(greeting.as_ref());
+        let version = version_of(description.as_ref());
         let _counted = self.handshake_state.versions.count(self.to, version);
-        let theirs = greeting.and_then(|greeting| greeting.identity);
+        let theirs = description.and_then(|description| description.identity);
         let (read_half, writer) = stream.into_split();
         self.queue.open(writer.clone());
         let incarnation = &mut self.incarnation;
@@ -249,7 +250,7 @@ async fn write_batch(batch: &[Piece], buffer: &mut BytesMut, writer: &WriteHalf)
                 buffer.clear();
                 writer.send(payload).await?;
             }
-            Piece::Rest(bytes) => buffer.extend_from_slice(bytes),
+            Piece::Remainder(bytes) => buffer.extend_from_slice(bytes),
         }
     }
     writer.send(buffer).await

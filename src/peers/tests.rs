@@ -10,8 +10,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::frame::{put_frame, read_frame};
-use super::greeting::HandshakeState;
-use super::hello::{Hello, Reply, Verdict, receive_hello, reply, send_hello};
+use super::handshake::{Hello, Reply, Verdict, receive_hello, reply, send_hello};
+use super::handshake_state::HandshakeState;
 use super::*;
 use crate::paxos::{Incarnation, Member, Membership, NodeId};
 
@@ -36,8 +36,8 @@ impl Node {
 
 /// Returns the handshake message that the node with this config would send.
 fn hello(config: &PeersConfig, to: NodeId, channel: Channel) -> Hello {
-    let greeting = HandshakeState::new(config).greeting(config);
-    Hello::ours(&config.membership, Incarnation(1), to, channel, greeting)
+    let description = HandshakeState::new(config).description(config);
+    Hello::ours(&config.membership, Incarnation(1), to, channel, description)
 }
 
 /// Performs the dialer's handshake, and returns the reason if it is refused.
@@ -120,7 +120,7 @@ async fn frames_arrive_in_order_and_whole() {
     let large = Bytes::from(vec![7; 3 * 1024 * 1024]);
     for number in 0..10_000u32 {
         let frame = Bytes::copy_from_slice(&number.to_le_bytes());
-        assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, frame));
+        assert!(nodes[0].peers.send(NodeId(1), Channel::Protocol, frame));
     }
     assert!(nodes[2].peers.send(NodeId(1), Channel::Bulk, large.clone()));
     let mut expected = 0u32;
@@ -129,12 +129,12 @@ async fn frames_arrive_in_order_and_whole() {
         let (from, incarnation, channel, frame) = nodes[1].next_frame().await;
         assert_eq!(incarnation, Incarnation(1));
         match channel {
-            Channel::Stream => {
+            Channel::Protocol => {
                 assert_eq!((from, &frame[..]), (NodeId(0), &expected.to_le_bytes()[..]));
                 expected += 1;
             }
             Channel::Bulk => bulk = Some((from, frame)),
-            Channel::Pulse => panic!("unexpected frame {frame:?}"),
+            Channel::Heartbeat => panic!("unexpected frame {frame:?}"),
         }
     }
     assert_eq!(bulk, Some((NodeId(2), large)));
@@ -149,14 +149,14 @@ async fn a_restarted_node_is_reached_again() {
     stopped.peers.shutdown().await;
     drop(stopped);
     let lost = Bytes::from_static(b"lost");
-    wait_for(|| !nodes[0].peers.send(NodeId(1), Channel::Stream, lost.clone())).await;
+    wait_for(|| !nodes[0].peers.send(NodeId(1), Channel::Protocol, lost.clone())).await;
     let status = nodes[0].peers.status(NodeId(1));
     assert!(!status.sending && status.dropped_frames > 0, "{status:?}");
 
     let listener = TcpListener::bind(address(&config, 1)).await.expect("the same port");
     let mut again = start(&config, 1, listener);
     nodes[0].connected_to(1).await;
-    assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from_static(b"back")));
+    assert!(nodes[0].peers.send(NodeId(1), Channel::Protocol, Bytes::from_static(b"back")));
     assert_eq!(again.next_frame().await.3, &b"back"[..]);
 }
 
@@ -164,7 +164,7 @@ async fn a_restarted_node_is_reached_again() {
 async fn shutdown_writes_queued_frames() {
     let (mut nodes, _) = start_all(2).await;
     for _ in 0..100 {
-        assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from(vec![1; 10_000])));
+        assert!(nodes[0].peers.send(NodeId(1), Channel::Protocol, Bytes::from(vec![1; 10_000])));
     }
     nodes[0].peers.shutdown().await;
     for _ in 0..100 {
@@ -178,7 +178,7 @@ async fn a_new_incarnation_reaches_peers() {
     nodes[0].peers.set_incarnation(Incarnation(9));
     let arrived = async {
         loop {
-            nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from_static(b"x"));
+            nodes[0].peers.send(NodeId(1), Channel::Protocol, Bytes::from_static(b"x"));
             let frame = timeout(Duration::from_millis(5), nodes[1].frames.recv()).await;
             if matches!(frame, Ok(Some((_, Incarnation(9), _, _)))) {
                 return;
@@ -192,10 +192,10 @@ async fn a_new_incarnation_reaches_peers() {
 async fn mismatched_handshakes_are_refused_with_a_reason() {
     let (nodes, config) = start_all(2).await;
     let ours = config_of(&config, 1);
-    let hello = hello(&ours, NodeId(0), Channel::Stream);
+    let hello = hello(&ours, NodeId(0), Channel::Protocol);
     for (hello, reason) in [
         (Hello { cluster_id: "other".into(), ..hello.clone() }, "belongs to the cluster"),
-        (Hello { fingerprint: 8, greeting: None, ..hello.clone() }, "different nodes or zones"),
+        (Hello { fingerprint: 8, description: None, ..hello.clone() }, "different nodes or zones"),
         (Hello { from_name: "n9".into(), ..hello.clone() }, "has no peer named"),
         (Hello { from: NodeId(200), ..hello.clone() }, "has no peer named"),
         (Hello { from: NodeId(0), from_name: "n1".into(), ..hello.clone() }, "has no peer named"),
@@ -237,7 +237,7 @@ async fn garbage_closes_only_its_own_connection() {
     let closed = timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await;
     assert!(closed.is_ok(), "still open after a wrong checksum");
 
-    assert!(nodes[0].peers.send(NodeId(1), Channel::Stream, Bytes::from_static(b"fine")));
+    assert!(nodes[0].peers.send(NodeId(1), Channel::Protocol, Bytes::from_static(b"fine")));
     assert_eq!(nodes[1].next_frame().await.3, &b"fine"[..]);
 }
 
@@ -247,7 +247,7 @@ async fn an_older_connection_is_closed_by_a_newer_one() {
     let mut listeners = listeners.into_iter();
     let mut node = start(&config, 0, listeners.next().expect("two listeners"));
     let ours = config_of(&config, 1);
-    let hello = hello(&ours, NodeId(0), Channel::Stream);
+    let hello = hello(&ours, NodeId(0), Channel::Protocol);
     let mut older = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
     assert_eq!(refusal(&mut older, &hello).await, None);
     let mut out = BytesMut::new();
@@ -275,7 +275,7 @@ async fn a_stuck_peer_does_not_delay_other_peers() {
         loop {
             let (mut stream, _) = stuck.accept().await.expect("accepts");
             receive_hello(&mut stream, &mut BytesMut::new()).await.expect("a hello");
-            reply(&mut stream, &Reply { verdict: Verdict::Accepted, greeting: None })
+            reply(&mut stream, &Reply { verdict: Verdict::Accepted, description: None })
                 .await
                 .expect("sent");
             held.push(stream);
@@ -286,7 +286,7 @@ async fn a_stuck_peer_does_not_delay_other_peers() {
 
     let frame = Bytes::from(vec![3; 64 * 1024]);
     let full = async {
-        while node.peers.send(NodeId(2), Channel::Stream, frame.clone()) {
+        while node.peers.send(NodeId(2), Channel::Protocol, frame.clone()) {
             tokio::task::yield_now().await;
         }
     };
@@ -296,7 +296,7 @@ async fn a_stuck_peer_does_not_delay_other_peers() {
     assert!(status.dropped_frames > 0, "{status:?}");
 
     for number in 0..100u8 {
-        assert!(node.peers.send(NodeId(1), Channel::Stream, Bytes::from(vec![number])));
+        assert!(node.peers.send(NodeId(1), Channel::Protocol, Bytes::from(vec![number])));
         assert_eq!(other.next_frame().await.3, &[number][..]);
     }
     stuck.abort();
@@ -314,10 +314,10 @@ async fn frames_stay_whole_and_in_order_after_a_partial_write() {
             let (mut stream, _) = late.accept().await.expect("accepts");
             let mut buffer = BytesMut::new();
             let hello = receive_hello(&mut stream, &mut buffer).await.expect("a hello");
-            reply(&mut stream, &Reply { verdict: Verdict::Accepted, greeting: None })
+            reply(&mut stream, &Reply { verdict: Verdict::Accepted, description: None })
                 .await
                 .expect("sent");
-            if hello.channel == Channel::Stream {
+            if hello.channel == Channel::Protocol {
                 return (stream, buffer);
             }
         }
@@ -328,7 +328,7 @@ async fn frames_stay_whole_and_in_order_after_a_partial_write() {
     // The receiver is not reading yet.
     let fills = async {
         while node.peers.status(NodeId(1)).queue_bytes < 100_000 {
-            sent += u32::from(node.peers.send(NodeId(1), Channel::Stream, payload(sent)));
+            sent += u32::from(node.peers.send(NodeId(1), Channel::Protocol, payload(sent)));
             tokio::task::yield_now().await;
         }
     };
@@ -379,10 +379,13 @@ async fn an_empty_node_learns_the_member_order() {
         listeners.next().expect("two listeners"),
         Incarnation(1),
         Arc::new(|_, _, _, _| ()),
-        Arc::new(move |greeting| drop(sender.send(greeting))),
+        Arc::new(move |description| drop(sender.send(description))),
     );
-    let greeting = timeout(TIMEOUT, learned.recv()).await.expect("in time").expect("runs");
-    assert_eq!((greeting.identity, greeting.members), (Some(5), vec!["n1".into(), "n2".into()]));
+    let description = timeout(TIMEOUT, learned.recv()).await.expect("in time").expect("runs");
+    assert_eq!(
+        (description.identity, description.members),
+        (Some(5), vec!["n1".into(), "n2".into()])
+    );
     drop(peers);
 }
 

@@ -10,10 +10,10 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::config::{OnFrame, OnOtherOrder, PeersConfig};
+use super::config::{OnFrame, OnMemberOrderMismatch, PeersConfig};
 use super::frame::FRAME_BYTES_MAX;
-use super::greeting::HandshakeState;
-use super::hello::Channel;
+use super::handshake::Channel;
+use super::handshake_state::HandshakeState;
 use super::inbound::Inbound;
 use super::log_limit::LogLimit;
 use super::outbound::Outbound;
@@ -58,7 +58,7 @@ impl Peers {
         listener: TcpListener,
         incarnation: Incarnation,
         on_frame: OnFrame,
-        on_other_order: OnOtherOrder,
+        on_member_order_mismatch: OnMemberOrderMismatch,
     ) -> Peers {
         let config = Arc::new(config);
         let handshake_state = Arc::new(HandshakeState::new(&config));
@@ -91,7 +91,7 @@ impl Peers {
                     stopping: stopping_receiver.clone(),
                     peer_seen: Arc::clone(&peers_seen[id][channel.position()]),
                     handshake_state: handshake_state.clone(),
-                    on_other_order: on_other_order.clone(),
+                    on_member_order_mismatch: on_member_order_mismatch.clone(),
                 };
                 tasks.push(tokio::spawn(outbound.run()));
             }

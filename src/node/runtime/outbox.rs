@@ -32,8 +32,8 @@ impl Outbox for Arc<PeerOutbox> {
             let channel = match message {
                 NodeMessage::HeadChunk(_) => Channel::Bulk,
                 NodeMessage::Paxos(Message::Heartbeat { .. } | Message::HeartbeatReply { .. })
-                | NodeMessage::Stamp { .. } => Channel::Pulse,
-                _ => Channel::Stream,
+                | NodeMessage::Stamp { .. } => Channel::Heartbeat,
+                _ => Channel::Protocol,
             };
             // In vain is fine: whoever needs it sends it again.
             let _ = peers.send(to, channel, message.encode());

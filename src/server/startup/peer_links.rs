@@ -10,7 +10,7 @@ use super::{ClusterIdentity, ServerOptions, addresses};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::{Inbox, Input, NodeMessage, PeerOutbox};
 use crate::paxos::Incarnation;
-use crate::peers::{Greeting, OnFrame, Peers, PeersConfig};
+use crate::peers::{ClusterDescription, OnFrame, Peers, PeersConfig};
 use crate::server::Shared;
 
 /// The most bytes that may be queued for one peer.
@@ -54,14 +54,14 @@ pub(super) async fn start(
         queue_bytes_max: PEER_QUEUE_BYTES,
     };
     let directory = options.node().dir.clone();
-    let on_other_order = Arc::new(move |greeting: Greeting| {
-        let Some(identity) = greeting.identity.map(Identity) else { return };
-        match (ClusterIdentity { identity, members: greeting.members }).write(&directory) {
+    let on_member_order_mismatch = Arc::new(move |description: ClusterDescription| {
+        let Some(identity) = description.identity.map(Identity) else { return };
+        match (ClusterIdentity { identity, members: description.members }).write(&directory) {
             Ok(()) => member_order.set(),
             Err(error) => tracing::error!(%error, "cannot write the file `cluster`"),
         }
     });
-    Ok(Peers::start(peers, listener, incarnation, on_frame, on_other_order))
+    Ok(Peers::start(peers, listener, incarnation, on_frame, on_member_order_mismatch))
 }
 
 /// Returns the handler of incoming frames. Pub/sub messages go to the relay thread, and all others to the driver.

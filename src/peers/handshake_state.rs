@@ -18,7 +18,7 @@ const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
 /// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
 /// none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Greeting {
+pub struct ClusterDescription {
     /// The highest cluster version that the node supports, `keyspace::CLUSTER_VERSION`.
     pub version: u16,
     /// The identity created when the cluster was bootstrapped, or `None` if the node does not know
@@ -30,8 +30,8 @@ pub struct Greeting {
 
 /// Returns the highest cluster version that a peer supports. A peer that sends no description
 /// supports only version 0.
-pub(super) fn version_of(greeting: Option<&Greeting>) -> u16 {
-    greeting.map_or(0, |greeting| greeting.version)
+pub(super) fn version_of(description: Option<&ClusterDescription>) -> u16 {
+    description.map_or(0, |description| description.version)
 }
 
 /// The handshake state that all connections of this node share.
@@ -83,8 +83,8 @@ impl HandshakeState {
     }
 
     /// Returns this node's description of its cluster.
-    pub(super) fn greeting(&self, config: &PeersConfig) -> Greeting {
-        Greeting {
+    pub(super) fn description(&self, config: &PeersConfig) -> ClusterDescription {
+        ClusterDescription {
             version: config.version,
             identity: self.identity(),
             members: config.membership.names(),
@@ -118,7 +118,7 @@ impl HandshakeState {
 /// `None` if it does.
 pub(super) fn cluster_mismatch(
     name: &str,
-    theirs: &Greeting,
+    theirs: &ClusterDescription,
     membership: &Membership,
     identity: Option<u128>,
 ) -> Option<String> {

@@ -15,7 +15,7 @@ use crate::paxos::{Incarnation, Membership, NodeId};
 
 use super::decode::decode;
 use super::frame::{invalid, put_frame, read_frame, read_more};
-use super::greeting::{Greeting, cluster_mismatch};
+use super::handshake_state::{ClusterDescription, cluster_mismatch};
 
 const MAGIC: &[u8; 8] = b"ARAKOON\n";
 const VERSION: u16 = 3;
@@ -28,25 +28,26 @@ const HELLO_BYTES_MAX: usize = 4096;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Channel {
     /// Protocol messages, including log entries.
-    Stream,
+    Protocol,
     /// Snapshot chunks and other bulk traffic.
     Bulk,
     /// Heartbeats and their replies.
-    Pulse,
+    Heartbeat,
 }
 
 impl Channel {
     /// All channels, in the order of `Channel::position`.
-    pub const ALL: [Channel; Channel::COUNT] = [Channel::Stream, Channel::Bulk, Channel::Pulse];
+    pub const ALL: [Channel; Channel::COUNT] =
+        [Channel::Protocol, Channel::Bulk, Channel::Heartbeat];
     /// The number of channels.
     pub const COUNT: usize = 3;
 
     /// Returns the channel's index in arrays that have one element per channel.
     pub(super) fn position(self) -> usize {
         match self {
-            Channel::Stream => 0,
+            Channel::Protocol => 0,
             Channel::Bulk => 1,
-            Channel::Pulse => 2,
+            Channel::Heartbeat => 2,
         }
     }
 }
@@ -62,7 +63,7 @@ pub(super) struct Hello {
     pub(super) to: NodeId,
     pub(super) channel: Channel,
     /// Nodes of cluster version 0 send `None`.
-    pub(super) greeting: Option<Greeting>,
+    pub(super) description: Option<ClusterDescription>,
 }
 
 /// The acceptor's reply to a [`Hello`].
@@ -70,7 +71,7 @@ pub(super) struct Hello {
 pub(super) struct Reply {
     pub(super) verdict: Verdict,
     /// Nodes of cluster version 0 send `None`.
-    pub(super) greeting: Option<Greeting>,
+    pub(super) description: Option<ClusterDescription>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +88,7 @@ impl Hello {
         incarnation: Incarnation,
         to: NodeId,
         channel: Channel,
-        greeting: Greeting,
+        description: ClusterDescription,
     ) -> Hello {
         Hello {
             cluster_id: membership.cluster_name().to_owned(),
@@ -97,7 +98,7 @@ impl Hello {
             incarnation,
             to,
             channel,
-            greeting: Some(greeting),
+            description: Some(description),
         }
     }
 
@@ -116,8 +117,9 @@ impl Hello {
                 membership.cluster_name()
             ));
         }
-        if let Some(greeting) = &self.greeting
-            && let Some(reason) = cluster_mismatch(&self.from_name, greeting, membership, identity)
+        if let Some(description) = &self.description
+            && let Some(reason) =
+                cluster_mismatch(&self.from_name, description, membership, identity)
         {
             return Some(reason);
         }
@@ -139,7 +141,7 @@ impl Hello {
                 membership.own().name
             ));
         }
-        if self.greeting.is_none() && self.fingerprint != membership.fingerprint() {
+        if self.description.is_none() && self.fingerprint != membership.fingerprint() {
             return Some(format!(
                 "the config of {} lists different nodes or zones; compare the config files",
                 self.from_name
@@ -190,7 +192,7 @@ pub(super) async fn receive_hello(
         let reason =
             format!("peer protocol version {version} is not supported; expected {VERSION}");
         let verdict = Verdict::Refused(reason.clone());
-        reply(stream, &Reply { verdict, greeting: None }).await?;
+        reply(stream, &Reply { verdict, description: None }).await?;
         return Err(invalid(reason));
     }
     let frame = read_frame(stream, buffer, HELLO_BYTES_MAX).await?;
