@@ -143,25 +143,25 @@ pub fn command_bytes(args: &[Bytes]) -> usize {
 
 /// The format of a time argument: seconds or milliseconds, relative or absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimeForm {
+pub struct TimeFormat {
     /// 1000 for seconds, 1 for milliseconds.
     pub unit_ms: i64,
     /// True for a time from now, and false for a Unix time.
     pub relative: bool,
 }
 
-impl TimeForm {
+impl TimeFormat {
     /// `EX`: seconds from now.
-    pub const EX: TimeForm = TimeForm { unit_ms: 1000, relative: true };
+    pub const EX: TimeFormat = TimeFormat { unit_ms: 1000, relative: true };
     /// `PX`: milliseconds from now.
-    pub const PX: TimeForm = TimeForm { unit_ms: 1, relative: true };
+    pub const PX: TimeFormat = TimeFormat { unit_ms: 1, relative: true };
     /// `EXAT`: a Unix time in seconds.
-    pub const EXAT: TimeForm = TimeForm { unit_ms: 1000, relative: false };
+    pub const EXAT: TimeFormat = TimeFormat { unit_ms: 1000, relative: false };
     /// `PXAT`: a Unix time in milliseconds.
-    pub const PXAT: TimeForm = TimeForm { unit_ms: 1, relative: false };
+    pub const PXAT: TimeFormat = TimeFormat { unit_ms: 1, relative: false };
 
     /// Returns the format that an option selects, or `None` if it is not a time option.
-    pub fn of_option(option: &[u8]) -> Option<TimeForm> {
+    pub fn of_option(option: &[u8]) -> Option<TimeFormat> {
         let forms =
             [("EX", Self::EX), ("PX", Self::PX), ("EXAT", Self::EXAT), ("PXAT", Self::PXAT)];
         forms.into_iter().find(|(name, _)| is(option, name)).map(|(_, form)| form)
@@ -178,7 +178,7 @@ pub struct Time {
 impl Time {
     /// Parses a time. If `positive` is true, zero and negative values are errors. `name` is the
     /// command name for error messages.
-    pub fn parse(text: &[u8], form: TimeForm, positive: bool, name: &str) -> Result<Time, Reply> {
+    pub fn parse(text: &[u8], form: TimeFormat, positive: bool, name: &str) -> Result<Time, Reply> {
         let number = integer_argument(text)?;
         if positive && number <= 0 {
             return Err(invalid_expire_time(name));
@@ -205,8 +205,8 @@ impl Time {
 /// value wins.
 pub fn next_time<'a>(
     options: &mut std::slice::Iter<'a, Bytes>,
-    form: TimeForm,
-    before: Option<(&Bytes, TimeForm)>,
+    form: TimeFormat,
+    before: Option<(&Bytes, TimeFormat)>,
 ) -> Result<&'a Bytes, Reply> {
     match before {
         Some((_, other)) if other != form => Err(SYNTAX),
@@ -219,7 +219,7 @@ pub fn next_time<'a>(
 pub struct DeadlineOptions<'a> {
     /// Whether KEEPTTL was given.
     pub keep: bool,
-    time: Option<(&'a Bytes, TimeForm)>,
+    time: Option<(&'a Bytes, TimeFormat)>,
 }
 
 impl<'a> DeadlineOptions<'a> {
@@ -234,7 +234,7 @@ impl<'a> DeadlineOptions<'a> {
             self.keep = true;
             return Ok(true);
         }
-        let (Some(form), false) = (TimeForm::of_option(option), self.keep) else {
+        let (Some(form), false) = (TimeFormat::of_option(option), self.keep) else {
             return Ok(false);
         };
         self.time = Some((next_time(options, form, self.time)?, form));

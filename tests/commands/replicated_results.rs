@@ -27,6 +27,12 @@ const SCRIPTS: &[&str] = &[
     "return redis.sha1hex(redis.call('DUMP', 'set'))",
     "return {redis.call('INCRBYFLOAT', 'float', '0.1'), redis.call('INCRBYFLOAT', 'float', '1e-7')}",
     "return string.format('%.17g %.17g %.17g %.17g', math.sin(1e9), math.exp(0.3), 2.5 ^ 0.7, math.log(7))",
+    "return redis.call('OBJECT', 'HELP')",
+    "return redis.call('XGROUP', 'HELP')",
+    "return redis.call('XINFO', 'HELP')",
+    "return redis.call('SCRIPT', 'HELP')",
+    "return redis.call('FUNCTION', 'HELP')",
+    "return redis.pcall('AK.ASSERT', 'set', 'VERSION', 'x').err",
 ];
 
 fn results(version: u16) -> String {

@@ -48,7 +48,7 @@ impl<'v, 'a> Excluded<'v, 'a> {
         Ok(excluded)
     }
 
-    /// Whether any input has the member.
+    /// Returns whether any input has the member.
     pub fn contains(&self, member: &[u8]) -> Result<bool, ReadError> {
         if self.loaded.contains(member) {
             return Ok(true);

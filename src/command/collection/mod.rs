@@ -82,7 +82,7 @@ impl WorkLimit {
     }
 
     /// Counts a changed or returned element of this size, and fails if that exceeds the limit.
-    pub fn change(&mut self, bytes: usize) -> Result<(), Reply> {
+    pub fn count(&mut self, bytes: usize) -> Result<(), Reply> {
         let left = self.0.reply_bytes.checked_sub(bytes as u64 + ELEMENT_BYTES);
         self.0.reply_bytes = left.ok_or_else(|| Reply::error(v1_texts::TOO_MUCH_WORK))?;
         Ok(())
@@ -100,7 +100,7 @@ impl Popped {
     /// Counts an element, and fails once the reply exceeds the command's budget, or 64 MiB in cluster version 1.
     pub fn add(&mut self, collection: &Collection, bytes: usize) -> Result<(), Failure> {
         if !collection.is_at_least(V2) {
-            return Ok(self.in_version_1.change(bytes)?);
+            return Ok(self.in_version_1.count(bytes)?);
         }
         self.bytes += bytes as u64 + ELEMENT_BYTES;
         Ok(collection.reserve(self.bytes)?)

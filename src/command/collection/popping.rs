@@ -1,5 +1,5 @@
-//! What the list and sorted set commands share that pop from the first non-empty key, or block until there
-//! is one.
+//! Shared code of the list and sorted set commands that pop from the first non-empty key, or that
+//! block until there is one.
 //!
 //! Nothing here blocks. A blocking command first runs like any other. If it returns null, the session
 //! parks the client and runs the command again when one of its keys receives an element.

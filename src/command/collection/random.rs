@@ -10,16 +10,16 @@ use crate::keyspace::Random;
 
 /// The count argument of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum Sample {
     /// At most this many distinct elements.
-    Different(u64),
+    Distinct(u64),
     /// Exactly this many elements, possibly with repetitions.
-    Any(u64),
+    WithRepeats(u64),
 }
 
-impl Wanted {
+impl Sample {
     /// Parses the count argument. `pairs` is true if each element takes two items of the reply.
-    pub fn parse(argument: &Bytes, pairs: bool) -> Result<Wanted, Reply> {
+    pub fn parse(argument: &Bytes, pairs: bool) -> Result<Sample, Reply> {
         let count = integer_argument(argument)?;
         if count == i64::MIN {
             let (least, most) = (-i64::MAX, i64::MAX);
@@ -30,14 +30,14 @@ impl Wanted {
         if pairs && count < -i64::MAX / 2 {
             return Err(Reply::error("ERR value is out of range"));
         }
-        Ok(Wanted::of(count))
+        Ok(Sample::of(count))
     }
 
     /// Interprets a count. A negative one allows repetitions.
-    pub fn of(count: i64) -> Wanted {
+    pub fn of(count: i64) -> Sample {
         match count < 0 {
-            true => Wanted::Any(count.unsigned_abs()),
-            false => Wanted::Different(count as u64),
+            true => Sample::WithRepeats(count.unsigned_abs()),
+            false => Sample::Distinct(count as u64),
         }
     }
 
@@ -45,10 +45,10 @@ impl Wanted {
     /// with repetitions are drawn lazily, because the client may ask for any number of them.
     pub fn ranks(self, count: u64, random: &mut Random) -> Box<dyn Iterator<Item = u64> + '_> {
         match self {
-            Wanted::Any(wanted) => Box::new((0..wanted).map(move |_| random.below(count))),
-            Wanted::Different(wanted) if wanted >= count => Box::new(0..count),
+            Sample::WithRepeats(wanted) => Box::new((0..wanted).map(move |_| random.below(count))),
+            Sample::Distinct(wanted) if wanted >= count => Box::new(0..count),
             // Robert Floyd's sampling algorithm needs only one draw for each chosen element.
-            Wanted::Different(wanted) => {
+            Sample::Distinct(wanted) => {
                 let mut ranks = BTreeSet::new();
                 for last in count - wanted..count {
                     let rank = random.below(last + 1);
@@ -68,11 +68,11 @@ fn all_ranks_are_equally_likely() {
     for (wanted, drawn) in [(3, 3), (-3, 3), (10, 10), (11, 10), (-20, 20), (0, 0)] {
         let mut times = [0; 10];
         for _ in 0..10_000 {
-            let ranks: Vec<u64> = Wanted::of(wanted).ranks(10, &mut random).collect();
+            let ranks: Vec<u64> = Sample::of(wanted).ranks(10, &mut random).collect();
             assert_eq!(ranks.len(), drawn);
             ranks.iter().for_each(|rank| times[*rank as usize] += 1);
-            let different: BTreeSet<_> = ranks.iter().collect();
-            assert!(wanted < 0 || different.len() == drawn);
+            let distinct: BTreeSet<_> = ranks.iter().collect();
+            assert!(wanted < 0 || distinct.len() == drawn);
         }
         let expected = drawn as i32 * 1000;
         assert!(

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::outcome::Outcome;
-use crate::command::parse::{Time, TimeForm, is};
+use crate::command::parse::{Time, TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, View};
@@ -217,7 +217,7 @@ impl<'a> ExpireCall<'a> {
     fn parse(
         name: &'static str,
         args: &'a [Bytes],
-        form: TimeForm,
+        form: TimeFormat,
     ) -> Result<ExpireCall<'a>, Reply> {
         let conditions = Conditions::parse(&args[3..])?;
         let time = Time::parse(&args[2], form, false, name)?;
@@ -225,19 +225,19 @@ impl<'a> ExpireCall<'a> {
     }
 
     fn parse_expire(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("expire", args, TimeForm::EX)
+        ExpireCall::parse("expire", args, TimeFormat::EX)
     }
 
     fn parse_pexpire(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("pexpire", args, TimeForm::PX)
+        ExpireCall::parse("pexpire", args, TimeFormat::PX)
     }
 
     fn parse_expireat(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("expireat", args, TimeForm::EXAT)
+        ExpireCall::parse("expireat", args, TimeFormat::EXAT)
     }
 
     fn parse_pexpireat(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("pexpireat", args, TimeForm::PXAT)
+        ExpireCall::parse("pexpireat", args, TimeFormat::PXAT)
     }
 }
 

@@ -7,7 +7,7 @@ use super::field_time::FieldTime;
 use super::{INVALID_COUNT, counted_fields};
 use crate::command::collection::{collection, elements};
 use crate::command::outcome::Outcome;
-use crate::command::parse::{TimeForm, is};
+use crate::command::parse::{TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
@@ -154,7 +154,7 @@ impl<'a> ExpireCall<'a> {
     fn parse(
         command: &'static str,
         args: &'a [Bytes],
-        form: TimeForm,
+        form: TimeFormat,
     ) -> Result<ExpireCall<'a>, Reply> {
         let time = FieldTime::parse(&args[2], form, command)?;
         let condition = Condition::parse(&args[3]);
@@ -166,19 +166,19 @@ impl<'a> ExpireCall<'a> {
     }
 
     fn parse_hexpire(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("hexpire", args, TimeForm::EX)
+        ExpireCall::parse("hexpire", args, TimeFormat::EX)
     }
 
     fn parse_hpexpire(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("hpexpire", args, TimeForm::PX)
+        ExpireCall::parse("hpexpire", args, TimeFormat::PX)
     }
 
     fn parse_hexpireat(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("hexpireat", args, TimeForm::EXAT)
+        ExpireCall::parse("hexpireat", args, TimeFormat::EXAT)
     }
 
     fn parse_hpexpireat(args: &'a [Bytes]) -> Result<ExpireCall<'a>, Reply> {
-        ExpireCall::parse("hpexpireat", args, TimeForm::PXAT)
+        ExpireCall::parse("hpexpireat", args, TimeFormat::PXAT)
     }
 }
 

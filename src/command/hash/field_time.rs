@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::parse::{TimeForm, integer_argument, invalid_expire_time};
+use crate::command::parse::{TimeFormat, integer_argument, invalid_expire_time};
 use crate::keyspace::LogClock;
 
 /// The latest expiry time of a field, as Unix time in milliseconds.
@@ -21,7 +21,11 @@ pub struct FieldTime {
 
 impl FieldTime {
     /// Parses a time argument of `command`.
-    pub fn parse(text: &Bytes, form: TimeForm, command: &'static str) -> Result<FieldTime, Reply> {
+    pub fn parse(
+        text: &Bytes,
+        form: TimeFormat,
+        command: &'static str,
+    ) -> Result<FieldTime, Reply> {
         let number = integer_argument(text)?;
         if number < 0 {
             return Err(Reply::error("ERR invalid expire time, must be >= 0"));

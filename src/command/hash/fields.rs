@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::random::random_fields;
-use crate::command::collection::random::Wanted;
+use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
@@ -421,7 +421,7 @@ fn hrandfield(view: &View, args: &[Bytes]) -> Outcome {
         [] => {
             let Some(hash) = elements(view, &args[1], Type::Hash)? else { return Ok(Reply::Null) };
             let mut name = Reply::Null;
-            random_fields(&hash, Wanted::Any(1), &mut |found| {
+            random_fields(&hash, Sample::WithRepeats(1), &mut |found| {
                 name = Reply::Bulk(found.name);
                 Ok(())
             })?;
@@ -431,7 +431,7 @@ fn hrandfield(view: &View, args: &[Bytes]) -> Outcome {
         [_, option] if is(option, "WITHVALUES") => true,
         _ => return Err(SYNTAX.into()),
     };
-    let wanted = Wanted::parse(&args[2], with_values)?;
+    let wanted = Sample::parse(&args[2], with_values)?;
     let (mut names, mut pairs) = (Vec::new(), Vec::new());
     if let Some(hash) = elements(view, &args[1], Type::Hash)? {
         random_fields(&hash, wanted, &mut |Found { name, value }| {

@@ -7,7 +7,7 @@ use super::field_time::FieldTime;
 use super::{INVALID_COUNT, counted_fields};
 use crate::command::collection::{Popped, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{TimeForm, check_pair, integer, is, wrong_arity};
+use crate::command::parse::{TimeFormat, check_pair, integer, is, wrong_arity};
 use crate::command::spec::access::{CHANGE, TAKE, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
@@ -108,7 +108,7 @@ struct GetCall<'a> {
 
 impl<'a> GetCall<'a> {
     fn parse(args: &'a [Bytes]) -> Result<GetCall<'a>, Reply> {
-        let (change, fields_at) = match TimeForm::of_option(&args[2]) {
+        let (change, fields_at) = match TimeFormat::of_option(&args[2]) {
             Some(form) => (ExpiryChange::Set(FieldTime::parse(&args[3], form, "hgetex")?), 4),
             None if is(&args[2], "PERSIST") => (ExpiryChange::Remove, 3),
             None => (ExpiryChange::Keep, 2),
@@ -171,7 +171,7 @@ impl<'a> SetCall<'a> {
                 let change = change.unwrap_or(ExpiryChange::Remove);
                 return Ok(SetCall { key: &args[1], must_exist, change, pairs });
             }
-            let form = TimeForm::of_option(option);
+            let form = TimeFormat::of_option(option);
             if form.is_some() || is(option, "KEEPTTL") {
                 if change.is_some() {
                     return Err(Reply::error(

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::command::collection::random::Wanted;
+use crate::command::collection::random::Sample;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{Elements, Random, ReadError};
 
 /// Calls `visit` with each field of the sample.
 pub fn random_fields(
     hash: &Elements,
-    wanted: Wanted,
+    wanted: Sample,
     visit: &mut dyn FnMut(Found) -> Result<(), ReadError>,
 ) -> Result<(), ReadError> {
     let mut random = Random::new(hash.view().seed());
@@ -24,8 +24,8 @@ pub fn random_fields(
     // for each field if at most half of the stored fields have expired and at most half of the live
     // ones are requested.
     let few = match wanted {
-        Wanted::Any(_) => true,
-        Wanted::Different(wanted) => wanted <= count / 2,
+        Sample::WithRepeats(_) => true,
+        Sample::Distinct(wanted) => wanted <= count / 2,
     };
     if few && places / 2 <= count {
         return sample_by_rejection(hash, wanted, &mut random, visit);
@@ -40,18 +40,18 @@ pub fn random_fields(
 
 fn sample_by_rejection(
     hash: &Elements,
-    wanted: Wanted,
+    wanted: Sample,
     random: &mut Random,
     visit: &mut dyn FnMut(Found) -> Result<(), ReadError>,
 ) -> Result<(), ReadError> {
-    let (mut left, different) = match wanted {
-        Wanted::Any(wanted) => (wanted, false),
-        Wanted::Different(wanted) => (wanted, true),
+    let (mut left, distinct) = match wanted {
+        Sample::WithRepeats(wanted) => (wanted, false),
+        Sample::Distinct(wanted) => (wanted, true),
     };
     let mut tried = BTreeSet::new();
     while left > 0 {
         let position = random.below(hash.places());
-        if different && !tried.insert(position) {
+        if distinct && !tried.insert(position) {
             continue;
         }
         if let Some(found) = hash.at_place(position)? {

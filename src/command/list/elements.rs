@@ -251,7 +251,7 @@ fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Re
     list.scan(0, count < 0, &mut |element| {
         if element.name == wanted_element {
             found.push(examined);
-            refused = work.change(element.name.len());
+            refused = work.count(element.name.len());
         }
         examined += 1;
         Ok(refused.is_ok() && (found.len() as u64) < wanted)
@@ -297,7 +297,7 @@ fn ltrim(keyspace: &mut Keyspace, (key, first, last): (&Bytes, i64, i64)) -> Out
         for _ in 0..removed {
             let element = list.remove_at(end.removal(list.count()))?.name;
             if !list.is_at_least(V2) {
-                work.change(element.len())?;
+                work.count(element.len())?;
             }
         }
     }

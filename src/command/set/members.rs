@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::RANDOM_ORDER;
-use crate::command::collection::random::Wanted;
+use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
 use crate::command::collection::{Popped, all_absent, check_elements, collection, elements};
 use crate::command::outcome::{Failure, Outcome};
@@ -241,7 +241,7 @@ fn spop(keyspace: &mut Keyspace, (key, count): (&Bytes, Option<u64>)) -> Outcome
     let mut set = collection(keyspace, key, Type::Set)?;
     let (mut taken, mut popped) = (Vec::new(), Popped::default());
     if set.count() > 0 {
-        let ranks = Wanted::Different(count.unwrap_or(1)).ranks(set.count(), &mut random);
+        let ranks = Sample::Distinct(count.unwrap_or(1)).ranks(set.count(), &mut random);
         let ranks: Vec<u64> = ranks.collect();
         // Remove the highest rank first, so that the other ranks stay valid.
         for rank in ranks.into_iter().rev() {
@@ -270,7 +270,7 @@ fn srandmember(view: &View, args: &[Bytes]) -> Outcome {
             let member = set.at(random.below(set.count()))?;
             return Ok(member.map_or(Reply::Null, |found| Reply::Bulk(found.name)));
         }
-        [count] => Wanted::parse(count, false)?,
+        [count] => Sample::parse(count, false)?,
         _ => return Err(SYNTAX.into()),
     };
     let mut members = Vec::new();

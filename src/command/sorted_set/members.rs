@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{members_reply, score_argument};
-use crate::command::collection::random::Wanted;
+use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::double;
@@ -340,7 +340,7 @@ fn zrandmember(view: &View, args: &[Bytes]) -> Outcome {
         [_, option] if is(option, "WITHSCORES") => true,
         _ => return Err(SYNTAX.into()),
     };
-    let wanted = Wanted::parse(&args[2], with_scores)?;
+    let wanted = Sample::parse(&args[2], with_scores)?;
     let mut members = Vec::new();
     if let Some(set) = set {
         for rank in wanted.ranks(set.count(), &mut random) {

@@ -264,14 +264,14 @@ impl<'a> LexBound<'a> {
 /// The bounds of a range, with the lower bound first.
 #[derive(Clone, Copy)]
 enum Bounds<'a> {
-    Places(i64, i64),
+    Ranks(i64, i64),
     Scores(ScoreBound, ScoreBound),
     Lex(LexBound<'a>, LexBound<'a>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum By {
-    Place,
+    Rank,
     Score,
     Lex,
 }
@@ -279,7 +279,7 @@ enum By {
 impl<'a> Bounds<'a> {
     fn parse(by: By, low: &'a Bytes, high: &'a Bytes) -> Result<Bounds<'a>, Reply> {
         Ok(match by {
-            By::Place => Bounds::Places(integer_argument(low)?, integer_argument(high)?),
+            By::Rank => Bounds::Ranks(integer_argument(low)?, integer_argument(high)?),
             By::Score => Bounds::Scores(ScoreBound::parse(low)?, ScoreBound::parse(high)?),
             By::Lex => Bounds::Lex(LexBound::parse(low)?, LexBound::parse(high)?),
         })
@@ -287,10 +287,10 @@ impl<'a> Bounds<'a> {
 
     /// Converts the bounds to a range of ranks in ascending score order. If `reverse` is true, rank
     /// bounds count from the highest score.
-    fn places(self, set: &Elements, reverse: bool) -> Result<Range<u64>, ReadError> {
+    fn to_ranks(self, set: &Elements, reverse: bool) -> Result<Range<u64>, ReadError> {
         let count = set.count();
         let range = match self {
-            Bounds::Places(first, last) => match ranks(first, last, count) {
+            Bounds::Ranks(first, last) => match ranks(first, last, count) {
                 None => 0..0,
                 Some((first, last)) if reverse => count - 1 - last..count - first,
                 Some((first, last)) => first..last + 1,
@@ -299,11 +299,11 @@ impl<'a> Bounds<'a> {
                 set.below(low.score, !low.included)?..set.below(high.score, high.included)?
             }
             Bounds::Lex(low, high) => {
-                let before = |bound: LexBound, behind: bool| match bound {
+                let before = |bound: LexBound, is_upper: bool| match bound {
                     LexBound::First => Ok(0),
                     LexBound::Last => Ok(count),
                     LexBound::Member { member, included } => {
-                        members_before(set, member, included == behind)
+                        members_before(set, member, included == is_upper)
                     }
                 };
                 before(low, false)?..before(high, true)?
@@ -347,7 +347,7 @@ impl<'a> Query<'a> {
     /// Parses two bounds and the options. `by` and `reverse` are set if the command name already
     /// decides them.
     fn parse(args: &'a [Bytes], by: Option<By>, reverse: Option<bool>) -> Result<Query<'a>, Reply> {
-        let (mut found_by, mut backwards) = (by.unwrap_or(By::Place), reverse.unwrap_or(false));
+        let (mut found_by, mut backwards) = (by.unwrap_or(By::Rank), reverse.unwrap_or(false));
         let (mut limited, mut with_scores, mut offset, mut limit) = (false, false, 0, -1);
         let mut options = args[2..].iter();
         while let Some(option) = options.next() {
@@ -366,7 +366,7 @@ impl<'a> Query<'a> {
                 () => return Err(SYNTAX),
             }
         }
-        if limited && found_by == By::Place {
+        if limited && found_by == By::Rank {
             return Err(Reply::error(
                 "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
             ));
@@ -378,7 +378,7 @@ impl<'a> Query<'a> {
         }
         // In reverse order, the higher score or name is given first. Ranks just count from the
         // other end.
-        let (low, high) = match backwards && found_by != By::Place {
+        let (low, high) = match backwards && found_by != By::Rank {
             true => (&args[1], &args[0]),
             false => (&args[0], &args[1]),
         };
@@ -387,7 +387,7 @@ impl<'a> Query<'a> {
     }
 
     fn members(&self, set: &Elements) -> Result<Vec<(Bytes, f64)>, ReadError> {
-        let range = self.bounds.places(set, self.reverse)?;
+        let range = self.bounds.to_ranks(set, self.reverse)?;
         let (length, mut members) = (range.end - range.start, Vec::new());
         let Ok(offset) = u64::try_from(self.offset) else { return Ok(members) };
         let left = length.saturating_sub(offset);
@@ -419,7 +419,7 @@ fn zrange(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn zrevrange(view: &View, args: &[Bytes]) -> Outcome {
-    range(view, args, Some(By::Place), Some(true))
+    range(view, args, Some(By::Rank), Some(true))
 }
 
 fn zrangebyscore(view: &View, args: &[Bytes]) -> Outcome {
@@ -443,7 +443,7 @@ fn count(view: &View, args: &[Bytes], by: By) -> Outcome {
     let Some(set) = elements(view, &args[1], Type::SortedSet)? else {
         return Ok(Reply::Integer(0));
     };
-    let range = bounds.places(&set, false)?;
+    let range = bounds.to_ranks(&set, false)?;
     Ok(Reply::Integer((range.end - range.start) as i64))
 }
 
@@ -485,7 +485,7 @@ pub(in crate::command) fn store(
 }
 
 fn by_rank(args: &[Bytes]) -> Result<(&Bytes, Bounds<'_>), Reply> {
-    Ok((&args[1], Bounds::parse(By::Place, &args[2], &args[3])?))
+    Ok((&args[1], Bounds::parse(By::Rank, &args[2], &args[3])?))
 }
 
 fn by_score(args: &[Bytes]) -> Result<(&Bytes, Bounds<'_>), Reply> {
@@ -498,13 +498,13 @@ fn by_lex(args: &[Bytes]) -> Result<(&Bytes, Bounds<'_>), Reply> {
 
 fn remove_range(keyspace: &mut Keyspace, (key, bounds): (&Bytes, Bounds)) -> Outcome {
     let event = match bounds {
-        Bounds::Places(..) => "zremrangebyrank",
+        Bounds::Ranks(..) => "zremrangebyrank",
         Bounds::Scores(..) => "zremrangebyscore",
         Bounds::Lex(..) => "zremrangebylex",
     };
     let view = keyspace.view();
     let Some(set) = elements(&view, key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
-    let range = bounds.places(&set, false)?;
+    let range = bounds.to_ranks(&set, false)?;
     let is_all = range == (0..set.count());
     drop(view);
     let removed = range.end - range.start;

@@ -186,7 +186,7 @@ impl<'k, 'a> Deletion<'k, 'a> {
 
     fn delete(&mut self, id: StreamId) -> Result<Reply, Failure> {
         for _ in 0..self.readers.busy() {
-            self.work.change(0).map_err(|error| match self.stream.is_at_least(V2) {
+            self.work.count(0).map_err(|error| match self.stream.is_at_least(V2) {
                 true => limit_error(TOO_MANY_CHECKS),
                 false => error,
             })?;

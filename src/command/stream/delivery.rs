@@ -40,7 +40,7 @@ impl Delivery {
     /// Counts a part of the reply, or a pending entry, of this size.
     pub fn add(&mut self, size: usize) -> Result<(), Reply> {
         match self {
-            Delivery::Refusing(work) => return work.change(size),
+            Delivery::Refusing(work) => return work.count(size),
             Delivery::Stopping { bytes } => *bytes += size + PART_BYTES,
             Delivery::Complete { bytes_left } => {
                 let left = bytes_left.checked_sub((size + PART_BYTES) as u64);

@@ -93,7 +93,7 @@ pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(
     if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
         return Err(too_large_to_restore(EXPANDED_LIMIT).into());
     }
-    let mut count_work = |bytes| work.as_mut().map_or(Ok(()), |work| work.change(bytes));
+    let mut count_work = |bytes| work.as_mut().map_or(Ok(()), |work| work.count(bytes));
     let mut stream = keyspace.replacement(key, Type::Stream)?;
     for (_, fields) in &value.entries {
         check_elements(fields)?;

@@ -319,7 +319,7 @@ fn delete_pending_singly(
 ) -> Result<u64, Failure> {
     let (mut all, mut work, mut refused) = (Vec::new(), WorkLimit::new(), Ok(()));
     stream.all_pending(group, Some(name), StreamId::MIN, &mut |pending| {
-        refused = work.change(name.len());
+        refused = work.count(name.len());
         all.push(pending);
         Ok(refused.is_ok())
     })?;

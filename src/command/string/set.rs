@@ -6,7 +6,7 @@ use resp::Reply;
 use super::compare::{CompareKind, Comparison};
 use super::values::string_of;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{DeadlineOptions, SYNTAX, Time, TimeForm, check_pair, is};
+use crate::command::parse::{DeadlineOptions, SYNTAX, Time, TimeFormat, check_pair, is};
 use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Spec, Values, write_kind,
@@ -202,17 +202,17 @@ impl<'a> SetCall<'a> {
     }
 
     fn parse_setex(args: &'a [Bytes]) -> Result<SetCall<'a>, Reply> {
-        SetCall::parse_timed("setex", args, TimeForm::EX)
+        SetCall::parse_timed("setex", args, TimeFormat::EX)
     }
 
     fn parse_psetex(args: &'a [Bytes]) -> Result<SetCall<'a>, Reply> {
-        SetCall::parse_timed("psetex", args, TimeForm::PX)
+        SetCall::parse_timed("psetex", args, TimeFormat::PX)
     }
 
     fn parse_timed(
         name: &'static str,
         args: &'a [Bytes],
-        form: TimeForm,
+        form: TimeFormat,
     ) -> Result<SetCall<'a>, Reply> {
         let call = SetCall::plain(name, &args[1], &args[3])?;
         Ok(SetCall { time: Some(Time::parse(&args[2], form, true, name)?), ..call })

@@ -5,7 +5,7 @@ use resp::Reply;
 
 use crate::command::outcome::Outcome;
 use crate::command::parse::{
-    SYNTAX, Time, TimeForm, WRONG_TYPE, check_pair, integer, integer_argument, is, next_time,
+    SYNTAX, Time, TimeFormat, WRONG_TYPE, check_pair, integer, integer_argument, is, next_time,
     offset_range,
 };
 use crate::command::spec::access::{ADD, CHANGE, INSPECT, READ, TAKE, UPDATE};
@@ -221,7 +221,7 @@ impl<'a> GetexCall<'a> {
         while let Some(option) = options.next() {
             if is(option, "PERSIST") && time.is_none() {
                 persist = true;
-            } else if let (Some(form), false) = (TimeForm::of_option(option), persist) {
+            } else if let (Some(form), false) = (TimeFormat::of_option(option), persist) {
                 time = Some((next_time(&mut options, form, time)?, form));
             } else {
                 return Err(SYNTAX);
