@@ -168,7 +168,7 @@ fn delete_range(keyspace: &mut Keyspace, range: KeyRange) -> Outcome {
             Ok(Reply::Null)
         }
         Removed::BoundTooLong => Err(limit_error(format!(
-"each bound of a range with more than {AT_ONCE_ROWS_MAX} keys may be at most {BOUND_BYTES_MAX} bytes"
+"the bounds of a range with more than {AT_ONCE_ROWS_MAX} keys may be at most {BOUND_BYTES_MAX} bytes each"
         ))
         .into()),
         Removed::Refused => Err(Reply::error(format!(
