@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::elements::{FIELDS, PLACES, SCORE_BYTES, SCORES};
-use super::tree::{Action, Form, Keep, NODE_BYTES_MAX, NodeList, Seek, hash_order};
+use super::elements::{FIELDS, PLACES, SCORES};
+use super::tree::{Action, Form, Keep, NodeList, Seek, hash_order};
 use super::{Collection, V2};
 use crate::store::StoreError;
 
@@ -17,6 +17,12 @@ use crate::store::StoreError;
 const SINGLY_MAX: u64 = 16;
 /// A sorted set rebuilds its member index if at most one member in this many remains.
 const REBUILD_RATIO: u64 = 8;
+/// It does so only if the remaining elements of both trees take at most this many bytes.
+const REBUILT_BYTES_MAX: u64 = 64 << 20;
+/// Up to this many members are removed from the member index at once. More become stale entries.
+const EAGER_MEMBERS_MAX: u64 = 256;
+/// The same limit in bytes of both trees.
+const EAGER_BYTES_MAX: u64 = 1 << 20;
 
 impl Collection<'_, '_> {
     /// Whether this many adjacent elements are to be removed with [`Collection::cut_list`] or
@@ -87,12 +93,21 @@ impl Collection<'_, '_> {
 
     /// Removes the members at these ranks of a sorted set. The range must not be empty.
     ///
-    /// The members are adjacent in score order but scattered in the member index, so the index decides the cost.
+    /// A large removal leaves stale entries in the member index (`stale_members.rs`), unless the
+    /// remaining members are few enough to rebuild it.
     pub fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let (count, removed, bytes) = (self.count, ranks.end - ranks.start, self.bytes);
-        let rebuilds = count - removed <= count / REBUILD_RATIO;
+        let (remaining, member_bytes) = (count - removed, bytes / count);
+        let rebuilds =
+            remaining <= count / REBUILD_RATIO && remaining * member_bytes <= REBUILT_BYTES_MAX;
         if self.trees.len() > 1 && !rebuilds {
-            self.remove_from_member_index(ranks.clone())?;
+            if removed <= EAGER_MEMBERS_MAX && removed * member_bytes <= EAGER_BYTES_MAX {
+                for (member, _) in self.members_at(ranks.clone())? {
+                    self.change(1, FIELDS, Seek::Name(&member), Action::Remove)?;
+                }
+            } else {
+                self.mark_stale(ranks.clone())?;
+            }
         }
         // Both trees hold the same bytes, so the cut estimates the loss of both.
         self.bytes = bytes;
@@ -103,28 +118,9 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    fn remove_from_member_index(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
-        let removed = ranks.end - ranks.start;
-        let leaves = (self.bytes / 2 / NODE_BYTES_MAX as u64).min(self.count);
-        if removed < leaves / 2 {
-            // Most leaves lose nothing, so lookups read less than a pass would.
-            for (member, _) in self.members_at(ranks)? {
-                self.change(1, FIELDS, Seek::Name(&member), Action::Remove)?;
-            }
-            return Ok(());
-        }
-        let bound = |rank| {
-            let found = self.at(rank)?.filter(|found| found.name.len() >= SCORE_BYTES);
-            found.ok_or_else(|| StoreError::Damaged("a sorted set lacks an element".into()))
-        };
-        let (first, last) = (bound(ranks.start)?.name, bound(ranks.end - 1)?.name);
-        let gone = sort_key(&first, &first[SCORE_BYTES..])..=sort_key(&last, &last[SCORE_BYTES..]);
-        let mut keep = |member: &[u8], score: &[u8]| !gone.contains(&sort_key(score, member));
-        self.retain(1, FIELDS, 0..self.count, &mut keep).map(drop)
-    }
-
     /// Replaces the member index with one of the members that remain. A sorted set in a single leaf has none.
-    fn rebuild_member_index(&mut self) -> Result<(), StoreError> {
+    pub(super) fn rebuild_member_index(&mut self) -> Result<(), StoreError> {
+        self.stale = None;
         self.cache.flush(&mut self.keyspace.rows);
         let old = self.trees.remove(1).children()?;
         self.keyspace.bury_below(self.cache.place(), &old);
@@ -149,9 +145,4 @@ impl Collection<'_, '_> {
         }
         Ok(members)
     }
-}
-
-/// Returns what a sorted set is ordered by. `score` starts with a score's bytes.
-fn sort_key<'m>(score: &[u8], member: &'m [u8]) -> (u64, &'m [u8]) {
-    (score.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)), member)
 }

@@ -3,11 +3,15 @@
 use bytes::Bytes;
 
 use super::allowance::STEP_BYTES;
-use super::elements::{FIELDS, SCORE_BYTES, form_of, score_bytes, score_of, scored, split_scored};
+use super::elements::{
+    FIELDS, SCORE_BYTES, SCORES, form_of, score_bytes, score_of, scored, split_scored,
+};
 use super::header::is_past;
+use super::stale_members::is_valid;
 use super::{EventClass, Header, Keyspace, Stored, Type, V2};
 use crate::keyspace::tree::{
     Action, Cache, Changing, Content, Form, Found, Id, Place, Reader, Root, Rooted, Seek,
+    StaleMembers, entry_bytes,
 };
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
@@ -16,12 +20,13 @@ use crate::store::StoreError;
 /// has changed nothing.
 pub struct Collection<'k, 'a> {
     pub(super) keyspace: &'k mut Keyspace<'a>,
-    key: &'k [u8],
+    pub(super) key: &'k [u8],
     pub(super) old: Option<Header>,
     pub(super) kind: Type,
     pub(super) count: u64,
     pub(super) bytes: u64,
     pub(super) trees: Vec<Root>,
+    pub(super) stale: Option<StaleMembers>,
     pub(super) cache: Cache,
     changed: bool,
     /// What was there has nothing to do with it.
@@ -60,6 +65,7 @@ impl<'a> Keyspace<'a> {
             count: old.map_or(0, |old| old.size),
             bytes: content.bytes,
             trees: content.trees,
+            stale: content.stale,
             cache,
             changed: false,
             replaces: false,
@@ -82,7 +88,7 @@ impl<'a> Keyspace<'a> {
     }
 }
 
-impl Collection<'_, '_> {
+impl<'k, 'a> Collection<'k, 'a> {
     /// How many elements there are now, expired fields that are still stored included.
     pub fn count(&self) -> u64 {
         self.count
@@ -224,8 +230,12 @@ impl Collection<'_, '_> {
     /// The score of a member of a sorted set.
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, StoreError> {
         if self.trees.len() > 1 {
-            let found = self.reader(1, FIELDS, |reader| reader.find(member))?;
-            return Ok(found.and_then(|found| score_of(&found.value)));
+            let Some(entry) = self.reader(1, FIELDS, |index| index.find(member))? else {
+                return Ok(None);
+            };
+            let valid =
+                self.reader(0, SCORES, |scores| is_valid(self.stale.as_ref(), &entry, &scores))?;
+            return Ok(score_of(&entry.value).filter(|_| valid));
         }
         let mut score = None;
         self.scan(0, false, &mut |found| {
@@ -249,7 +259,15 @@ impl Collection<'_, '_> {
         }
         self.change_first(Seek::Name(&scored(score, member)), Action::Set(&[]))?;
         if self.trees.len() > 1 && !(old.is_some() && plants(Bug::ScoreInOneTree)) {
-            self.change(1, FIELDS, Seek::Name(member), Action::Set(&score_bytes(score)))?;
+            let value = score_bytes(score);
+            let replaced = self.change(1, FIELDS, Seek::Name(member), Action::Set(&value))?;
+            if old.is_none() && replaced.is_some() {
+                // The replaced entry was stale, so the size estimate did not include it.
+                self.bytes += entry_bytes(member, &value, FIELDS) as u64;
+                self.reduce_stale(1);
+            } else if old.is_none() {
+                self.limit_stale()?;
+            }
         } else if self.trees[0].level > 0 {
             self.begin_members()?;
         }
@@ -297,6 +315,9 @@ impl Collection<'_, '_> {
     }
 
     fn end_members(&mut self) -> Result<(), StoreError> {
+        if self.stale.is_some() {
+            return self.rebuild_member_index();
+        }
         let mut members = Vec::new();
         self.scan_scored(0, false, &mut |member, _| {
             members.push(member);
@@ -320,34 +341,28 @@ impl Collection<'_, '_> {
         self.finish()
     }
 
+    /// Writes the changed nodes, and returns the content for the key's row.
+    pub(super) fn write_nodes(self) -> (&'k mut Keyspace<'a>, Content) {
+        let Collection { keyspace, bytes, stale, trees, cache, .. } = self;
+        let rooted = Rooted { id: cache.place().id, next_node: cache.next_node() };
+        cache.write(&mut keyspace.rows);
+        let is_large = trees.len() > 1 || trees[0].level > 0;
+        (keyspace, Content { rooted: is_large.then_some(rooted), bytes, stale, trees })
+    }
+
     /// Writes what was changed. A collection without elements is no more there.
-    pub fn finish(self) -> Result<(), StoreError> {
+    pub fn finish(mut self) -> Result<(), StoreError> {
         if !self.changed {
             return Ok(());
         }
         let fields = self.field_deadlines()?;
-        let Collection {
-            keyspace,
-            key,
-            old,
-            kind,
-            count,
-            bytes,
-            trees,
-            cache,
-            replaces,
-            news,
-            events,
-            ..
-        } = self;
-        let (Place { space, id }, next_node) = (cache.place(), cache.next_node());
-        cache.write(&mut keyspace.rows);
+        let Collection { key, old, kind, count, replaces, news, .. } = self;
+        let (space, events) = (self.cache.place().space, std::mem::take(&mut self.events));
+        let (keyspace, content) = self.write_nodes();
         if news > 0 {
             keyspace.tell(key, Type::Stream, news);
         }
-        let is_large = trees.len() > 1 || trees[0].level > 0;
-        let content =
-            Content { rooted: is_large.then_some(Rooted { id, next_node }), bytes, trees };
+
         let is_gone = count == 0 && kind != Type::Stream;
         // The last field that was there may have gone before expired ones.
         if is_gone || is_past(fields.last_ms, keyspace.clock_ms()) {

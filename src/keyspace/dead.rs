@@ -11,6 +11,7 @@
 //!
 //! row:    space 0, tag `G`, number u64    one collection, first <= number < next
 //! value:  space u32, id: index u64, number u32, then nodes: level u8, node u48
+//!         or space u32, 12 zero bytes, key: a sorted set to purge (`stale_members.rs`)
 //! ```
 
 use std::collections::BTreeSet;
@@ -20,7 +21,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use super::removals::STEP_EVERY_MS;
 use super::{Keyspace, key_row};
 use crate::keyspace::Stored;
-use crate::keyspace::tree::{Content, Id, NodeList, Place};
+use crate::keyspace::tree::{Content, Id, NODE_BYTES_MAX, NodeList, Place};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -42,6 +43,14 @@ pub struct Dead {
     stepped_ms: u64,
 }
 
+/// One entry of the queue.
+enum Task {
+    /// Deletes these nodes and their subtrees.
+    Delete(Place, NodeList),
+    /// Purges the member index of the sorted set at this key.
+    Purge { space: u32, key: Bytes },
+}
+
 impl Dead {
     pub(super) fn read(rows: &(impl Rows + ?Sized)) -> Result<Dead, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(Dead::default()) };
@@ -56,7 +65,7 @@ impl Dead {
     pub(super) fn nodes(&self, rows: &dyn Rows) -> Result<BTreeSet<Bytes>, StoreError> {
         let mut all = BTreeSet::new();
         for number in self.first..self.next {
-            let (place, mut nodes) = Dead::entry(rows, number)?;
+            let Task::Delete(place, mut nodes) = Dead::entry(rows, number)? else { continue };
             while let Some((level, node)) = nodes.0.pop() {
                 let row = place.row(node);
                 if level > 0
@@ -70,14 +79,33 @@ impl Dead {
         Ok(all)
     }
 
-    fn entry(rows: &dyn Rows, number: u64) -> Result<(Place, NodeList), StoreError> {
+    /// Returns whether the entry with this number purges the sorted set at `key`.
+    pub(super) fn purges(
+        &self,
+        rows: &dyn Rows,
+        number: u64,
+        space: u32,
+        key: &[u8],
+    ) -> Result<bool, StoreError> {
+        if !(self.first..self.next).contains(&number) {
+            return Ok(false);
+        }
+        let task = Dead::entry(rows, number)?;
+        Ok(matches!(task, Task::Purge { space: found, key: name } if found == space && name == key))
+    }
+
+    fn entry(rows: &dyn Rows, number: u64) -> Result<Task, StoreError> {
         let mut value = rows.get(&row_of(number))?.ok_or_else(damaged)?;
         if value.len() < PLACE_BYTES {
             return Err(damaged());
         }
         let space = value.get_u32();
         let id = Id { index: value.get_u64(), number: value.get_u32() };
-        Ok((Place { space, id }, NodeList::decode(&value)?))
+        // Collections are numbered from 1, so none has the id 0.
+        if id == Id::default() {
+            return Ok(Task::Purge { space, key: value });
+        }
+        Ok(Task::Delete(Place { space, id }, NodeList::decode(&value)?))
     }
 
     /// When a clock entry has to do something.
@@ -122,6 +150,15 @@ impl Keyspace<'_> {
         }
     }
 
+    /// Appends a purge of the sorted set at this key to the queue, and returns the entry's number.
+    pub(super) fn queue_purge(&mut self, space: u32, key: &[u8]) -> u64 {
+        let number = self.meta.dead.next;
+        let value = [&space.to_be_bytes()[..], &[0; PLACE_BYTES - 4], key].concat();
+        self.rows.put(&row_of(number), value.into());
+        self.meta.dead.next += 1;
+        number
+    }
+
     fn put_dead(&mut self, number: u64, place: Place, nodes: &NodeList) {
         let mut value = BytesMut::with_capacity(PLACE_BYTES + nodes.0.len() * 7);
         value.put_u32(place.space);
@@ -141,7 +178,19 @@ impl Keyspace<'_> {
         let mut left = DELETED_PER_CLOCK_MAX;
         while left > 0 && self.meta.dead.first < self.meta.dead.next {
             let number = self.meta.dead.first;
-            let (place, mut nodes) = Dead::entry(&self.rows, number)?;
+            let (place, mut nodes) = match Dead::entry(&self.rows, number)? {
+                Task::Delete(place, nodes) => (place, nodes),
+                Task::Purge { space, key } => {
+                    self.rows.delete(&row_of(number));
+                    self.meta.dead.first += 1;
+                    let cost = match self.database_of(space) {
+                        Some(database) => self.purge_step(number, database, &key, left)?,
+                        None => 0,
+                    };
+                    left = left.saturating_sub(1 + cost + key.len() / NODE_BYTES_MAX);
+                    continue;
+                }
+            };
             // Otherwise the nodes have gone with the space.
             let mut databases = self.meta.databases.iter();
             let is_there = databases.any(|database| database.space == place.space);

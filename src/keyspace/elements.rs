@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::allowance::{ReadError, steps_of};
 use super::fields::Expired;
 use super::header::is_past;
+use super::stale_members::is_valid;
 use super::{Header, Stored, Type, View};
 use crate::keyspace::tree::{Content, Form, Found, Node, Nodes, Order, Place, Reader, read_node};
 use crate::store::StoreError;
@@ -130,6 +131,11 @@ impl<'v, 'a> Elements<'v, 'a> {
         self.content.bytes
     }
 
+    /// Returns whether this is a sorted set whose member index has stale entries.
+    pub fn has_stale_entries(&self) -> bool {
+        self.content.stale.is_some()
+    }
+
     /// The view that shows them.
     pub fn view(&self) -> &'v View<'a> {
         self.nodes.view
@@ -161,8 +167,9 @@ impl<'v, 'a> Elements<'v, 'a> {
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, ReadError> {
         self.view().spend_from_v2(steps_of(member))?;
         if self.content.trees.len() > 1 {
-            let found = self.tree(1, FIELDS).find(member)?;
-            return Ok(found.and_then(|found| score_of(&found.value)));
+            let Some(entry) = self.tree(1, FIELDS).find(member)? else { return Ok(None) };
+            let valid = is_valid(self.content.stale.as_ref(), &entry, &self.first())?;
+            return Ok(score_of(&entry.value).filter(|_| valid));
         }
         let root = &self.content.trees[0];
         if root.level == 0 && memchr::memmem::find(&root.node, member).is_none() {
@@ -252,7 +259,16 @@ impl<'v, 'a> Elements<'v, 'a> {
                 })?;
                 Ok(0)
             }
-            (Type::SortedSet, _) => self.tree(1, FIELDS).page(cursor, count, visit),
+            (Type::SortedSet, _) => {
+                self.tree(1, FIELDS).page(cursor, count, &mut |entry| match is_valid(
+                    self.content.stale.as_ref(),
+                    &entry,
+                    &self.first(),
+                )? {
+                    true => visit(entry),
+                    false => Ok(true),
+                })
+            }
             _ => self.first().page(cursor, count, &mut |found| match self.shows(&found.name)? {
                 true => visit(found),
                 false => Ok(true),

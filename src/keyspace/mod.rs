@@ -60,6 +60,7 @@ mod removing;
 mod script_limits;
 mod scripts;
 mod skipped;
+mod stale_members;
 mod streams;
 pub mod tree;
 mod verify;
@@ -147,5 +148,7 @@ fn with_key_row<R>(space: u32, key: &[u8], with: impl FnOnce(&[u8]) -> R) -> R {
 mod field_tests;
 #[cfg(test)]
 mod removal_tests;
+#[cfg(test)]
+mod stale_member_tests;
 #[cfg(test)]
 mod tests;

@@ -192,7 +192,7 @@ impl Keyspace<'_> {
     }
 
     /// The database whose rows are in this space; `None`: it was emptied.
-    fn database_of(&self, space: u32) -> Option<usize> {
+    pub(super) fn database_of(&self, space: u32) -> Option<usize> {
         self.meta.databases.iter().position(|database| database.space == space)
     }
 

@@ -14,7 +14,7 @@ pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
     let meta = Meta::read(rows)?;
     let mut dead = meta.dead.nodes(rows)?;
     for database in &meta.databases {
-        verify_database(rows, database, &mut dead)?;
+        verify_database(rows, &meta, database, &mut dead)?;
     }
     Ok(())
 }
@@ -25,6 +25,7 @@ fn wrong(what: String) -> StoreError {
 
 fn verify_database(
     rows: &dyn Rows,
+    meta: &Meta,
     database: &Database,
     dead: &mut BTreeSet<Bytes>,
 ) -> Result<(), StoreError> {
@@ -49,12 +50,18 @@ fn verify_database(
         content.all_nodes(rows, place, &mut |node, _| {
             nodes.insert(Bytes::copy_from_slice(&place.row(node)));
         })?;
+        if let Some(stale) = content.stale
+            && !meta.dead.purges(rows, stale.queue_number, database.space, &key)?
+        {
+            return Err(wrong(format!("no purge is queued for the stale entries of {key:?}")));
+        }
         let forms = super::elements::forms_of(stored.header.kind, content.trees.len());
         for (at, (root, form)) in content.trees.iter().zip(forms).enumerate() {
             let is_first = at == 0;
             let read = |node| read_node(rows, place, node);
             let found = sum_of_elements(root.level, &root.node, form, &read)?;
-            let size = stored.header.size;
+            let stale = content.stale.filter(|_| !is_first).map_or(0, |stale| stale.count);
+            let size = stored.header.size + stale;
             let counts = is_first || stored.header.kind != Type::Stream;
             if counts && found != size {
                 return Err(wrong(format!("{found} elements in a tree of {size} at {key:?}")));

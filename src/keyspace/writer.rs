@@ -45,7 +45,7 @@ pub struct Keyspace<'a> {
     /// See [`Keyspace::add_script_bytes`].
     pub(super) script_bytes: u64,
     /// For new values.
-    room: BytesMut,
+    pub(super) room: BytesMut,
     /// Collections that may have got an id.
     pub(super) collections: u32,
     /// What was to be done about dead collections before the entry.
@@ -387,7 +387,8 @@ impl<'a> Keyspace<'a> {
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
         let header = Header { version: self.version, ..stored.header };
-        self.put(name, header, &stored.content(), old)?;
+        let content = self.requeue_purge(name, header.kind, stored.content())?;
+        self.put(name, header, &content, old)?;
         self.changes += 1;
         // A collection's nodes are the new key's now.
         self.remove_row(self.database, key, &stored.header);
@@ -407,6 +408,7 @@ impl<'a> Keyspace<'a> {
         match source.header.kind.is_collection() {
             true => {
                 let content = self.copy_nodes(from, source)?;
+                let content = self.requeue_purge(key, header.kind, content)?;
                 self.put(key, header, &content, old)
             }
             false => self.put(key, header, &source.content(), old),

@@ -114,6 +114,40 @@ fn removing_ranges_of_a_sorted_set_keeps_both_trees_equal() {
 }
 
 #[test]
+fn no_command_sees_the_stale_index_entries_of_removed_members() {
+    let all: Vec<String> = (0..3000).flat_map(|at| [at.to_string(), format!("m{at}")]).collect();
+    let mut client = Client::new();
+    client.run_with("ZADD set", &all);
+    client.run("ZADD few 1 m5 1 m1500");
+    assert_eq!(client.run("ZREMRANGEBYSCORE set 1000 (2000"), Reply::Integer(1000));
+    let null = || Reply::Null;
+    for (command, expected) in [
+        ("ZSCORE set m1500", null()),
+        ("ZRANK set m1500", null()),
+        ("GEODIST set m5 m1500", null()),
+        ("ZINTERCARD 2 few set", Reply::Integer(1)),
+        ("ZDIFF 2 few set", bulks(&["m1500".to_owned()])),
+        ("ZSCAN set 0 MATCH m15?? COUNT 5000", Reply::Array(vec![Reply::bulk("0"), bulks([])])),
+        ("ZREM set m1500", Reply::Integer(0)),
+        ("ZADD set XX CH 1 m1500", Reply::Integer(0)),
+        ("ZADD set NX 1501 m1501", Reply::Integer(1)),
+        ("ZINCRBY set 7 m1502", Reply::bulk("7")),
+        ("COPY set copy", Reply::Integer(1)),
+        ("RENAME copy renamed", Reply::OK),
+        ("ZSCORE renamed m1500", null()),
+        ("MOVE renamed 1", Reply::Integer(1)),
+        ("SWAPDB 0 1", Reply::OK),
+        ("ZSCORE renamed m1500", null()),
+        ("ZSCORE renamed m1501", Reply::bulk("1501")),
+        ("ZCARD renamed", Reply::Integer(2002)),
+        ("DEL renamed", Reply::Integer(1)),
+    ] {
+        assert_eq!(client.run(command), expected, "{command}");
+        client.verify();
+    }
+}
+
+#[test]
 fn members_that_differ_only_after_11_mb_stay_within_the_row_limit() {
     let mut client = Client::new();
     let member = |last: u8| [vec![b'x'; 11 << 20], vec![last]].concat();

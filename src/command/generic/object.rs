@@ -177,7 +177,13 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
         return Ok(if elements.bytes() <= LIST_BYTES_MAX { "listpack" } else { "quicklist" });
     }
     let (mut short, mut numbers) = (true, kind == Type::Set);
-    if elements.count() <= LISTPACK_ELEMENTS_MAX {
+    if elements.count() <= LISTPACK_ELEMENTS_MAX && elements.has_stale_entries() {
+        // A page of the member index could hold nothing but stale entries.
+        elements.scan_scored(0, false, &mut |member, _| {
+            short = member.len() <= LISTPACK_ELEMENT_BYTES_MAX;
+            Ok(short)
+        })?;
+    } else if elements.count() <= LISTPACK_ELEMENTS_MAX {
         elements.page(0, LISTPACK_ELEMENTS_MAX, &mut |found| {
             short &= found.name.len().max(found.value.len()) <= LISTPACK_ELEMENT_BYTES_MAX;
             numbers &= integer(&found.name).is_some();

@@ -10,6 +10,10 @@ use crate::store::{Rows, StoreError};
 
 const SMALL: u8 = 0;
 const LARGE: u8 = 1;
+const LARGE_WITH_STALE: u8 = 2;
+/// The length of each bound in [`StaleMembers`].
+const BOUND_BYTES: usize = 32;
+const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 
 /// Bytes of a large one before its trees.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
@@ -43,6 +47,56 @@ pub struct Rooted {
     pub next_node: u64,
 }
 
+/// The stale entries in a sorted set's member index. The fields are stored in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StaleMembers {
+    /// The number of stale entries, at least 1.
+    pub count: u64,
+    /// The rank in the index at which the purge continues.
+    pub next_rank: u64,
+    /// The number of the entry in the garbage queue that continues the purge.
+    pub queue_number: u64,
+    /// No stale entry has a lower [`StaleMembers::bound`].
+    pub low: [u8; BOUND_BYTES],
+    /// No stale entry has a higher [`StaleMembers::bound`].
+    pub high: [u8; BOUND_BYTES],
+}
+
+impl StaleMembers {
+    /// Returns the first bytes of `front` followed by `back`, padded with zeros. The two form an
+    /// element of the score tree, and a later element never has a lower bound.
+    pub fn bound(front: &[u8], back: &[u8]) -> [u8; BOUND_BYTES] {
+        let mut bound = [0; BOUND_BYTES];
+        let middle = front.len().min(BOUND_BYTES);
+        let end = (middle + back.len()).min(BOUND_BYTES);
+        bound[..middle].copy_from_slice(&front[..middle]);
+        bound[middle..end].copy_from_slice(&back[..end - middle]);
+        bound
+    }
+
+    /// Returns whether the element made of `front` and `back` may have a stale entry.
+    pub fn covers(&self, front: &[u8], back: &[u8]) -> bool {
+        (self.low..=self.high).contains(&StaleMembers::bound(front, back))
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.put_u64(self.count);
+        out.put_u64(self.next_rank);
+        out.put_u64(self.queue_number);
+        out.put_slice(&self.low);
+        out.put_slice(&self.high);
+    }
+
+    fn decode(bytes: &[u8]) -> Result<StaleMembers, StoreError> {
+        let mut bytes = bytes.get(..STALE_BYTES).ok_or_else(|| damaged("stale range"))?;
+        let (count, next_rank, queue_number) = (bytes.get_u64(), bytes.get_u64(), bytes.get_u64());
+        let (mut low, mut high) = ([0; BOUND_BYTES], [0; BOUND_BYTES]);
+        bytes.copy_to_slice(&mut low);
+        bytes.copy_to_slice(&mut high);
+        Ok(StaleMembers { count, next_rank, queue_number, low, high })
+    }
+}
+
 /// All that stands behind the header.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
@@ -50,6 +104,8 @@ pub struct Content {
     pub rooted: Option<Rooted>,
     /// Bytes of all elements.
     pub bytes: u64,
+    /// `None` unless this is a sorted set whose member index has stale entries.
+    pub stale: Option<StaleMembers>,
     /// At least one.
     pub trees: Vec<Root>,
 }
@@ -61,9 +117,11 @@ impl Content {
             Some(&SMALL) => {
                 let node = Data::Shared(content.slice(1..));
                 let (bytes, trees) = (node.len() as u64, vec![Root { level: 0, node }]);
-                Ok(Content { rooted: None, bytes, trees })
+                Ok(Content { rooted: None, bytes, stale: None, trees })
             }
-            Some(&LARGE) if content.len() >= LARGE_BYTES => Content::decode_large(content),
+            Some(&(LARGE | LARGE_WITH_STALE)) if content.len() >= LARGE_BYTES => {
+                Content::decode_large(content)
+            }
             _ => Err(damaged("beginning")),
         }
     }
@@ -74,7 +132,9 @@ impl Content {
         let next_node = read_u48(rest).ok_or_else(|| damaged("beginning"))?;
         rest.advance(U48_BYTES);
         let bytes = rest.get_u64();
-        let (mut at, mut trees) = (LARGE_BYTES, Vec::new());
+        let stale =
+            (content[0] == LARGE_WITH_STALE).then(|| StaleMembers::decode(rest)).transpose()?;
+        let (mut at, mut trees) = (LARGE_BYTES + stale.map_or(0, |_| STALE_BYTES), Vec::new());
         while at < content.len() {
             let node = string_at(content, at + 1).ok_or_else(|| damaged("root"))?;
             let level = content[at];
@@ -84,7 +144,7 @@ impl Content {
         if trees.is_empty() {
             return Err(damaged("beginning: it has no tree"));
         }
-        Ok(Content { rooted: Some(Rooted { id, next_node }), bytes, trees })
+        Ok(Content { rooted: Some(Rooted { id, next_node }), bytes, stale, trees })
     }
 
     /// The bytes for the row.
@@ -96,11 +156,14 @@ impl Content {
             self.rooted.unwrap_or(Rooted { id: Id::default(), next_node: 0 });
         let nodes_bytes: usize = self.trees.iter().map(|root| root.node.len() + 8).sum();
         let mut out = Vec::with_capacity(LARGE_BYTES + nodes_bytes);
-        out.put_u8(LARGE);
+        out.put_u8(if self.stale.is_some() { LARGE_WITH_STALE } else { LARGE });
         out.put_u64(id.index);
         out.put_u32(id.number);
         out.put_slice(&u48(next_node));
         out.put_u64(self.bytes);
+        if let Some(stale) = &self.stale {
+            stale.encode(&mut out);
+        }
         for Root { level, node } in &self.trees {
             out.put_u8(*level);
             put_string(&mut out, node);

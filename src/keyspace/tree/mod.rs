@@ -7,6 +7,7 @@
 //! content:  0, then a leaf                                        a small collection
 //!           1, id: index u64 and number u32, next node u48, bytes u64,
 //!              then for each tree: level u8, length, root node    a large one, or one of several trees
+//!           2, as 1, with [`StaleMembers`] before the trees       a sorted set with stale index entries
 //! row:      [space u32]['L'][id][node u48], a node
 //! leaf:     entries: a string, or a name and a value: two strings
 //! branch:   children: node u48, number of elements below it u48, separator: string
@@ -51,7 +52,7 @@ mod tests;
 
 pub use build::Builder;
 pub use cache::{Cache, Changing, Data, Node, read as read_node};
-pub use content::{Content, NodeList, Root, Rooted};
+pub use content::{Content, NodeList, Root, Rooted, StaleMembers};
 pub use edit::{Action, Seek};
 pub use leaf::{entry_bytes, put_string, string_at};
 pub use merge::Element;

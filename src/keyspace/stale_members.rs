@@ -1,0 +1,174 @@
+//! Stale entries in the member index of a sorted set, from cluster version 2 on.
+//!
+//! Members that are adjacent in score order are scattered over the member index, so removing many
+//! of them would rewrite most of its leaves. A large range removal therefore changes only the score
+//! tree, and records a range that covers the removed elements ([`StaleMembers`]). An index entry
+//! outside that range is valid. An entry inside it is valid only if the score tree has its element.
+//!
+//! Clock entries purge the index in bounded steps, which they take from the garbage queue
+//! (`dead.rs`). A purge changes neither the key's version nor its members. While more than half of
+//! an index is stale, each insertion purges a few entries as well, so that the index cannot keep
+//! growing when clients are faster than clock entries.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::elements::{FIELDS, SCORES};
+use super::tree::{Content, Found, Nodes, Reader, StaleMembers};
+use super::{Collection, Keyspace, Stored, Type, key_row};
+use crate::store::{Rows, RowsMut, StoreError};
+
+/// Purge work is counted in index entries. A long entry counts once more per this many bytes.
+const BYTES_PER_WORK: usize = 32;
+/// The work of one lookup in the score tree.
+const LOOKUP_WORK: usize = 32;
+/// The work that takes about as long as deleting one node.
+const WORK_PER_NODE: usize = 16;
+/// The index entries that an insertion examines while more than half of the index is stale.
+const ENTRIES_PER_INSERTION: usize = 4;
+/// The most work that an insertion spends on them.
+const WORK_PER_INSERTION_MAX: usize = 1 << 16;
+
+/// Returns whether an entry of the member index is valid. `scores` reads the score tree.
+pub(super) fn is_valid<N: Nodes>(
+    stale: Option<&StaleMembers>,
+    entry: &Found,
+    scores: &Reader<N>,
+) -> Result<bool, N::Error> {
+    if !stale.is_some_and(|stale| stale.covers(&entry.value, &entry.name)) {
+        return Ok(true);
+    }
+    Ok(scores.find(&[&entry.value[..], &entry.name].concat())?.is_some())
+}
+
+impl Collection<'_, '_> {
+    /// Records that the index entries of the members at these ranks are about to become stale.
+    pub(super) fn mark_stale(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        let bound = |rank| match self.at(rank)? {
+            Some(element) => Ok(StaleMembers::bound(&element.name, &[])),
+            None => Err(StoreError::Damaged("a sorted set lacks an element".into())),
+        };
+        let (low, high) = (bound(ranks.start)?, bound(ranks.end - 1)?);
+        let stale = self.stale.get_or_insert_with(|| {
+            let queue_number = self.keyspace.queue_purge(self.cache.place().space, self.key);
+            StaleMembers { count: 0, next_rank: 0, queue_number, low, high }
+        });
+        stale.count += ranks.end - ranks.start;
+        (stale.low, stale.high) = (stale.low.min(low), stale.high.max(high));
+        Ok(())
+    }
+
+    /// Records that this many stale entries were removed or overwritten.
+    pub(super) fn reduce_stale(&mut self, entries: u64) {
+        self.stale = self
+            .stale
+            .filter(|stale| stale.count > entries)
+            .map(|stale| StaleMembers { count: stale.count - entries, ..stale });
+    }
+
+    /// Purges a few entries after an insertion, if more than half of the index is stale.
+    pub(super) fn limit_stale(&mut self) -> Result<(), StoreError> {
+        if self.stale.is_some_and(|stale| stale.count > self.count) {
+            self.purge(ENTRIES_PER_INSERTION, WORK_PER_INSERTION_MAX)?;
+        }
+        Ok(())
+    }
+
+    /// Examines the next index entries and removes the stale ones. Returns the work done.
+    ///
+    /// Other writes shift the ranks, so a pass can miss entries. Passes repeat until none is left.
+    fn purge(&mut self, entries_max: usize, work_max: usize) -> Result<usize, StoreError> {
+        let Some(stale) = self.stale else { return Ok(0) };
+        let entries = self.count + stale.count;
+        let start = if stale.next_rank < entries { stale.next_rank } else { 0 };
+        let needs_lookups = self.has_members_in(&stale)?;
+        let (mut valid, mut work) = (Vec::new(), LOOKUP_WORK);
+        self.reader(0, SCORES, |scores| {
+            self.reader(1, FIELDS, |index| {
+                index.scan(start, false, &mut |entry| {
+                    let is_covered = stale.covers(&entry.value, &entry.name);
+                    let looks_up = is_covered && needs_lookups;
+                    work += 1 + entry.name.len() / BYTES_PER_WORK;
+                    work += if looks_up { LOOKUP_WORK } else { 0 };
+                    valid.push(!is_covered || looks_up && is_valid(Some(&stale), &entry, &scores)?);
+                    Ok(valid.len() < entries_max && work < work_max)
+                })
+            })
+        })?;
+        let (ranks, bytes) = (start..start + valid.len() as u64, self.bytes);
+        let mut valid = valid.into_iter();
+        let removed =
+            self.retain(1, FIELDS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
+        // The size estimate does not include stale entries.
+        self.bytes = bytes;
+        // The next pass starts right away. Otherwise insertions would keep moving the end of this one.
+        let next_rank = if ranks.end < entries { ranks.end - removed } else { 0 };
+        self.stale = Some(StaleMembers { next_rank, ..stale });
+        self.reduce_stale(removed);
+        Ok(work)
+    }
+
+    /// Returns whether the stale range covers an element of the score tree.
+    fn has_members_in(&self, stale: &StaleMembers) -> Result<bool, StoreError> {
+        // An element that is shorter than a bound sorts before the bound's padding.
+        let length = stale.low.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        let rank = self.reader(0, SCORES, |scores| scores.rank(&stale.low[..length]))?;
+        Ok(self.at(rank)?.is_some_and(|element| stale.covers(&element.name, &[])))
+    }
+}
+
+impl Keyspace<'_> {
+    /// Returns the content for a key that becomes the new name or a copy of a value. The garbage
+    /// queue finds a sorted set by its key, so one with stale entries is queued again.
+    pub(super) fn requeue_purge(
+        &mut self,
+        key: &[u8],
+        kind: Type,
+        content: Bytes,
+    ) -> Result<Bytes, StoreError> {
+        if kind != Type::SortedSet {
+            return Ok(content);
+        }
+        let mut decoded = Content::decode(&content)?;
+        let Some(stale) = &mut decoded.stale else { return Ok(content) };
+        let space = self.now().space;
+        stale.queue_number = self.queue_purge(space, key);
+        Ok(decoded.encode().into())
+    }
+
+    /// Runs one purge step for the queue entry with this number, and queues the key again if stale
+    /// entries remain. Does nothing if the key no longer holds the sorted set that was queued.
+    ///
+    /// The step takes about as long as deleting `nodes_max` nodes. Returns its cost in that unit.
+    pub(super) fn purge_step(
+        &mut self,
+        queue_number: u64,
+        database: usize,
+        key: &[u8],
+        nodes_max: usize,
+    ) -> Result<usize, StoreError> {
+        let space = self.meta.databases[database].space;
+        let row = key_row(space, key);
+        let Some(value) = self.rows.get(&row)? else { return Ok(0) };
+        let row_cost = value.len() / BYTES_PER_WORK / WORK_PER_NODE;
+        let stored = Stored::decode(value)?;
+        if stored.header.kind != Type::SortedSet {
+            return Ok(row_cost);
+        }
+        let selected = std::mem::replace(&mut self.database, database);
+        let mut set = self.collection(key, Type::SortedSet, Some(&stored))?;
+        set.keyspace.database = selected;
+        if set.stale.is_none_or(|stale| stale.queue_number != queue_number) {
+            return Ok(row_cost);
+        }
+        let work = set.purge(usize::MAX, nodes_max * WORK_PER_NODE)?;
+        let (keyspace, mut content) = set.write_nodes();
+        if let Some(stale) = &mut content.stale {
+            stale.queue_number = keyspace.queue_purge(space, key);
+        }
+        let value = stored.header.encode(&content.encode(), &mut keyspace.room);
+        keyspace.rows.put(&row, value);
+        Ok(row_cost + work / WORK_PER_NODE)
+    }
+}
