@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use clap::Args;
 
-use super::info::Report;
+use super::status::query::Report;
 
 mod fill;
 mod load;
@@ -115,13 +115,11 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
 
 /// Addresses to connect to, the master's first. A server that is no Arakoon names no others.
 fn find_addresses(connect: &str) -> anyhow::Result<Vec<String>> {
-    let report = Report::ask(connect, ANSWER_WITHIN)
+    let Report { status, .. } = Report::fetch(connect, ANSWER_WITHIN)
         .with_context(|| format!("no answer from {connect}; is the server running?"))?;
-    let mut addresses = vec![connect.to_string()];
-    addresses.extend(report.members().into_iter().map(|member| member.client));
-    if !report.is_master() && !report.text("master_address").is_empty() {
-        addresses.insert(0, report.text("master_address").to_string());
-    }
+    let master = status.master_address.clone().filter(|_| !status.is_master());
+    let mut addresses: Vec<String> = master.into_iter().chain([connect.to_owned()]).collect();
+    addresses.extend(status.members.into_iter().map(|member| member.client));
     let mut seen = std::collections::HashSet::new();
     addresses.retain(|address| seen.insert(address.clone()));
     Ok(addresses)

@@ -17,8 +17,9 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 
 use super::background_writer::BackgroundWriter;
-use super::info::{Member, Report};
-use super::{DevArgs, status, table};
+use super::status::query::{self, Report};
+use super::{DevArgs, table};
+use crate::server::status::{MemberInfo, NodeState};
 
 mod children;
 mod layout;
@@ -50,7 +51,7 @@ enum Event {
 pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     let (mut config, file) = layout::prepare(args)?;
     config.cluster.redis_cluster &= !args.no_redis_cluster;
-    let members = status::config_members(&config);
+    let members = query::config_members(&config);
     let (sender, events) = mpsc::channel();
     watch_signals(sender.clone())?;
 
@@ -77,7 +78,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
 }
 
 struct Dev {
-    members: Vec<Member>,
+    members: Vec<MemberInfo>,
     directories: Vec<String>,
     /// Lines that wait for the table; none once it is printed.
     held: Option<VecDeque<String>>,
@@ -164,7 +165,7 @@ impl Dev {
         let mut rows = Vec::new();
         for (seat, member) in self.members.iter().enumerate() {
             let role = match &roles[seat] {
-                Ok(report) => report.text("part").to_string(),
+                Ok(report) => report.status.state.as_ref().map_or("", NodeState::name).to_string(),
                 Err(_) => "unreachable".to_string(),
             };
             rows.push(vec![
@@ -178,7 +179,7 @@ impl Dev {
         let text = table::render(&["NODE", "ADDRESS", "ROLE", "PID", "DIRECTORY"], &rows);
         let master = roles
             .iter()
-            .position(|role| role.as_ref().is_ok_and(Report::is_master))
+            .position(|role| role.as_ref().is_ok_and(|report| report.status.is_master()))
             .map(|seat| self.members[seat].client.clone());
         if master.is_none() {
             self.say(&format!("No master after {}s; see the log lines.", MASTER_WITHIN.as_secs()));
@@ -244,12 +245,12 @@ fn forward_lines(seat: usize, output: Box<dyn Read + Send>, events: Sender<Event
 }
 
 /// Looks for a master from the side, so that signals and dying nodes are noticed meanwhile.
-fn watch_roles(members: Vec<Member>, events: Sender<Event>) {
+fn watch_roles(members: Vec<MemberInfo>, events: Sender<Event>) {
     std::thread::spawn(move || {
         let deadline = Instant::now() + MASTER_WITHIN;
         loop {
-            let roles = status::ask_all(&members);
-            let has_master = roles.iter().flatten().any(|role| role.is_master());
+            let roles = query::fetch_all(&members);
+            let has_master = roles.iter().flatten().any(|role| role.status.is_master());
             let all_answer = roles.iter().all(Result::is_ok);
             if (has_master && all_answer) || Instant::now() >= deadline {
                 // Nobody listens when the cluster has been stopped meanwhile.

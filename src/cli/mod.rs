@@ -19,14 +19,12 @@ mod background_writer;
 pub mod bench;
 pub mod client;
 pub mod dev;
-pub mod info;
 pub mod logging;
 mod open_files;
 mod recover;
 pub mod serve;
 pub mod status;
 mod table;
-mod versions;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -1,248 +1,211 @@
-//! `arakoon status`: asks every node how it is and shows the answers side by side.
+//! `arakoon status`: queries every node and prints the results as a table or as JSON.
 //!
-//! Each node speaks for itself; nothing is deduced from another's opinion, except the lag, which
-//! is counted against the master's chosen index.
+//! Each row shows what that node reports about itself. Only the lag uses another node's data: it is measured against
+//! the master's chosen index.
+
+pub(super) mod query;
+mod versions;
 
 use std::process::ExitCode;
-use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use serde_json::{Map, Value, json};
 
-use super::info::{Member, Report};
+use self::query::Report;
 use super::{StatusArgs, table};
 use crate::config::Config;
+use crate::server::status::{MemberInfo, NodeInfo, NodeState};
 
-/// What one node may take to connect and answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+const HEADING: [&str; 12] = [
+    "NODE", "CLIENT", "ROLE", "BALLOT", "LAST", "CHOSEN", "APPLIED", "LAG", "LEASE", "KEYS",
+    "DISK", "NOTE",
+];
 
-/// A node and what it answered, or why it did not.
-struct NodeStatus {
-    name: String,
-    client: String,
+const LEGEND: &str = "
+BALLOT is the latest election that the node knows of (round.candidate). LAST, CHOSEN and APPLIED are the
+last log entries that it has stored, knows to be committed, and has applied. LAG counts the committed
+entries that it has yet to apply. LEASE is the time left until the master must renew its lease.
+";
+
+/// A member with its report, or with the reason why it is unreachable.
+struct QueriedNode {
+    member: MemberInfo,
     report: Result<Report, String>,
 }
 
-/// All nodes' answers at about one time.
-struct ClusterStatus {
-    nodes: Vec<NodeStatus>,
+impl QueriedNode {
+    fn status(&self) -> Option<&NodeInfo> {
+        self.report.as_ref().ok().map(|report| &report.status)
+    }
 }
 
-/// Prints the state; success only with a master that has a quorum, and with no node whose data differs.
+/// The reports of all nodes, taken at about the same time.
+struct ClusterStatus {
+    nodes: Vec<QueriedNode>,
+}
+
+/// Prints the status. It succeeds only if there is a master with a quorum and no node's data differs.
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let members = match (&args.target.config, &args.target.connect) {
-        (Some(file), _) => config_members(&Config::load(file)?),
+        (Some(file), _) => query::config_members(&Config::load(file)?),
         (None, Some(address)) => members_from(address)?,
-        (None, None) => anyhow::bail!("write --config FILE or --connect HOST:PORT"),
+        (None, None) => bail!("pass --config FILE or --connect HOST:PORT"),
     };
-    let status = ClusterStatus::ask(&members);
-    super::print(&if args.json { format!("{:#}\n", status.to_json()) } else { status.to_text() })?;
+    let reports = query::fetch_all(&members);
+    let nodes = members.into_iter().zip(reports);
+    let nodes = nodes.map(|(member, report)| QueriedNode { member, report }).collect();
+    let status = ClusterStatus { nodes };
+    let text = match args.json {
+        true => format!("{:#}\n", status.to_json()),
+        false => status.to_text() + LEGEND,
+    };
+    super::print(&text)?;
     Ok(if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The nodes of a config file, by seat.
-pub fn config_members(config: &Config) -> Vec<Member> {
-    let member = |node: &crate::config::NodeConfig| Member {
-        name: node.name.clone(),
-        client: node.advertised().to_owned(),
-    };
-    config.nodes.iter().map(member).collect()
-}
-
-/// Asks every member at the same time; the answers are in the members' order.
-pub fn ask_all(members: &[Member]) -> Vec<Result<Report, String>> {
-    std::thread::scope(|scope| {
-        let asked: Vec<_> = members
-            .iter()
-            .map(|member| scope.spawn(|| Report::ask(&member.client, ANSWER_WITHIN)))
-            .collect();
-        asked
-            .into_iter()
-            .map(|thread| match thread.join() {
-                Ok(answer) => answer.map_err(|error| match error.kind() {
-                    std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut => {
-                        format!("no answer within {}", humantime::format_duration(ANSWER_WITHIN))
-                    }
-                    _ => error.to_string(),
-                }),
-                Err(panic) => std::panic::resume_unwind(panic),
-            })
-            .collect()
-    })
-}
-
-fn members_from(address: &str) -> anyhow::Result<Vec<Member>> {
-    let report = Report::ask(address, ANSWER_WITHIN)
-        .with_context(|| format!("{address} does not say who its nodes are"))?;
-    if report.text("part").is_empty() {
-        anyhow::bail!("{address} answers, but is no Arakoon node");
+/// Asks one node for the members of its cluster.
+fn members_from(address: &str) -> anyhow::Result<Vec<MemberInfo>> {
+    let report = Report::fetch(address, query::REPLY_TIMEOUT)
+        .with_context(|| format!("cannot get the cluster's members from {address}"))?;
+    let NodeInfo { state, name, members, .. } = report.status;
+    if state.is_none() {
+        bail!("{address} replies, but is not an Arakoon node");
     }
-    let members = report.members();
     if members.is_empty() {
-        return Ok(vec![Member {
-            name: report.text("node").to_string(),
-            client: address.to_string(),
-        }]);
+        return Ok(vec![MemberInfo { name, client: address.to_owned(), peer: String::new() }]);
     }
     Ok(members)
 }
 
 impl ClusterStatus {
-    fn ask(members: &[Member]) -> ClusterStatus {
-        let nodes = members
-            .iter()
-            .zip(ask_all(members))
-            .map(|(member, report)| NodeStatus {
-                name: member.name.clone(),
-                client: member.client.clone(),
-                report,
-            })
-            .collect();
-        ClusterStatus { nodes }
+    fn reachable(&self) -> impl Iterator<Item = (&MemberInfo, &NodeInfo)> {
+        self.nodes.iter().filter_map(|node| Some((&node.member, node.status()?)))
     }
 
-    fn master(&self) -> Option<(&NodeStatus, &Report)> {
-        self.nodes
-            .iter()
-            .filter_map(|node| Some((node, node.report.as_ref().ok()?)))
-            .find(|(_, report)| report.is_master())
+    fn master(&self) -> Option<(&MemberInfo, &NodeInfo)> {
+        self.reachable().find(|(_, status)| status.is_master())
     }
 
-    fn serves(&self) -> bool {
-        self.master().is_some_and(|(_, report)| report.has_quorum())
+    fn has_quorum(&self) -> bool {
+        self.master().is_some_and(|(_, status)| status.has_quorum)
     }
 
-    /// The nodes that report a conflicting history or different snapshots.
+    /// Returns the names of the nodes that report a history conflict or a snapshot mismatch.
     fn inconsistent(&self) -> Vec<&str> {
-        let differs = |report: &Report| {
-            ["history_conflict", "head_mismatch"]
-                .iter()
-                .any(|key| !matches!(report.text(key), "" | "0"))
-        };
-        let nodes = self.nodes.iter().filter(|node| node.report.as_ref().is_ok_and(differs));
-        nodes.map(|node| node.name.as_str()).collect()
+        let nodes = self.reachable().filter(|(_, status)| status.health.data_differs());
+        nodes.map(|(member, _)| member.name.as_str()).collect()
     }
 
     fn is_healthy(&self) -> bool {
-        self.serves() && self.inconsistent().is_empty()
+        self.has_quorum() && self.inconsistent().is_empty()
     }
 
-    /// Chosen entries that a node has not applied yet; none without a master to compare with.
-    fn lag(&self, report: &Report) -> Option<u64> {
-        let chosen = self.master()?.1.number("chosen_index")?;
-        Some(chosen.saturating_sub(report.number("applied_index")?))
+    /// Returns the number of chosen entries that a node has not applied, if there is a master to compare with.
+    fn lag(&self, status: &NodeInfo) -> Option<u64> {
+        let (_, master) = self.master().filter(|_| status.has_opened_log())?;
+        Some(master.chosen_index.saturating_sub(status.applied_index))
     }
 
     fn to_text(&self) -> String {
-        let heading = [
-            "NODE", "CLIENT", "ROLE", "BALLOT", "LAST", "CHOSEN", "APPLIED", "LAG", "LEASE",
-            "KEYS", "DISK", "NOTE",
-        ];
         let rows: Vec<Vec<String>> = self.nodes.iter().map(|node| self.row(node)).collect();
-        let mut text = table::render(&heading, &rows);
+        let mut text = table::render(&HEADING, &rows);
         text += &match self.master() {
-            None => "\nNo master: clients get CLUSTERDOWN.\n".to_string(),
-            Some((node, report)) if !report.has_quorum() => {
-                let why = match report.text("trouble") {
-                    "" => "no quorum",
-                    trouble => trouble,
-                };
-                format!("\nMaster {} at {}, but {why}.\n", node.name, node.client)
+            None => {
+                "\nNo master: clients get CLUSTERDOWN until a majority of the nodes elects one.\n"
+                    .to_owned()
             }
-            Some((node, _)) => format!("\nMaster {} at {}.\n", node.name, node.client),
+            Some((MemberInfo { name, client, .. }, status)) if !status.has_quorum => {
+                let why = status.health.trouble.as_deref().unwrap_or("it has no quorum");
+                format!("\nMaster {name} at {client}, but {why}.\n")
+            }
+            Some((MemberInfo { name, client, .. }, _)) => format!("\nMaster {name} at {client}.\n"),
         };
         let inconsistent = self.inconsistent().join(", ");
         if !inconsistent.is_empty() {
-            text += &format!("The nodes' data differs; see the note of {inconsistent}.\n");
+            text += &format!("The nodes' data differs; see the note for {inconsistent}.\n");
         }
-        let nodes = self.nodes.iter().map(|node| (node.name.as_str(), node.report.as_ref().ok()));
-        text + &super::versions::describe(&nodes.collect::<Vec<_>>())
+        let nodes = self.nodes.iter().map(|node| (node.member.name.as_str(), node.status()));
+        text + &versions::describe(&nodes.collect::<Vec<_>>())
     }
 
-    fn row(&self, node: &NodeStatus) -> Vec<String> {
-        let mut row = vec![node.name.clone(), node.client.clone()];
-        match &node.report {
-            Err(error) => {
-                row.push("unreachable".to_string());
-                row.extend(std::iter::repeat_n("-".to_string(), 8));
-                row.push(error.clone());
+    fn row(&self, node: &QueriedNode) -> Vec<String> {
+        let unknown = || "-".to_owned();
+        let (role, note) = match &node.report {
+            Err(error) => ("unreachable", error.clone()),
+            Ok(Report { status, .. }) => {
+                (status.state.as_ref().map_or("-", NodeState::name), note(status))
             }
-            Ok(report) => {
-                let text = |key: &str| match report.text(key) {
-                    "" => "-".to_string(),
-                    text => text.to_string(),
-                };
-                row.extend(
-                    ["part", "ballot", "last_index", "chosen_index", "applied_index"].map(text),
-                );
-                row.push(self.lag(report).map_or("-".to_string(), |lag| lag.to_string()));
-                row.push(match report.number("lease_left_ms") {
-                    Some(left_ms) if report.is_master() => format!("{left_ms}ms"),
-                    _ => "-".to_string(),
-                });
-                row.push(text("keys"));
-                row.push(report.number("disk_used_bytes").map_or("-".to_string(), bytes_text));
-                row.push(note(report));
-            }
+        };
+        let mut row = vec![node.member.name.clone(), node.member.client.clone(), role.to_owned()];
+        if let Some(status) = node.status().filter(|status| status.has_opened_log()) {
+            row.extend([
+                status.ballot.clone(),
+                status.last_index.to_string(),
+                status.chosen_index.to_string(),
+                status.applied_index.to_string(),
+                self.lag(status).map_or_else(unknown, |lag| lag.to_string()),
+                if status.is_master() { format!("{}ms", status.lease_left_ms) } else { unknown() },
+                status.keys.to_string(),
+                bytes_text(status.disk_used_bytes),
+            ]);
         }
+        row.resize(HEADING.len() - 1, unknown());
+        row.push(note);
         row
     }
 
     fn to_json(&self) -> Value {
-        let nodes: Vec<Value> = self
-            .nodes
-            .iter()
-            .map(|node| match &node.report {
-                Err(error) => json!({
-                    "name": node.name, "client": node.client, "reachable": false, "error": error,
-                }),
-                Ok(report) => {
-                    // A number that is text in INFO is a number here.
-                    let fields: Map<String, Value> = report
-                        .fields()
-                        .filter(|(key, _)| !key.starts_with("member"))
-                        .map(|(key, text)| {
-                            let value =
-                                text.parse::<u64>().map_or_else(|_| json!(text), Value::from);
-                            (key.to_string(), value)
-                        })
-                        .collect();
-                    json!({
-                        "name": node.name, "client": node.client, "reachable": true,
-                        "lag": self.lag(report), "info": fields,
-                    })
+        let node = |node: &QueriedNode| {
+            let MemberInfo { name, client, .. } = &node.member;
+            match &node.report {
+                Err(error) => {
+                    json!({ "name": name, "client": client, "reachable": false, "error": error })
                 }
-            })
-            .collect();
-        let reports = self.nodes.iter().filter_map(|node| node.report.as_ref().ok());
+                Ok(report) => json!({
+                    "name": name, "client": client, "reachable": true,
+                    "lag": self.lag(&report.status), "info": info_json(report),
+                }),
+            }
+        };
         json!({
-            "master": self.master().map(|(node, _)| node.name.as_str()),
-            "quorum": self.serves(),
+            "master": self.master().map(|(member, _)| member.name.as_str()),
+            "quorum": self.has_quorum(),
             "consistent": self.inconsistent().is_empty(),
-            "cluster_version": super::versions::cluster_version(reports),
-            "nodes": nodes,
+            "cluster_version": versions::cluster_version(self.reachable().map(|(_, it)| it)),
+            "nodes": self.nodes.iter().map(node).collect::<Vec<_>>(),
         })
     }
 }
 
-/// What needs a person's eye, or explains a lag.
-fn note(report: &Report) -> String {
+/// Returns a node's INFO fields without the list of members. Unsigned integers become JSON numbers.
+fn info_json(report: &Report) -> Map<String, Value> {
+    let value = |text: &str| text.parse::<u64>().map_or_else(|_| json!(text), Value::from);
+    let fields = report.fields.iter().filter(|(name, _)| !name.starts_with("member"));
+    fields.map(|(name, text)| (name.clone(), value(text))).collect()
+}
+
+/// Returns what an operator should know about a node: its problems, or else the meaning of an unusual role.
+fn note(status: &NodeInfo) -> String {
+    let health = &status.health;
     let mut notes = Vec::new();
-    if !matches!(report.text("head_mismatch"), "" | "0") {
-        notes.push(format!("HEAD MISMATCH at {}", report.text("head_mismatch")));
+    if let Some(mismatch) = &health.head_mismatch {
+        notes.push(format!("SNAPSHOT MISMATCH {mismatch}"));
     }
-    if !matches!(report.text("catch_up"), "" | "none") {
-        notes.push(format!("catching up: {}", report.text("catch_up")));
+    if let Some(transfer) = status.catch_up {
+        let [received, total] = [transfer.received_bytes, transfer.total_bytes].map(bytes_text);
+        notes.push(format!("catching up: fetching a snapshot, {received} of {total}"));
     }
-    if !report.text("trouble").is_empty() {
-        notes.push(report.text("trouble").to_string());
-    } else if !matches!(report.text("read_only"), "" | "no") {
-        notes.push(report.text("read_only").to_string());
+    notes.extend(health.trouble.clone().or_else(|| health.writes_refused.clone()));
+    if health.clock_off_ms != 0 {
+        notes.push(format!("its clock is off by {} ms", health.clock_off_ms));
     }
-    if !matches!(report.text("clock_off_ms"), "" | "0") {
-        notes.push(format!("its clock is off by {} ms", report.text("clock_off_ms")));
+    match status.state {
+        _ if !notes.is_empty() => notes.join("; "),
+        Some(NodeState::Loading) => "recovering its data from disk".to_owned(),
+        Some(NodeState::Learner) => "gets a vote once it has caught up".to_owned(),
+        Some(NodeState::Leader) => "elected, but not serving clients".to_owned(),
+        _ => String::new(),
     }
-    notes.join("; ")
 }
 
 fn bytes_text(bytes: u64) -> String {
@@ -261,20 +224,26 @@ mod tests {
     use super::*;
 
     fn cluster(quorum: u8) -> ClusterStatus {
-        let node = |name: &str, report: Result<&str, &str>| NodeStatus {
-            name: name.to_string(),
-            client: format!("{name}:4000"),
-            report: report.map(Report::parse).map_err(str::to_string),
+        let node = |name: &str, report: Result<&str, &str>| QueriedNode {
+            member: MemberInfo {
+                name: name.to_owned(),
+                client: format!("{name}:4000"),
+                peer: String::new(),
+            },
+            report: report.map(Report::parse).map_err(str::to_owned),
         };
         let master = format!(
             "part:master\nballot:2.n1\nlast_index:12\nchosen_index:11\napplied_index:11\n\
              lease_left_ms:480\nkeys:3\ndisk_used_bytes:1572864\nquorum:{quorum}\n"
         );
+        let learner = "part:learner\nballot:2.n1\nlast_index:4\nchosen_index:4\napplied_index:4\n\
+                       catch_up:head, 40 of 2048 bytes\n";
         ClusterStatus {
             nodes: vec![
                 node("n1", Ok(&master)),
-                node("n2", Ok("part:learner\napplied_index:4\ncatch_up:head 40%\n")),
+                node("n2", Ok(learner)),
                 node("n3", Err("Connection refused")),
+                node("n4", Ok("loading:1\npart:loading\n")),
             ],
         }
     }
@@ -284,8 +253,9 @@ mod tests {
         let expected = "\
 NODE  CLIENT   ROLE         BALLOT  LAST  CHOSEN  APPLIED  LAG  LEASE  KEYS  DISK    NOTE
 n1    n1:4000  master       2.n1    12    11      11       0    480ms  3     1.5MiB
-n2    n2:4000  learner      -       -     -       4        7    -      -     -       catching up: head 40%
+n2    n2:4000  learner      2.n1    4     4       4        7    -      0     0B      catching up: fetching a snapshot, 40B of 2.0KiB
 n3    n3:4000  unreachable  -       -     -       -        -    -      -     -       Connection refused
+n4    n4:4000  loading      -       -     -       -        -    -      -     -       recovering its data from disk
 
 Master n1 at n1:4000.
 ";
@@ -294,23 +264,22 @@ Master n1 at n1:4000.
 
     #[test]
     fn only_a_master_with_a_quorum_is_a_success() {
-        assert!(cluster(1).serves());
-        assert!(!cluster(0).serves());
-        assert!(cluster(0).to_text().ends_with("\nMaster n1 at n1:4000, but no quorum.\n"));
+        assert!(cluster(1).is_healthy());
+        assert!(!cluster(0).is_healthy());
+        assert!(cluster(0).to_text().ends_with("\nMaster n1 at n1:4000, but it has no quorum.\n"));
         let mut none = cluster(1);
         none.nodes.remove(0);
-        assert!(!none.serves());
-        assert!(none.to_text().ends_with("\nNo master: clients get CLUSTERDOWN.\n"));
+        assert!(!none.is_healthy());
+        assert!(none.to_text().contains("\nNo master: clients get CLUSTERDOWN"));
     }
 
     #[test]
     fn data_that_differs_is_a_failure() {
-        assert!(cluster(1).is_healthy());
         for field in ["history_conflict:4", "head_mismatch:at index 9, seen with n1"] {
             let mut status = cluster(1);
             status.nodes[1].report = Ok(Report::parse(&format!("part:replica\n{field}\n")));
-            assert!(status.serves() && !status.is_healthy(), "{field}");
-            assert!(status.to_text().ends_with("differs; see the note of n2.\n"), "{field}");
+            assert!(status.has_quorum() && !status.is_healthy(), "{field}");
+            assert!(status.to_text().ends_with("differs; see the note for n2.\n"), "{field}");
             assert_eq!(status.to_json()["consistent"], false);
         }
     }
@@ -324,5 +293,6 @@ Master n1 at n1:4000.
         assert_eq!(json["nodes"][1]["lag"], 7);
         assert_eq!(json["nodes"][2]["reachable"], false);
         assert_eq!(json["nodes"][2]["error"], "Connection refused");
+        assert_eq!(json["nodes"][3]["lag"], Value::Null);
     }
 }

@@ -24,10 +24,9 @@ pub mod startup;
 pub mod statistics;
 pub mod status;
 pub mod threads;
-mod versions;
 
 pub use backend::node;
-pub use backend::{Backend, NodeInfo, NodeRole, PeerInfo, Submission, Synced};
+pub use backend::{Backend, Submission, Synced};
 pub use clients::{limits, registry};
 pub use handover::{HandOver, HandOverRefused, Target};
 pub use refusal::Refusal;
@@ -35,4 +34,5 @@ pub use session::{Session, Step};
 pub use shared::Shared;
 pub use startup::Server;
 use status::hello as info;
+pub use status::{NodeInfo, NodeRole, PeerInfo};
 pub use threads::{io_threads, relay};

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use anyhow::bail;
 
-use crate::cli::info::Report;
-use crate::cli::status;
+use crate::cli::status::query;
 use crate::config::{Config, NodeConfig};
 use crate::disk::{Disk, RealDisk};
 use crate::node::disaster::{self, Survivor};
 use crate::node::recovery::StartError;
 use crate::paxos::{Index, Rank};
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory};
+use crate::server::status::{NodeInfo, NodeState};
 use crate::transaction_log::{LogError, TransactionLog};
 
 /// What is known about another node of the old cluster.
@@ -41,14 +41,15 @@ pub(super) struct Others {
 }
 
 /// Asks every node of the config.
-pub(super) fn ask(config: &Config) -> Vec<Option<Report>> {
-    status::ask_all(&status::config_members(config)).into_iter().map(Result::ok).collect()
+pub(super) fn ask(config: &Config) -> Vec<Option<NodeInfo>> {
+    let reports = query::fetch_all(&query::config_members(config));
+    reports.into_iter().map(|report| report.ok().map(|report| report.status)).collect()
 }
 
 /// Fails if a node is a master: its cluster would go on beside the new one.
-pub(super) fn refuse_master(config: &Config, reports: &[Option<Report>]) -> anyhow::Result<()> {
+pub(super) fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> anyhow::Result<()> {
     for (node, report) in config.nodes.iter().zip(reports) {
-        if report.as_ref().is_some_and(Report::is_master) {
+        if report.as_ref().is_some_and(NodeInfo::is_master) {
             bail!(
                 "{} is the master of a cluster that lives: there is nothing to recover",
                 node.name
@@ -67,7 +68,7 @@ impl Others {
     /// Looks at every node of the config that was a member. `reports` are those of [`ask`].
     pub fn find(
         options: &ServerOptions,
-        reports: Vec<Option<Report>>,
+        reports: Vec<Option<NodeInfo>>,
         own: &Survivor,
         stored: Option<&ClusterIdentity>,
         without: &[String],
@@ -80,7 +81,7 @@ impl Others {
             if node.name == here.name || !was_member {
                 continue;
             }
-            let votes = report.as_ref().is_some_and(|it| it.text("votes") == "1");
+            let votes = report.as_ref().is_some_and(|it| it.votes);
             let (found, theirs) = match report {
                 _ if without.contains(&node.name) => (nothing("left out by --without"), None),
                 Some(report) => read_report(&report),
@@ -171,16 +172,16 @@ fn nothing(reason: &str) -> Found {
 }
 
 /// What a running node holds, and the identity of its cluster.
-fn read_report(report: &Report) -> (Found, Option<String>) {
-    let found = match Rank::decode(report.text("log_rank")) {
+fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
+    let found = match report.log_rank {
         Some(rank) if rank.index > Index(0) => Found::Log(rank),
-        _ if report.text("part") == "joining" && report.number("last_index") == Some(0) => {
+        _ if report.state == Some(NodeState::Joining) && report.last_index == 0 => {
             nothing("runs without data")
         }
         Some(_) => nothing("runs without data"),
         None => Found::Unclear("is still loading, or runs an older release".to_owned()),
     };
-    (found, Some(report.text("cluster_identity").to_owned()).filter(|text| !text.is_empty()))
+    (found, report.cluster_identity.clone())
 }
 
 /// What a stopped node holds, and the identity of its cluster.

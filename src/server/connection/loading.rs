@@ -28,22 +28,10 @@ pub struct Loading {
 impl Loading {
     /// Creates the state for a node that starts loading now.
     pub fn new(cluster: &ClusterConfig, membership: &Membership) -> Loading {
-        let line = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-        let mut more = vec![line("loading", "1"), line("part", "loading"), line("quorum", "0")];
-        for (id, member) in membership.iter() {
-            let (name, client, peer) = (&member.name, &member.client_address, &member.peer_address);
-            let value = format!("name={name},client={client},peer={peer}");
-            more.push((format!("member{}", id.0 + 1), value));
-        }
         let node = NodeInfo {
-            cluster_id: membership.cluster_name().to_owned(),
-            name: membership.own().name.clone(),
-            address: membership.own().client_address.clone(),
             loading: true,
             started_ms: clock::wall_ms(),
-            handover: "no-failover",
-            more,
-            ..NodeInfo::default()
+            ..NodeInfo::before_start(membership)
         };
         let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms);
         shared.parameters.set_cluster_enabled(cluster.redis_cluster);

@@ -1,7 +1,7 @@
 //! How clients find the master: the nodes as a Redis cluster, as Sentinels and as replicas.
 
 pub mod cluster;
-pub mod masters;
+pub mod last_master;
 pub(super) mod replication;
 pub mod sentinel;
 pub mod sentinel_events;

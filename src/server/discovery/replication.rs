@@ -60,15 +60,15 @@ pub(in crate::server) fn section(node: &NodeInfo, add: &mut dyn FnMut(&str, &dyn
             Some(master) => add("master_last_io_seconds_ago", &(master.silent_ms / 1000)),
             None => add("master_last_io_seconds_ago", &-1),
         }
-        add("master_sync_in_progress", &u8::from(node.catching_up));
+        add("master_sync_in_progress", &u8::from(node.catch_up.is_some()));
         add("slave_read_repl_offset", &node.last_index);
         add("slave_repl_offset", &node.applied_index);
-        if node.catching_up {
-            let (kept, all) = node.catch_up_bytes;
-            add("master_sync_total_bytes", &all);
-            add("master_sync_read_bytes", &kept);
-            add("master_sync_left_bytes", &all.saturating_sub(kept));
-            let percent = kept as f64 * 100.0 / all.max(1) as f64;
+        if let Some(transfer) = node.catch_up {
+            let (received, total) = (transfer.received_bytes, transfer.total_bytes);
+            add("master_sync_total_bytes", &total);
+            add("master_sync_read_bytes", &received);
+            add("master_sync_left_bytes", &total.saturating_sub(received));
+            let percent = received as f64 * 100.0 / total.max(1) as f64;
             add("master_sync_perc", &format!("{percent:.2}"));
             add("master_sync_last_io_seconds_ago", &0);
         }

@@ -50,7 +50,7 @@ type Step<'a> = (&'static str, About<'a>);
 impl Observer {
     /// What has happened since the last look, under each of the master's names. `lost`: there is no
     /// master, and no other node is about to take over.
-    pub fn look(&mut self, node: &NodeInfo, lost: bool) -> Vec<Event> {
+    pub fn poll(&mut self, node: &NodeInfo, lost: bool) -> Vec<Event> {
         let topology = Topology::of(node);
         let Some(master) = topology.shown_master() else { return Vec::new() };
         let before = self.master.replace(master.id.clone());
@@ -198,12 +198,12 @@ mod tests {
     #[test]
     fn a_failover_is_told_as_the_sentinel_that_hears_of_it_does() {
         let mut observer = Observer::default();
-        assert_eq!(observer.look(&seen(Some("b"), "b", [true, true]), false), []);
-        let events = observer.look(&seen(None, "b", [false, true]), true);
+        assert_eq!(observer.poll(&seen(Some("b"), "b", [true, true]), false), []);
+        let events = observer.poll(&seen(None, "b", [false, true]), true);
         assert_eq!(channels(&events), ["+sdown", "+odown"]);
         assert_eq!(events[1].message, "master mymaster b 1 #quorum 2/2");
-        assert_eq!(observer.look(&seen(None, "b", [false, true]), true), []);
-        let events = observer.look(&seen(Some("c"), "c", [false, true]), false);
+        assert_eq!(observer.poll(&seen(None, "b", [false, true]), true), []);
+        let events = observer.poll(&seen(Some("c"), "c", [false, true]), false);
         let expected = [
             "+new-epoch",
             "+config-update-from",
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(channels(&events), expected);
         assert_eq!(events[2].message, "mymaster b 1 c 1");
         assert_eq!(events[4].message, "slave b:1 b 1 @ mymaster c 1");
-        let events = observer.look(&seen(Some("c"), "c", [true, true]), false);
+        let events = observer.poll(&seen(Some("c"), "c", [true, true]), false);
         assert_eq!(channels(&events), ["-sdown", "-sdown"]);
         assert!(events[1].message.starts_with("sentinel "), "{events:?}");
     }
@@ -224,10 +224,10 @@ mod tests {
     #[test]
     fn the_new_master_tells_it_as_the_leader_does() {
         let mut observer = Observer::default();
-        observer.look(&seen(Some("b"), "b", [true, true]), false);
+        observer.poll(&seen(Some("b"), "b", [true, true]), false);
         // Handed over: nobody was down.
-        assert_eq!(observer.look(&seen(None, "b", [true, true]), false), []);
-        let events = observer.look(&seen(Some("a"), "a", [true, true]), false);
+        assert_eq!(observer.poll(&seen(None, "b", [true, true]), false), []);
+        let events = observer.poll(&seen(Some("a"), "a", [true, true]), false);
         let channels = channels(&events);
         assert_eq!(channels[..3], ["+new-epoch", "+try-failover", "+vote-for-leader"]);
         let end = ["+slave-reconf-done", "+failover-end", "+switch-master", "+slave", "+slave"];
@@ -237,17 +237,17 @@ mod tests {
     #[test]
     fn a_master_that_comes_back_is_up_again() {
         let mut observer = Observer::default();
-        observer.look(&seen(Some("b"), "b", [true, true]), false);
-        observer.look(&seen(None, "b", [true, true]), true);
-        let events = observer.look(&seen(Some("b"), "b", [true, true]), false);
+        observer.poll(&seen(Some("b"), "b", [true, true]), false);
+        observer.poll(&seen(None, "b", [true, true]), true);
+        let events = observer.poll(&seen(Some("b"), "b", [true, true]), false);
         assert_eq!(channels(&events), ["-sdown", "-odown"]);
     }
 
     #[test]
     fn a_master_that_is_replaced_before_it_is_missed_was_down_all_the_same() {
         let mut observer = Observer::default();
-        observer.look(&seen(Some("b"), "b", [true, true]), false);
-        let events = observer.look(&seen(Some("c"), "c", [false, true]), false);
+        observer.poll(&seen(Some("b"), "b", [true, true]), false);
+        let events = observer.poll(&seen(Some("c"), "c", [false, true]), false);
         assert_eq!(channels(&events)[..3], ["+sdown", "+odown", "+new-epoch"]);
     }
 }

@@ -239,11 +239,7 @@ pub(super) fn map<const N: usize>(pairs: [(&'static str, Reply); N]) -> Reply {
 fn memory_stats(backend: &dyn Backend) -> Reply {
     let info = backend.info_with_process();
     let integer = |number: u64| Reply::Integer(number as i64);
-    let keys: u64 = info
-        .more
-        .iter()
-        .find(|(name, _)| name == "keys")
-        .map_or(0, |(_, n)| n.parse().unwrap_or(0));
+    let keys = info.keys;
     let part = info.layers_bytes as f64 * 100.0 / info.memory_bytes.max(1) as f64;
     map([
         ("peak.allocated", integer(info.memory_peak_bytes)),

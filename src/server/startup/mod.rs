@@ -135,10 +135,11 @@ impl Server {
 
         let member_order = Arc::new(MemberOrderChanged::default());
         if !options.standalone {
-            peer_links::connect_publishing(&options, &shared, &peers);
+            peer_links::connect_publishing(&options.membership, &shared, &peers);
             let on_frame = peer_links::frame_handler(node.inbox(), shared.clone());
-            let (options, order) = (options.clone(), member_order.clone());
-            let started = peer_links::start(options, incarnation, identity, on_frame, order);
+            let on_order_mismatch = peer_links::order_handler(&options, member_order.clone());
+            let config = peer_links::config(options.membership.clone(), identity);
+            let started = peer_links::start(config, incarnation, on_frame, on_order_mismatch);
             peers.set(threads.driver().spawn(started).await.context("cannot connect to peers")??);
         }
         if options.skip_failed_commands {

@@ -9,8 +9,8 @@ use tokio::sync::Notify;
 use super::{ClusterIdentity, ServerOptions, addresses};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::{Inbox, Input, NodeMessage, PeerOutbox};
-use crate::paxos::Incarnation;
-use crate::peers::{ClusterDescription, OnFrame, Peers, PeersConfig};
+use crate::paxos::{Incarnation, Membership};
+use crate::peers::{ClusterDescription, OnFrame, OnMemberOrderMismatch, Peers, PeersConfig};
 use crate::server::Shared;
 
 /// The most bytes that may be queued for one peer.
@@ -38,30 +38,40 @@ impl MemberOrderChanged {
     }
 }
 
-/// Listens for peers and dials them. It must run on the driver's thread.
-pub(super) async fn start(
-    options: ServerOptions,
-    incarnation: Incarnation,
-    identity: Option<Identity>,
-    on_frame: OnFrame,
-    member_order: Arc<MemberOrderChanged>,
-) -> anyhow::Result<Peers> {
-    let listener = addresses::listen(&options.node().peer, "the other nodes").await?;
-    let peers = PeersConfig {
-        membership: options.membership.clone(),
+pub(super) fn config(membership: Arc<Membership>, identity: Option<Identity>) -> PeersConfig {
+    PeersConfig {
+        membership,
         version: CLUSTER_VERSION,
         identity: identity.map(|identity| identity.0),
         queue_bytes_max: PEER_QUEUE_BYTES,
-    };
+    }
+}
+
+/// Listens for peers and dials them. It must run on the driver's thread.
+pub(super) async fn start(
+    config: PeersConfig,
+    incarnation: Incarnation,
+    on_frame: OnFrame,
+    on_order_mismatch: OnMemberOrderMismatch,
+) -> anyhow::Result<Peers> {
+    let address = &config.membership.own().peer_address;
+    let listener = addresses::listen(address, "the other nodes").await?;
+    Ok(Peers::start(config, listener, incarnation, on_frame, on_order_mismatch))
+}
+
+/// Returns the handler for a handshake with another order of members. It stores that order and requests a restart.
+pub(super) fn order_handler(
+    options: &ServerOptions,
+    member_order: Arc<MemberOrderChanged>,
+) -> OnMemberOrderMismatch {
     let directory = options.node().dir.clone();
-    let on_member_order_mismatch = Arc::new(move |description: ClusterDescription| {
+    Arc::new(move |description: ClusterDescription| {
         let Some(identity) = description.identity.map(Identity) else { return };
         match (ClusterIdentity { identity, members: description.members }).write(&directory) {
             Ok(()) => member_order.set(),
             Err(error) => tracing::error!(%error, "cannot write the file `cluster`"),
         }
-    });
-    Ok(Peers::start(peers, listener, incarnation, on_frame, on_member_order_mismatch))
+    })
 }
 
 /// Returns the handler of incoming frames. Pub/sub messages go to the relay thread, and all others to the driver.
@@ -79,12 +89,11 @@ pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
 
 /// Lets PUBLISH reach the subscribers of the other nodes.
 pub(super) fn connect_publishing(
-    options: &ServerOptions,
+    membership: &Membership,
     shared: &Shared,
     peers: &Arc<PeerOutbox>,
 ) {
-    let others = options.membership.other_ids().collect();
     let peers = peers.clone();
     let send = move |to, frame| peers.send_to_subscribers(to, frame);
-    shared.publishing.connect(others, Box::new(send));
+    shared.publishing.connect(membership.other_ids().collect(), Box::new(send));
 }

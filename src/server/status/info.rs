@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use bytes::Bytes;
 
-use super::absent_fields;
+use super::{absent_fields, info_fields};
 use crate::command::parse::is;
 use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
 use crate::server::discovery::replication;
@@ -156,9 +156,8 @@ fn server(facts: &Facts, add: Add) {
 /// Forty hexadecimal digits that change with every start, as Redis has them: made of what a node's
 /// name and life are.
 fn run_id(node: &NodeInfo) -> String {
-    let life = node.more.iter().find(|(name, _)| name == "incarnation");
-    let life = life.map_or("", |(_, life)| life);
-    let hash = blake3::hash(format!("{} {} {life}", node.cluster_id, node.name).as_bytes());
+    let NodeInfo { cluster_id, name, incarnation, .. } = node;
+    let hash = blake3::hash(format!("{cluster_id} {name} {incarnation}").as_bytes());
     hash.to_hex()[..40].to_owned()
 }
 
@@ -323,29 +322,10 @@ fn keyspace(facts: &Facts, add: Add) {
 }
 
 fn arakoon(facts: &Facts, add: Add) {
-    let node = facts.node;
-    add("cluster_id", &node.cluster_id);
-    add("node", &node.name);
-    if node.ballot.is_empty() {
-        // It has not opened its log yet.
-        node.more.iter().for_each(|(name, value)| add(name, value));
-        return;
-    }
-    add("node_role", &node.role.name());
-    add("ballot", &node.ballot);
-    add("last_index", &node.last_index);
-    add("chosen_index", &node.chosen_index);
-    add("applied_index", &node.applied_index);
-    add("head_index", &node.head_index);
-    add("lease_left_ms", &node.lease_left_ms);
-    add("disk_used_bytes", &node.disk_used_bytes);
-    add("disk_free_bytes", &node.disk_free_bytes);
-    add("notify_keyspace_events", &node.events);
-    add("read_only", &node.read_only.as_deref().unwrap_or("no"));
     let log = facts.shared.unwritten_log();
-    add("log_lines_waiting", &log.waiting);
-    add("log_lines_dropped", &log.dropped);
-    node.more.iter().for_each(|(name, value)| add(name, value));
+    let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
+    let node = NodeInfo { log_lines_waiting, log_lines_dropped, ..facts.node.clone() };
+    info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
 }
 
 #[cfg(test)]

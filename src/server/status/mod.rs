@@ -1,8 +1,345 @@
 //! The status of a node, and the replies that are built from it.
+//!
+//! [`NodeInfo`] is the one description of a node that leaves the process. The backend collects it, and INFO, HELLO,
+//! ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section `arakoon` of INFO, and decodes that
+//! section into the same type for `arakoon status`, `recover`, `dev` and `bench`.
 
 mod absent_fields;
 pub mod hello;
 pub(super) mod info;
+pub mod info_fields;
 pub(super) mod process;
 pub(super) mod trouble;
 pub(super) mod trouble_log;
+
+use serde::Serialize;
+
+use self::info_fields::serialize_as_text;
+use crate::config::Allowed;
+use crate::keyspace::{EventClasses, ScriptLimits};
+use crate::paxos::{Membership, Rank};
+
+/// The status of a node at one moment. A number that the node does not know is 0.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct NodeInfo {
+    /// The cluster's `id` in the config file.
+    pub cluster_id: String,
+    /// The random identity that the cluster chose at bootstrap, in hexadecimal.
+    pub cluster_identity: Option<String>,
+    /// This node's name in the config file.
+    pub name: String,
+    /// The `host:port` that this node advertises to clients.
+    pub address: String,
+    /// This node's incarnation, in hexadecimal.
+    pub incarnation: String,
+    /// The role that Redis clients see.
+    pub role: NodeRole,
+    /// The state that operators see. `None`: the status was decoded from a server that is not Arakoon.
+    #[serde(serialize_with = "serialize_as_text")]
+    pub state: Option<NodeState>,
+    /// The node cannot serve reads yet, and replies LOADING.
+    pub loading: bool,
+    /// The node has a vote.
+    pub votes: bool,
+    /// The node is the master and reaches enough nodes to acknowledge writes.
+    pub has_quorum: bool,
+    /// The problems that the node has detected.
+    pub health: Health,
+
+    /// The client address of the master, if one is known. It may be this node's.
+    pub master_address: Option<String>,
+    /// The client address of the master, or of the last known one if there is none now.
+    pub last_master_address: Option<String>,
+    /// For how long no master has been known, in ms.
+    pub master_lost_ms: u64,
+    /// The master is another node that still counts as alive, but the connection to it has closed.
+    pub master_disconnected: bool,
+    /// The highest ballot that this node has promised. It is empty until the node has opened its log.
+    pub ballot: String,
+    /// The round of that ballot, which grows with each election.
+    pub epoch: u64,
+    /// The configured length of the master's lease, in ms.
+    pub lease_ms: u64,
+    /// The time left on the master's lease, in ms.
+    pub lease_left_ms: u64,
+    /// The progress of a planned handover, as INFO's `master_failover_state`.
+    pub handover: &'static str,
+    /// Writes cannot be acknowledged, because too many nodes are unreachable.
+    pub updates_lack_nodes: bool,
+
+    /// All members, including this node, ordered by member id.
+    pub members: Vec<MemberInfo>,
+    /// The other members, ordered by member id.
+    pub peers: Vec<PeerInfo>,
+    /// The replication progress of the other members. Only a leader knows it.
+    pub followers: Vec<FollowerInfo>,
+    /// The cluster version, and the versions that the members support.
+    pub versions: Versions,
+
+    /// The index after which the log starts.
+    pub log_base_index: u64,
+    /// The index of the last entry in the log.
+    pub last_index: u64,
+    /// The index of the last entry that the node knows to be chosen.
+    pub chosen_index: u64,
+    /// The index of the last entry that was applied to the store.
+    pub applied_index: u64,
+    /// The index of the last entry that was flushed to the storage engine.
+    pub drained_index: u64,
+    /// How this log compares with those of other nodes. Releases before 0.2.0 do not report it.
+    #[serde(serialize_with = "serialize_as_text")]
+    pub log_rank: Option<Rank>,
+    /// The number of submissions that wait to be proposed.
+    pub queued_submissions: u64,
+    /// The progress of a snapshot that the node is fetching because it is far behind.
+    pub catch_up: Option<SnapshotTransfer>,
+
+    /// The index of the newest verified snapshot.
+    pub head_index: u64,
+    /// The first digits of that snapshot's hash.
+    pub head_hash: Option<String>,
+    /// The time of that snapshot, in ms since the epoch. 0: there is no snapshot.
+    pub head_stamp_ms: u64,
+    /// A snapshot is being written.
+    pub head_in_progress: bool,
+    /// The number of changes to keys since the newest snapshot, or since the start if the node has written none.
+    pub changes_since_head: u64,
+    /// The last attempt to write a snapshot failed.
+    pub head_failed: bool,
+    /// The number of failed attempts since the start.
+    pub head_failures: u64,
+
+    /// The number of keys in all databases.
+    pub keys: u64,
+    /// The number of keys that have expired since the start.
+    pub expired_keys: u64,
+    /// The memory of the memtables, in bytes.
+    pub layers_bytes: u64,
+    /// The absolute path of the data directory.
+    pub directory: String,
+    /// The size of the data directory, in bytes.
+    pub disk_used_bytes: u64,
+    /// The free space on its file system, in bytes.
+    pub disk_free_bytes: u64,
+
+    /// When the process started, in ms since the epoch.
+    pub started_ms: u64,
+    /// The time since then, in ms.
+    pub uptime_ms: u64,
+    /// The resident memory of the process, in bytes.
+    pub memory_bytes: u64,
+    /// The peak of the resident memory, in bytes.
+    pub memory_peak_bytes: u64,
+    /// The memory of the machine, in bytes.
+    pub memory_total_bytes: u64,
+    /// The CPU time of the process in user mode, in microseconds.
+    pub cpu_user_us: u64,
+    /// The CPU time of the process in the kernel, in microseconds.
+    pub cpu_system_us: u64,
+    /// The number of log lines that are buffered because the output is slow or full.
+    pub log_lines_waiting: u64,
+    /// The number of log lines that were dropped because that buffer was full.
+    pub log_lines_dropped: u64,
+
+    /// The most client connections that the node accepts.
+    pub clients_max: u64,
+    /// The enabled classes of keyspace notifications.
+    #[serde(serialize_with = "serialize_as_text")]
+    pub events: EventClasses,
+    /// Which clients may use DEBUG. Only CONFIG GET shows it.
+    #[serde(skip)]
+    pub debug_command: Allowed,
+    /// The limits of a script. Only CONFIG GET shows them.
+    #[serde(skip)]
+    pub script_limits: ScriptLimits,
+}
+
+impl NodeInfo {
+    /// Returns the part of the status that follows from the membership, for a node that is still loading.
+    pub fn before_start(membership: &Membership) -> NodeInfo {
+        NodeInfo {
+            cluster_id: membership.cluster_name().to_owned(),
+            name: membership.own().name.clone(),
+            address: membership.own().client_address.clone(),
+            state: Some(NodeState::Loading),
+            handover: crate::node::HandOverState::None.name(),
+            members: MemberInfo::list(membership),
+            ..NodeInfo::default()
+        }
+    }
+
+    /// Returns whether the node serves clients as the master.
+    pub fn is_master(&self) -> bool {
+        self.state == Some(NodeState::Master)
+    }
+
+    /// Returns whether the node has opened its log. Until then it knows only what its config says.
+    pub fn has_opened_log(&self) -> bool {
+        !self.ballot.is_empty()
+    }
+
+    /// Returns the time of the last save, in seconds since the epoch. As in Redis, the start counts as a save.
+    pub(super) fn last_save_s(&self) -> u64 {
+        self.head_stamp_ms.max(self.started_ms) / 1000
+    }
+}
+
+/// The role of a node, as Redis clients see it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum NodeRole {
+    /// The node is the leader and holds the lease, so it serves clients.
+    Master,
+    /// The node votes.
+    #[default]
+    Replica,
+    /// The node receives the data, but has no vote.
+    Learner,
+}
+
+impl NodeRole {
+    /// Returns the name that INFO and AK.STATS show.
+    pub fn name(self) -> &'static str {
+        match self {
+            NodeRole::Master => "master",
+            NodeRole::Replica => "replica",
+            NodeRole::Learner => "learner",
+        }
+    }
+}
+
+/// The state of a node, as operators see it. INFO calls it `part`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NodeState {
+    /// The node is recovering its log and store.
+    Loading,
+    /// The node has no data, and waits to learn its cluster.
+    Joining,
+    /// The node receives entries, but has not been admitted as a voter.
+    Learner,
+    /// The node has had no leader for longer than an election takes.
+    Leaderless,
+    /// The node votes for a leader's entries.
+    Replica,
+    /// The node won an election, but does not serve clients yet or any more.
+    Leader,
+    /// The node serves clients.
+    Master,
+    /// A state that only a later release knows.
+    Other(String),
+}
+
+impl NodeState {
+    /// Returns the name that INFO and `arakoon status` show.
+    pub fn name(&self) -> &str {
+        match self {
+            NodeState::Loading => "loading",
+            NodeState::Joining => "joining",
+            NodeState::Learner => "learner",
+            NodeState::Leaderless => "leaderless",
+            NodeState::Replica => "replica",
+            NodeState::Leader => "leader",
+            NodeState::Master => "master",
+            NodeState::Other(name) => name,
+        }
+    }
+}
+
+/// The problems that a node has detected. The default is a healthy node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Health {
+    /// Why the node or its cluster cannot work normally, in one sentence.
+    pub trouble: Option<String>,
+    /// Why writes are refused although reads are served.
+    pub writes_refused: Option<String>,
+    /// Says at which index this node's snapshot differs from another node's, and names that node.
+    pub head_mismatch: Option<String>,
+    /// The index at which the master's log contradicts an entry that this node knows to be chosen.
+    pub history_conflict: Option<u64>,
+    /// The difference between this node's wall clock and the log clock, in ms. Small differences are reported as 0.
+    pub clock_off_ms: i64,
+}
+
+impl Health {
+    /// Returns whether the node has found that its data differs from another node's.
+    pub fn data_differs(&self) -> bool {
+        self.head_mismatch.is_some() || self.history_conflict.is_some()
+    }
+}
+
+/// The cluster version, as one node sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Versions {
+    /// The current cluster version. Releases before 0.2.0 do not report it.
+    pub current: Option<u16>,
+    /// The highest version that this node supports.
+    pub supported: u16,
+    /// Each member's name and highest supported version. `None`: the member is not connected.
+    pub members: Vec<(String, Option<u16>)>,
+    /// When the version is raised next, or what blocks that. `None`: the cluster has the supported version.
+    pub upgrade: Option<String>,
+}
+
+/// The progress of a snapshot that a node is fetching.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct SnapshotTransfer {
+    /// The bytes received so far.
+    pub received_bytes: u64,
+    /// The size of the snapshot, in bytes. 0: not known yet.
+    pub total_bytes: u64,
+}
+
+/// The name and addresses of a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct MemberInfo {
+    /// Its name in the config file.
+    pub name: String,
+    /// The `host:port` for clients.
+    pub client: String,
+    /// The `host:port` for the other nodes. It is empty for a standalone node.
+    pub peer: String,
+}
+
+impl MemberInfo {
+    /// Returns all members, ordered by member id.
+    fn list(membership: &Membership) -> Vec<MemberInfo> {
+        let members = membership.iter().map(|(_, member)| MemberInfo {
+            name: member.name.clone(),
+            client: member.client_address.clone(),
+            peer: member.peer_address.clone(),
+        });
+        members.collect()
+    }
+}
+
+/// Another member, as any node sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PeerInfo {
+    /// Its name in the config file.
+    pub name: String,
+    /// The `host:port` for clients.
+    pub address: String,
+    /// This node can reach it.
+    pub reachable: bool,
+    /// The index of the last entry that it is known to have.
+    pub applied_index: u64,
+    /// The time since its last message, in ms. 0: just now, or not known.
+    pub silent_ms: u64,
+    /// The number of chosen entries that are not in its log yet.
+    pub lag_entries: u64,
+}
+
+/// Another member, as the leader sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct FollowerInfo {
+    /// Its name in the config file.
+    pub name: String,
+    /// The index up to which its log durably matches the leader's.
+    pub matched_index: u64,
+    /// It has a vote.
+    pub votes: bool,
+    /// The time since its last reply, in ms.
+    pub silent_ms: u64,
+    /// It lacks entries that the leader has compacted, so it needs a snapshot.
+    pub needs_snapshot: bool,
+}

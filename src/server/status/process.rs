@@ -1,6 +1,6 @@
 //! What this process takes of its machine.
 
-use crate::server::backend::NodeInfo;
+use super::NodeInfo;
 
 /// With what the kernel says; what it does not say is 0.
 pub(in crate::server) fn with_process(node: NodeInfo) -> NodeInfo {

@@ -1,34 +1,32 @@
-//! Why a node or its cluster cannot do its part, in one sentence: the same in `arakoon status`, INFO, the
-//! log and errors.
-
-use std::time::Duration;
+//! Explains in one sentence why a node or its cluster cannot work normally. INFO, `arakoon status` and the log all show
+//! this sentence.
 
 use crate::node::{Refusal, Role, Status, answer_within_us};
 use crate::paxos::{Membership, NodeId};
 
-/// Whether the node has not led or followed anybody for longer than an election takes: what it has may
-/// be of another cluster, or very old.
+/// Returns whether the node has had no leader for longer than an election takes. Its data may then be very old, or
+/// belong to another cluster.
 pub(in crate::server) fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
     status.role != Role::Joining
         && (status.followed_until_us == 0
             || now_us > status.followed_until_us + answer_within_us(lease_us))
 }
 
-/// `None`: updates can be acknowledged, as far as this node knows.
+/// Returns `None` if writes can be acknowledged, as far as this node knows. `refusal_of` says why the handshake with a
+/// node was refused, if it was.
 pub(in crate::server) fn trouble(
     status: &Status,
     now_us: u64,
-    lease: Duration,
+    lease_us: u64,
     membership: &Membership,
-    reaches: impl Fn(NodeId) -> bool,
-    refusals: impl Fn(NodeId) -> Option<String>,
+    is_connected: impl Fn(NodeId) -> bool,
+    refusal_of: impl Fn(NodeId) -> Option<String>,
 ) -> Option<String> {
-    let nodes = || membership.ids();
     let names = |nodes: Vec<NodeId>| {
         let names: Vec<&str> = nodes.iter().map(|node| membership.name(*node)).collect();
         names.join(", ")
     };
-    let refusal = || nodes().find_map(&refusals);
+    let refusal = || membership.ids().find_map(&refusal_of);
     if status.role == Role::Joining {
         let waits = || match names(status.founding_lacks.clone()).as_str() {
             "" => "waits until the other nodes have joined the new cluster".to_owned(),
@@ -45,9 +43,8 @@ pub(in crate::server) fn trouble(
     if let Some(Refusal::NoReplicas(reason)) = &status.updates_refused {
         return Some(format!("updates cannot be acknowledged: {reason}"));
     }
-    let lease_us = lease.as_micros() as u64;
     is_leaderless(status, now_us, lease_us).then(|| {
-        let silent: Vec<NodeId> = nodes().filter(|node| !reaches(*node)).collect();
+        let silent: Vec<NodeId> = membership.other_ids().filter(|it| !is_connected(*it)).collect();
         let reason = refusal().unwrap_or_else(|| match silent.is_empty() {
             true => "no node was elected".to_owned(),
             false => format!("{} cannot be reached", names(silent)),

@@ -1,4 +1,4 @@
-//! Tells the log for what or whom a node waits: after seconds, then ever more rarely.
+//! Logs why a node cannot work normally: first after a few seconds, then at growing intervals.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,36 +7,36 @@ use tokio::time::{Instant, sleep};
 
 use crate::server::backend::node::NodeBackend;
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// What is over sooner is not worth a line.
-const FIRST_AFTER: Duration = Duration::from_secs(3);
-/// Nodes are started one after the other, so waiting for the others is no warning at first.
-const START_TAKES: Duration = Duration::from_secs(60);
-const REST_MAX: Duration = Duration::from_secs(600);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A problem that ends sooner than this is not logged.
+const FIRST_LOG_DELAY: Duration = Duration::from_secs(3);
+/// Operators start nodes one after the other, so waiting for peers is not a warning during this time.
+const STARTUP_GRACE: Duration = Duration::from_secs(60);
+const LOG_INTERVAL_MAX: Duration = Duration::from_secs(600);
 
 /// Runs until the node ends.
 pub async fn run(backend: Arc<NodeBackend>) {
     let mut since: Option<Instant> = None;
-    let mut next_after = FIRST_AFTER;
-    let mut told: Option<String> = None;
+    let mut next_after = FIRST_LOG_DELAY;
+    let mut logged: Option<String> = None;
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let Some(trouble) = backend.trouble() else {
-            if told.take().is_some() {
-                tracing::info!("updates can be acknowledged again");
+            if logged.take().is_some() {
+                tracing::info!("node is healthy; writes can be acknowledged");
             }
-            (since, next_after) = (None, FIRST_AFTER);
+            (since, next_after) = (None, FIRST_LOG_DELAY);
             continue;
         };
         let began = *since.get_or_insert_with(Instant::now);
-        let is_new = told.as_ref().is_some_and(|told| *told != trouble);
+        let is_new = logged.as_ref().is_some_and(|logged| *logged != trouble);
         if began.elapsed() >= next_after || is_new {
-            match began.elapsed() < START_TAKES && backend.waits_for_others() {
-                true => tracing::info!("{trouble}"),
-                false => tracing::warn!("{trouble}"),
+            match began.elapsed() < STARTUP_GRACE && backend.waits_for_first_leader() {
+                true => tracing::info!("node is not ready: {trouble}"),
+                false => tracing::warn!("node is degraded: {trouble}"),
             }
-            next_after = began.elapsed() + began.elapsed().clamp(FIRST_AFTER, REST_MAX);
-            told = Some(trouble);
+            next_after = began.elapsed() + began.elapsed().clamp(FIRST_LOG_DELAY, LOG_INTERVAL_MAX);
+            logged = Some(trouble);
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::paxos::NodeId;
 
 /// What is known.
 #[derive(Debug, Default)]
-pub struct Masters(Mutex<Known>);
+pub struct LastMaster(Mutex<Known>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
@@ -16,9 +16,9 @@ struct Known {
     lost_at_us: Option<u64>,
 }
 
-impl Masters {
+impl LastMaster {
     /// The master is that node now, or none is known. To be told of every change, in order.
-    pub fn note(&self, master: Option<NodeId>, now_us: u64) {
+    pub fn record(&self, master: Option<NodeId>, now_us: u64) {
         let mut known = self.0.lock();
         match master {
             Some(master) => *known = Known { last: Some(master), lost_at_us: None },
@@ -30,7 +30,7 @@ impl Masters {
     }
 
     /// The present master, or the last one.
-    pub fn last(&self) -> Option<NodeId> {
+    pub fn get(&self) -> Option<NodeId> {
         self.0.lock().last
     }
 
@@ -46,14 +46,14 @@ mod tests {
 
     #[test]
     fn the_last_master_is_remembered_while_there_is_none() {
-        let masters = Masters::default();
-        masters.note(None, 1);
-        assert_eq!((masters.last(), masters.lost_us(10)), (None, 0));
-        masters.note(Some(NodeId(0)), 2);
-        masters.note(None, 3);
-        masters.note(None, 4);
-        assert_eq!((masters.last(), masters.lost_us(10)), (Some(NodeId(0)), 7));
-        masters.note(Some(NodeId(1)), 11);
-        assert_eq!((masters.last(), masters.lost_us(12)), (Some(NodeId(1)), 0));
+        let last = LastMaster::default();
+        last.record(None, 1);
+        assert_eq!((last.get(), last.lost_us(10)), (None, 0));
+        last.record(Some(NodeId(0)), 2);
+        last.record(None, 3);
+        last.record(None, 4);
+        assert_eq!((last.get(), last.lost_us(10)), (Some(NodeId(0)), 7));
+        last.record(Some(NodeId(1)), 11);
+        assert_eq!((last.get(), last.lost_us(12)), (Some(NodeId(1)), 0));
     }
 }

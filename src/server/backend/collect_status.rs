@@ -1,0 +1,279 @@
+//! Collects the [`NodeInfo`] of a running node from the driver's status, the store and the file system.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::node::NodeBackend;
+use crate::disk::{Disk, RealDisk};
+use crate::keyspace::{CLUSTER_VERSION, Meta, ScriptLimits};
+use crate::node::{self, Role, Status};
+use crate::paxos::{FollowerStatus, NodeId};
+use crate::server::discovery::sentinel_events::Event;
+use crate::server::status::trouble::{is_leaderless, trouble};
+use crate::server::status::{
+    FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
+};
+
+/// How long the measured size of the data directory is reused.
+const DISK_USAGE_TTL: Duration = Duration::from_secs(1);
+
+impl NodeBackend {
+    /// Returns why this node or its cluster cannot work normally, if that is so.
+    pub fn trouble(&self) -> Option<String> {
+        self.trouble_of(&*self.handle.status()?)
+    }
+
+    /// Returns whether the node has had no leader since it started, and no peer refuses its handshake.
+    pub fn waits_for_first_leader(&self) -> bool {
+        self.handle.status().is_none_or(|status| status.followed_until_us == 0)
+            && self.membership.ids().all(|node| self.services.peers.refusal(node).is_none())
+    }
+
+    /// Records a new master, or its loss. It must be called for every change, in order.
+    pub fn master_changed(&self, master: Option<NodeId>) {
+        self.last_master.record(master, self.handle.boot_us());
+    }
+
+    /// Returns the Sentinel events for all changes since the last call.
+    pub fn events(&self) -> Vec<Event> {
+        let Some(status) = self.handle.status() else { return Vec::new() };
+        let no_successor = matches!(status.refusal, node::Refusal::ClusterDown(_));
+        let lost = status.master.is_none() && no_successor;
+        self.observer.lock().poll(&self.topology_status(Some(&status)), lost)
+    }
+
+    /// Returns the whole status, except for the figures of the process.
+    pub(super) fn collect_status(&self) -> NodeInfo {
+        let now_us = self.handle.boot_us();
+        let status = self.handle.status();
+        let (store, counts) = (self.handle.store(), self.handle.counts());
+        let base = NodeInfo {
+            lease_ms: self.cluster.lease.as_millis() as u64,
+            master_lost_ms: self.last_master.lost_us(now_us) / 1000,
+            started_ms: self.started_ms,
+            uptime_ms: self.started.elapsed().as_millis() as u64,
+            clients_max: self.clients_max as u64,
+            disk_used_bytes: self.disk_used_bytes(),
+            disk_free_bytes: RealDisk.bytes_free(&self.directory).unwrap_or(0),
+            directory: self.directory.display().to_string(),
+            debug_command: self.cluster.debug_command,
+            events: counts.events(),
+            ..self.topology_status(status.as_deref())
+        };
+        // Each view of the store is released before the next call that takes the store's lock.
+        let script_limits = ScriptLimits::read(&store.read()).unwrap_or_default();
+        let layers_bytes = store.undrained().memory_bytes as u64;
+        let base = NodeInfo { script_limits, layers_bytes, ..base };
+        let Some(status) = status else { return base };
+        let keys = Meta::read(&store.read())
+            .map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
+        let (role, state) = self.role_and_state(&status);
+        let node = NodeInfo {
+            role,
+            state: Some(state),
+            cluster_identity: status.cluster.map(|(identity, _)| identity.to_string()),
+            incarnation: status.incarnation.to_string(),
+            votes: role != NodeRole::Learner,
+            has_quorum: now_us < status.serving_until_us && status.updates_lack.is_empty(),
+            health: self.health(&status),
+            ballot: status.ballot.to_string(),
+            lease_left_ms: status.lease_until_us.saturating_sub(now_us) / 1000,
+            handover: status.handover.name(),
+            updates_lack_nodes: !status.updates_lack.is_empty(),
+            followers: status.followers.iter().map(|it| self.follower(it)).collect(),
+            versions: self.versions(&status),
+            log_base_index: status.base.0,
+            last_index: status.last.0,
+            chosen_index: status.chosen.0,
+            applied_index: status.applied.0,
+            drained_index: store.drained(),
+            log_rank: Some(status.rank),
+            queued_submissions: status.queued as u64,
+            keys,
+            expired_keys: counts.expired_keys(),
+            ..base
+        };
+        self.with_snapshots(node, &status)
+    }
+
+    /// Returns the part of the status that says where the nodes are and which is the master.
+    fn topology_status(&self, status: Option<&Status>) -> NodeInfo {
+        let own_id = self.membership.own_id();
+        let other = status.and_then(|status| status.master).filter(|master| *master != own_id);
+        let peers = |status| self.membership.other_ids().map(|it| self.peer(status, it)).collect();
+        NodeInfo {
+            master_disconnected: other.is_some_and(|master| !self.is_connected(master)),
+            master_address: status.and_then(|it| self.master(it)).map(|it| self.address_of(it)),
+            last_master_address: self.last_master.get().map(|it| self.address_of(it)),
+            epoch: status.map_or(0, |status| status.ballot.round),
+            peers: status.map_or_else(Vec::new, peers),
+            ..NodeInfo::before_start(&self.membership)
+        }
+    }
+
+    /// Returns the master at this moment. This node's own lease may have expired since the driver's last step.
+    fn master(&self, status: &Status) -> Option<NodeId> {
+        let is_own = status.master == Some(self.membership.own_id());
+        status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)
+    }
+
+    fn role_and_state(&self, status: &Status) -> (NodeRole, NodeState) {
+        let (role, state) = match status.role {
+            Role::Master => (NodeRole::Master, NodeState::Master),
+            Role::Leader => (NodeRole::Replica, NodeState::Leader),
+            Role::Replica => (NodeRole::Replica, NodeState::Replica),
+            Role::Learner => (NodeRole::Learner, NodeState::Learner),
+            Role::Joining => (NodeRole::Learner, NodeState::Joining),
+        };
+        (role, if self.is_leaderless(status) { NodeState::Leaderless } else { state })
+    }
+
+    pub(super) fn is_leaderless(&self, status: &Status) -> bool {
+        is_leaderless(status, self.handle.boot_us(), self.lease_us())
+    }
+
+    /// Returns whether a follower has replied within the last two leases.
+    pub(super) fn is_responsive(&self, follower: &FollowerStatus) -> bool {
+        follower.silent_us < 2 * self.lease_us()
+    }
+
+    fn lease_us(&self) -> u64 {
+        self.cluster.lease.as_micros() as u64
+    }
+
+    fn is_connected(&self, node: NodeId) -> bool {
+        self.services.peers.stand(node)
+    }
+
+    fn address_of(&self, node: NodeId) -> String {
+        self.membership.get(node).map(|member| member.client_address.clone()).unwrap_or_default()
+    }
+
+    fn trouble_of(&self, status: &Status) -> Option<String> {
+        let (now_us, refusal) = (self.handle.boot_us(), |node| self.services.peers.refusal(node));
+        let is_connected = |node| self.is_connected(node);
+        trouble(status, now_us, self.lease_us(), &self.membership, is_connected, refusal)
+    }
+
+    fn health(&self, status: &Status) -> Health {
+        Health {
+            trouble: self.trouble_of(status),
+            writes_refused: status.updates_refused.as_ref().map(|refusal| match refusal {
+                node::Refusal::Misconf(reason) => reason.to_string(),
+                node::Refusal::NoReplicas(reason) => reason.clone(),
+                other => format!("{other:?}"),
+            }),
+            head_mismatch: status.head_mismatch.map(|(index, node)| {
+                format!("at index {index}, seen with {}", self.membership.name(node))
+            }),
+            history_conflict: status.conflict.map(|index| index.0),
+            clock_off_ms: status.clock_off_ms,
+        }
+    }
+
+    /// Describes a peer. A leader knows when the peer last replied; other nodes only know whether it is connected.
+    fn peer(&self, status: &Status, node: NodeId) -> PeerInfo {
+        let follower = status.followers.iter().find(|follower| follower.node == node);
+        let is_master = status.master == Some(node);
+        let matched = follower.map_or(0, |follower| follower.matched.0);
+        PeerInfo {
+            name: self.membership.name(node).to_owned(),
+            address: self.address_of(node),
+            reachable: match follower {
+                Some(follower) => self.is_responsive(follower),
+                None => is_master || self.is_connected(node),
+            },
+            applied_index: if is_master { status.chosen.0 } else { matched },
+            silent_ms: match follower {
+                Some(follower) => follower.silent_us / 1000,
+                None if is_master => status.leader_silent_us / 1000,
+                None => 0,
+            },
+            lag_entries: status.chosen.0.saturating_sub(matched),
+        }
+    }
+
+    fn follower(&self, follower: &FollowerStatus) -> FollowerInfo {
+        FollowerInfo {
+            name: self.membership.name(follower.node).to_owned(),
+            matched_index: follower.matched.0,
+            votes: follower.votes,
+            silent_ms: follower.silent_us / 1000,
+            needs_snapshot: follower.behind,
+        }
+    }
+
+    fn with_snapshots(&self, node: NodeInfo, status: &Status) -> NodeInfo {
+        let directory = self.services.heads.as_ref();
+        let newest = directory.and_then(|it| it.newest());
+        let saved_changes = directory.map_or(0, |it| it.saved_changes());
+        NodeInfo {
+            catch_up: status.catch_up.map(|it| SnapshotTransfer {
+                received_bytes: it.kept_bytes,
+                total_bytes: it.size_bytes,
+            }),
+            head_index: status.head.map_or(0, |it| it.index.0),
+            head_hash: status.head.map(|it| it.short_hash()),
+            head_stamp_ms: newest
+                .map_or(0, |it| it.stamp_ms.saturating_add_signed(-status.ahead_ms)),
+            head_in_progress: directory.is_some_and(|it| it.is_writing()),
+            changes_since_head: self.handle.counts().changes().saturating_sub(saved_changes),
+            head_failures: directory.map_or(0, |it| it.failures()),
+            head_failed: directory.is_some_and(|it| it.last_failed()),
+            ..node
+        }
+    }
+
+    fn versions(&self, status: &Status) -> Versions {
+        let current = status.cluster.map_or(0, |(_, version)| version);
+        let names = self.membership.names().into_iter();
+        Versions {
+            current: Some(current),
+            supported: CLUSTER_VERSION,
+            members: names.zip(status.versions.highest.iter().copied()).collect(),
+            upgrade: (current < CLUSTER_VERSION).then(|| self.describe_upgrade(status)),
+        }
+    }
+
+    fn describe_upgrade(&self, status: &Status) -> String {
+        let obstacles = self.upgrade_obstacles(status, CLUSTER_VERSION);
+        let state = match (obstacles, status.versions.raise_in_us) {
+            (Some(obstacles), _) => format!("is blocked because {obstacles}"),
+            (None, None) => "waits for AK.UPGRADE".to_owned(),
+            (None, Some(us)) => {
+                let left = humantime::format_duration(Duration::from_secs(us.div_ceil(1_000_000)));
+                format!("begins in {left} or with AK.UPGRADE")
+            }
+        };
+        format!("version {CLUSTER_VERSION} {state}")
+    }
+
+    /// Says which members keep the cluster from reaching a version, if any do.
+    pub(super) fn upgrade_obstacles(&self, status: &Status, version: u16) -> Option<String> {
+        let names = self.membership.iter().map(|(_, member)| member.name.as_str());
+        status.versions.obstacles(version, names)
+    }
+
+    fn disk_used_bytes(&self) -> u64 {
+        let mut cached = self.disk_used.lock();
+        if let Some((at, bytes)) = *cached
+            && at.elapsed() < DISK_USAGE_TTL
+        {
+            return bytes;
+        }
+        let bytes = directory_bytes(&self.directory);
+        *cached = Some((Instant::now(), bytes));
+        bytes
+    }
+}
+
+/// Returns the size of all files below a directory. Unreadable files count as empty.
+fn directory_bytes(directory: &Path) -> u64 {
+    let Ok(entries) = std::fs::read_dir(directory) else { return 0 };
+    let bytes = |entry: std::fs::DirEntry| match entry.metadata() {
+        Ok(metadata) if metadata.is_dir() => directory_bytes(&entry.path()),
+        Ok(metadata) => metadata.len(),
+        Err(_) => 0,
+    };
+    entries.flatten().map(bytes).sum()
+}

@@ -1,0 +1,339 @@
+//! Encodes a [`NodeInfo`] as the section `arakoon` of INFO, and decodes it again.
+//!
+//! One table names each field for both directions. Names and formats are a released interface. Decoding ignores unknown
+//! and malformed fields and leaves missing ones at their default, so it reads older and newer releases, too.
+
+use std::collections::BTreeMap;
+
+use serde::Serializer;
+
+use super::{FollowerInfo, MemberInfo, NodeInfo, NodeRole, NodeState, SnapshotTransfer};
+use crate::keyspace::{EventClasses, V1};
+use crate::paxos::Rank;
+
+/// The fields of a section by name, as a node sent them.
+pub type RawFields = BTreeMap<String, String>;
+
+struct Field {
+    name: &'static str,
+    encode: fn(&NodeInfo) -> String,
+    decode: fn(&mut NodeInfo, &str),
+}
+
+/// Maps the name of an INFO field to a field of [`NodeInfo`]. `or "word"` gives the text for `None`, which is otherwise
+/// empty.
+macro_rules! field {
+    ($name:literal, $($path:ident).+) => { field!($name, $($path).+ or "") };
+    ($name:literal, $($path:ident).+ or $none:literal) => {
+        Field {
+            name: $name,
+            encode: |node| {
+                let text = node.$($path).+.to_text();
+                if text.is_empty() { $none.to_owned() } else { text }
+            },
+            decode: |node, text| {
+                if let Some(value) = InfoValue::from_text(if text == $none { "" } else { text }) {
+                    node.$($path).+ = value;
+                }
+            },
+        }
+    };
+}
+
+/// The fields of a running node, in the order of the reply. The members and followers come after them.
+const FIELDS: &[Field] = &[
+    field!("cluster_id", cluster_id),
+    field!("node", name),
+    field!("node_role", role),
+    field!("ballot", ballot),
+    field!("last_index", last_index),
+    field!("chosen_index", chosen_index),
+    field!("applied_index", applied_index),
+    field!("head_index", head_index),
+    field!("lease_left_ms", lease_left_ms),
+    field!("disk_used_bytes", disk_used_bytes),
+    field!("disk_free_bytes", disk_free_bytes),
+    field!("notify_keyspace_events", events),
+    field!("read_only", health.writes_refused or "no"),
+    field!("log_lines_waiting", log_lines_waiting),
+    field!("log_lines_dropped", log_lines_dropped),
+    field!("part", state),
+    field!("trouble", health.trouble),
+    field!("cluster_identity", cluster_identity),
+    field!("votes", votes),
+    field!("quorum", has_quorum),
+    field!("master_address", master_address),
+    field!("incarnation", incarnation),
+    field!("keys", keys),
+    field!("log_base_index", log_base_index),
+    field!("head_hash", head_hash),
+    field!("head_mismatch", health.head_mismatch),
+    field!("history_conflict", health.history_conflict),
+    field!("log_rank", log_rank),
+    field!("catch_up", catch_up or "none"),
+    field!("queue", queued_submissions),
+    field!("clock_off_ms", health.clock_off_ms),
+    field!("layers_bytes", layers_bytes),
+    field!("drained_index", drained_index),
+    field!("cluster_version", versions.current),
+    field!("cluster_version_max", versions.supported),
+    field!("node_versions", versions.members),
+    field!("cluster_upgrade", versions.upgrade),
+];
+
+/// The fields of a node that has not opened its log yet.
+const LOADING_FIELDS: &[Field] = &[
+    field!("cluster_id", cluster_id),
+    field!("node", name),
+    field!("loading", loading),
+    field!("part", state),
+    field!("quorum", has_quorum),
+];
+
+/// Returns the names and values of the section, in order.
+pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
+    let table = if node.has_opened_log() { FIELDS } else { LOADING_FIELDS };
+    let fields = table.iter().map(|field| (field.name.to_owned(), (field.encode)(node)));
+    let members = (1..).zip(&node.members).map(|(number, MemberInfo { name, client, peer })| {
+        (format!("member{number}"), format!("name={name},client={client},peer={peer}"))
+    });
+    let followers = node.followers.iter().map(|follower| {
+        let FollowerInfo { name, matched_index, silent_ms, .. } = follower;
+        let (votes, behind) = (u8::from(follower.votes), u8::from(follower.needs_snapshot));
+        let value =
+            format!("matched={matched_index},votes={votes},silent_ms={silent_ms},behind={behind}");
+        (format!("follower_{name}"), value)
+    });
+    fields.chain(members).chain(followers).collect()
+}
+
+/// Splits the text of an INFO reply into its fields.
+pub fn split(text: &str) -> RawFields {
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    let pairs = lines.filter_map(|line| line.trim_end().split_once(':'));
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+/// Returns the status that these fields describe. Its followers are ordered by name.
+pub fn decode(fields: &RawFields) -> NodeInfo {
+    let mut node = NodeInfo::default();
+    // Two releases do not report their highest version. Only the one that supports version 1 has an identity field.
+    if fields.contains_key("cluster_identity") {
+        node.versions.supported = V1;
+    }
+    for field in FIELDS.iter().chain(LOADING_FIELDS) {
+        if let Some(text) = fields.get(field.name) {
+            (field.decode)(&mut node, text);
+        }
+    }
+    let members: BTreeMap<u64, MemberInfo> = fields.iter().filter_map(decode_member).collect();
+    node.members = members.into_values().collect();
+    node.followers = fields.iter().filter_map(decode_follower).collect();
+    node
+}
+
+fn decode_member((name, value): (&String, &String)) -> Option<(u64, MemberInfo)> {
+    let number = name.strip_prefix("member")?.parse().ok()?;
+    let (name, client) = (attribute(value, "name")?, attribute(value, "client")?);
+    Some((number, MemberInfo { name, client, peer: attribute(value, "peer").unwrap_or_default() }))
+}
+
+fn decode_follower((name, value): (&String, &String)) -> Option<FollowerInfo> {
+    Some(FollowerInfo {
+        name: name.strip_prefix("follower_")?.to_owned(),
+        matched_index: attribute(value, "matched")?,
+        votes: attribute(value, "votes")?,
+        silent_ms: attribute(value, "silent_ms")?,
+        needs_snapshot: attribute(value, "behind")?,
+    })
+}
+
+/// Returns one value from a list such as `name=n1,client=10.0.0.1:4000`.
+fn attribute<T: InfoValue>(list: &str, name: &str) -> Option<T> {
+    let mut pairs = list.split(',').filter_map(|pair| pair.split_once('='));
+    T::from_text(pairs.find(|(key, _)| *key == name)?.1)
+}
+
+/// Serializes a value as the text that INFO shows for it.
+pub(super) fn serialize_as_text<S: Serializer>(
+    value: &impl InfoValue,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&value.to_text())
+}
+
+/// A value with a text form in INFO.
+pub(super) trait InfoValue: Sized {
+    fn to_text(&self) -> String;
+
+    /// Returns `None` if the text is malformed.
+    fn from_text(text: &str) -> Option<Self>;
+}
+
+macro_rules! info_value_from_display {
+    ($($type:ty),+) => {$(
+        impl InfoValue for $type {
+            fn to_text(&self) -> String {
+                self.to_string()
+            }
+
+            fn from_text(text: &str) -> Option<Self> {
+                text.parse().ok()
+            }
+        }
+    )+};
+}
+
+info_value_from_display!(u16, u64, i64, String);
+
+impl InfoValue for bool {
+    fn to_text(&self) -> String {
+        u8::from(*self).to_string()
+    }
+
+    fn from_text(text: &str) -> Option<bool> {
+        Some(text == "1")
+    }
+}
+
+impl<T: InfoValue> InfoValue for Option<T> {
+    fn to_text(&self) -> String {
+        self.as_ref().map(T::to_text).unwrap_or_default()
+    }
+
+    fn from_text(text: &str) -> Option<Option<T>> {
+        if text.is_empty() { Some(None) } else { T::from_text(text).map(Some) }
+    }
+}
+
+impl InfoValue for NodeRole {
+    fn to_text(&self) -> String {
+        self.name().to_owned()
+    }
+
+    fn from_text(text: &str) -> Option<NodeRole> {
+        let roles = [NodeRole::Master, NodeRole::Replica, NodeRole::Learner];
+        roles.into_iter().find(|role| role.name() == text)
+    }
+}
+
+impl InfoValue for NodeState {
+    fn to_text(&self) -> String {
+        self.name().to_owned()
+    }
+
+    fn from_text(text: &str) -> Option<NodeState> {
+        use NodeState::{Joining, Leader, Leaderless, Learner, Loading, Master, Other, Replica};
+        let states = [Loading, Joining, Learner, Leaderless, Replica, Leader, Master];
+        let known = states.into_iter().find(|state| state.name() == text);
+        Some(known.unwrap_or_else(|| Other(text.to_owned())))
+    }
+}
+
+impl InfoValue for EventClasses {
+    fn to_text(&self) -> String {
+        self.to_string()
+    }
+
+    fn from_text(text: &str) -> Option<EventClasses> {
+        EventClasses::parse(text.as_bytes())
+    }
+}
+
+impl InfoValue for Rank {
+    fn to_text(&self) -> String {
+        self.encode()
+    }
+
+    fn from_text(text: &str) -> Option<Rank> {
+        Rank::decode(text)
+    }
+}
+
+impl InfoValue for SnapshotTransfer {
+    fn to_text(&self) -> String {
+        format!("head, {} of {} bytes", self.received_bytes, self.total_bytes)
+    }
+
+    fn from_text(text: &str) -> Option<SnapshotTransfer> {
+        let numbers = text.strip_prefix("head, ")?.strip_suffix(" bytes")?;
+        let (received, total) = numbers.split_once(" of ")?;
+        let (received_bytes, total_bytes) = (received.parse().ok()?, total.parse().ok()?);
+        Some(SnapshotTransfer { received_bytes, total_bytes })
+    }
+}
+
+/// The members' versions, as in `n1=2,n2=unknown`.
+impl InfoValue for Vec<(String, Option<u16>)> {
+    fn to_text(&self) -> String {
+        let pairs = self.iter().map(|(name, version)| match version {
+            Some(version) => format!("{name}={version}"),
+            None => format!("{name}=unknown"),
+        });
+        pairs.collect::<Vec<_>>().join(",")
+    }
+
+    fn from_text(text: &str) -> Option<Self> {
+        let pairs = text.split(',').filter_map(|pair| pair.split_once('='));
+        Some(pairs.map(|(name, version)| (name.to_owned(), version.parse().ok())).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The reply of a master, with a value other than the default in every field.
+    const RUNNING: &str = "cluster_id:demo\nnode:n1\nnode_role:master\nballot:3.n1\nlast_index:12\n\
+        chosen_index:11\napplied_index:10\nhead_index:9\nlease_left_ms:480\ndisk_used_bytes:100\n\
+        disk_free_bytes:200\nnotify_keyspace_events:AK\nread_only:the disk is full\nlog_lines_waiting:1\n\
+        log_lines_dropped:2\npart:master\ntrouble:follows no master: n2 cannot be reached\n\
+        cluster_identity:00ff\nvotes:1\nquorum:1\nmaster_address:[::1]:4000\nincarnation:1f\nkeys:3\n\
+        log_base_index:4\nhead_hash:abcd\nhead_mismatch:at index 9, seen with n2\nhistory_conflict:5\n\
+        log_rank:3.0.31.12\ncatch_up:head, 6 of 7 bytes\nqueue:8\nclock_off_ms:-2000\nlayers_bytes:300\n\
+        drained_index:6\ncluster_version:1\ncluster_version_max:2\nnode_versions:n1=2,n2=unknown\n\
+        cluster_upgrade:version 2 is blocked\nmember1:name=n1,client=[::1]:4000,peer=h:1\n\
+        member2:name=n2,client=h:4001,peer=h:2\nfollower_n2:matched=7,votes=1,silent_ms=20,behind=1\n";
+
+    fn text(node: &NodeInfo) -> String {
+        encode(node).iter().map(|(name, value)| format!("{name}:{value}\n")).collect()
+    }
+
+    #[test]
+    fn decoding_and_encoding_keeps_names_values_and_order() {
+        let loading = "cluster_id:demo\nnode:n1\nloading:1\npart:loading\nquorum:0\n\
+            member1:name=n1,client=h:4000,peer=\n";
+        for reply in [RUNNING, loading] {
+            assert_eq!(text(&decode(&split(reply))), reply);
+        }
+    }
+
+    #[test]
+    fn absent_values_have_their_released_text() {
+        let node = NodeInfo { ballot: "1.n1".to_owned(), ..NodeInfo::default() };
+        let reply = text(&node);
+        for line in ["read_only:no", "catch_up:none", "trouble:", "history_conflict:"] {
+            assert!(reply.lines().any(|it| it == line), "{line} is not in {reply}");
+        }
+        assert_eq!(decode(&split(&reply)), node);
+    }
+
+    #[test]
+    fn other_releases_are_decoded() {
+        let decoded = |reply| decode(&split(reply));
+        let first = decoded("# Arakoon\r\npart:master\r\nquorum:1\r\n");
+        assert!(first.is_master() && first.has_quorum);
+        assert_eq!((first.versions.current, first.versions.supported), (None, 0));
+        assert_eq!(decoded("cluster_identity:\n").versions.supported, 1);
+        let later = decoded("part:witness\nnew_field:1\nkeys:many\n");
+        assert_eq!((later.state, later.keys), (Some(NodeState::Other("witness".into())), 0));
+    }
+
+    #[test]
+    fn the_status_serializes_with_serde() {
+        let json = serde_json::to_value(decode(&split(RUNNING))).expect("a status is plain data");
+        assert_eq!(json["state"], "master");
+        assert_eq!(json["health"]["clock_off_ms"], -2000);
+        assert_eq!(json["followers"][0]["matched_index"], 7);
+    }
+}
