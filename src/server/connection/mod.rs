@@ -13,6 +13,8 @@
 //! while replies are pending, and handles requests as long as the pending replies are smaller than
 //! the pending requests. Unless an output limit allows more, a client that does not read costs at
 //! most one turn's output plus twice what it has sent.
+//!
+//! [`listener`] accepts the connections, and [`loading`] handles them while the node starts.
 
 pub mod announced;
 mod backlog;

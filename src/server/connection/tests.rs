@@ -145,7 +145,7 @@ impl TestClient {
                 return Some(reply);
             }
             let read = timeout(TIMEOUT, self.stream.read_buf(&mut self.buffer)).await;
-            if matches!(read.expect("an answer in time"), Ok(0) | Err(_)) {
+            if matches!(read.expect("a reply in time"), Ok(0) | Err(_)) {
                 return None;
             }
         }
