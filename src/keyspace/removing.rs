@@ -148,6 +148,13 @@ impl Keyspace<'_> {
             self.removals.remove(place);
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
+            // Waiting clients judge progress by the latest step of the unfinished removals, so the next one
+            // takes over this step's time.
+            let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
+            if let Some(next) = next.filter(|_| self.is_at_least(super::V2)) {
+                self.removals[next].stepped_ms = clock_ms;
+                self.put_removal(next);
+            }
         } else {
             self.removals[place] = removal;
             self.put_removal(place);

@@ -133,7 +133,6 @@ impl Engine for SledEngine {
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        crate::planted::delay_read_if_planted(row);
         let guard = self.files.read();
         let files = guard.as_ref().ok_or_else(|| StoreError::Engine("sled is closed".into()))?;
         // Copied, because a sled value may be a slice that keeps a whole page alive.

@@ -234,6 +234,7 @@ impl Shared {
 
     /// The engine's value of a row.
     pub fn get_from_engine(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        crate::planted::delay_read_if_planted(row);
         let sealed = self.distrust_damage(self.engine.get(row))?;
         self.distrust_damage(sealed.map(|sealed| unseal(row, &sealed)).transpose())
     }

@@ -260,9 +260,8 @@ fn a_transaction_or_script_that_reads_a_group_gets_every_entry() {
     }
     client.run("XGROUP CREATE stream first 0");
     client.run("XGROUP CREATE stream second 0");
-    let script =
-        "return #redis.call('xreadgroup','group','first','c','streams','stream','>')[1][2]";
-    assert_eq!(client.run(&format!("EVAL \"{script}\" 0")), Reply::Integer(9));
+    let script = "return#redis.call('xreadgroup','group','first','c','streams','stream','>')[1][2]";
+    assert_eq!(client.run(&format!("EVAL {script} 0")), Reply::Integer(9));
     exec(&mut client, ["XREADGROUP GROUP second c STREAMS stream >", "XTRIM stream MAXLEN 0"]);
     let Reply::Array(pending) = client.run("XPENDING stream second") else { panic!() };
     assert_eq!(pending[0], Reply::Integer(9));
@@ -281,11 +280,9 @@ fn a_scan_is_charged_only_for_deletions_in_its_range() {
 
 #[test]
 fn a_limit_stops_a_script_that_has_not_written_yet() {
-    let script =
-        "EVAL \"redis.pcall('set','key',string.rep(string.rep('x',1024),17408)) return 1\" 0";
+    let script = "EVAL redis.pcall('set','key',string.rep(string.rep('x',1024),17408))return(1) 0";
     assert_error(&Client::new().run(script), &["ERR key and value are"]);
-    let reply =
-        exec(&mut Client::new(), ["EVAL \"return redis.call('publish','news','x')\" 0", script]);
+    let reply = exec(&mut Client::new(), ["EVAL redis.call('publish','news','x') 0", script]);
     assert_error(&reply, &["rolled back at its command 2 (EVAL)"]);
 }
 

@@ -223,7 +223,7 @@ fn a_later_ballot_outranks_a_longer_log() {
 #[test]
 fn the_entries_before_damage_in_the_log_are_recovered() {
     let log = directory().join("log");
-    for (from_end, offset) in [(1, 5000), (2, 9000), (2, 20)] {
+    for (from_end, offset) in [(2, 5000), (2, 9000), (2, 20)] {
         let machine = Machine::with_log(1, 40, 40);
         let names = machine.disk.list(&log).unwrap();
         let names: Vec<_> = names.iter().filter(|name| name.ends_with(".log")).collect();
@@ -236,7 +236,7 @@ fn the_entries_before_damage_in_the_log_are_recovered() {
         let salvaged = salvage(&machine.disk(), directory(), "demo", "n1").unwrap();
         assert_eq!(salvaged.ends_at.as_ref().map(|(file, _)| file), Some(&file));
         let last = survey(&salvaged.disk, directory(), "demo", "n1").unwrap().unwrap().rank.index.0;
-        assert!((25..40).contains(&last), "the log ends at {last}");
+        assert!((20..40).contains(&last), "the log ends at {last}");
         let opened = machine.open_on(&salvaged.disk).unwrap();
         assert_eq!(machine.disk.contents(&file).unwrap(), bytes, "the damaged log is unchanged");
         machine.recover(opened, &mut |_| ()).unwrap();

@@ -92,7 +92,10 @@ fn a_node_logs_a_disk_failure_before_it_exits() {
     let mut output = String::new();
     reader.read_to_string(&mut output).expect("valid UTF-8");
     assert!(output.contains("File too large"), "{output}");
-    assert!(output.lines().last().is_some_and(|line| line.contains("exiting after a storage failure")), "{output}");
+    assert!(
+        output.lines().last().is_some_and(|line| line.contains("exiting after a storage failure")),
+        "{output}"
+    );
 }
 
 #[test]
