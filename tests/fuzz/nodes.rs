@@ -5,7 +5,7 @@ use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use arakoon::snapshot::HeadReader;
+use arakoon::head::HeadReader;
 use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;
