@@ -35,7 +35,8 @@ pub fn is_limit_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if PREFIXES.iter().any(|it| text.starts_with(it)))
 }
 
-/// Whether a reply may report a limit, including those of scripts. A script can return the same text by itself.
+/// Returns whether a reply may be a limit error, including those of scripts. A script can also return
+/// the same text deliberately.
 pub fn may_be_limit_error(reply: &Reply) -> bool {
     let of_script =
         ["ERR the script took more than ", "ERR the script's commands wrote more than "];

@@ -16,7 +16,7 @@ pub type Apply = fn(&mut Keyspace, &[Bytes]) -> Result<Reply, StoreError>;
 
 /// Tries a write on a view. Returns its reply if it would change nothing, in which case it need not
 /// enter the log. Returns `None` if it may change something.
-pub type Idle = fn(&View, &[Bytes]) -> Result<Option<Reply>, Failure>;
+pub type DryRun = fn(&View, &[Bytes]) -> Result<Option<Reply>, Failure>;
 
 /// The result of a command handler.
 pub type Outcome = Result<Reply, Failure>;

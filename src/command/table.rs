@@ -149,7 +149,7 @@ pub fn at(index: usize) -> Option<&'static Spec> {
 }
 
 /// Returns the number of indexes, including unused ones.
-pub fn places() -> usize {
+pub fn index_count() -> usize {
     SLOTS + LOOKUP.get_or_init(build_lookup).subcommands.len()
 }
 
@@ -211,12 +211,12 @@ mod tests {
                 assert_eq!(spec.name, format!("{}|{}", container.name, spec.short_name()));
                 let args = call(&spec.name.replace('|', " "));
                 let index = place_of_call(index, container, &args);
-                assert!(index < places() && seen.insert(index), "{}", spec.name);
+                assert!(index < index_count() && seen.insert(index), "{}", spec.name);
                 assert_eq!(at(index).map(|it| it.name), Some(spec.name));
                 assert_eq!(place_of_call(index, spec, &args), index);
             }
         }
-        assert!(at(places()).is_none());
+        assert!(at(index_count()).is_none());
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub use self::client::{ClientMode, NodePolicy};
 pub(super) use self::script::NOT_ALLOWED;
 pub use self::script::ScriptMode;
 use super::connection::Connection;
-use super::outcome::{Apply, Check, Idle, Read};
+use super::outcome::{Apply, Check, DryRun, Read};
 use super::spec::{Kind, Spec};
 use super::table;
 use crate::keyspace::ChannelMessage;
@@ -171,8 +171,8 @@ impl<'a> Admitted<'a> {
     }
 
     /// Returns the function that tries a write on a view, if the command has one.
-    pub fn dry_run(&self) -> Option<Idle> {
-        self.spec.more.idle
+    pub fn dry_run(&self) -> Option<DryRun> {
+        self.spec.more.dry_run
     }
 
     /// Returns the message of a PUBLISH or SPUBLISH, and `None` for any other command.

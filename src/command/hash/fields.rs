@@ -153,7 +153,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key field ...",
         summary: "Deletes fields from a hash, and returns how many existed.",
         complexity: "O(N log M) for N given fields in a hash of M",
-        more: More { idle: Some(deletes_nothing), ..More::NONE },
+        more: More { dry_run: Some(deletes_nothing), ..More::NONE },
     },
     Spec {
         name: "hexists",

@@ -26,7 +26,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key FIELDS numfields:integer field ...",
         summary: "Deletes fields from a hash, and returns their values.",
         complexity: "O(N log M) for N given fields in a hash of M",
-        more: More { idle: Some(takes_nothing), ..More::NONE },
+        more: More { dry_run: Some(takes_nothing), ..More::NONE },
     },
     Spec {
         name: "hgetex",
@@ -40,7 +40,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] FIELDS numfields:integer field ...",
         summary: "Returns the values of hash fields, and optionally changes their expiry time.",
         complexity: "O(N log M) for N given fields in a hash of M",
-        more: More { idle: Some(only_reads), ..More::NONE },
+        more: More { dry_run: Some(only_reads), ..More::NONE },
     },
     Spec {
         name: "hsetex",

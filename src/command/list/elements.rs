@@ -97,7 +97,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key count element",
         summary: "Removes occurrences of a value from a list, and returns their number.",
         complexity: "O(N) for N examined elements",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
     Spec {
         name: "ltrim",
@@ -111,7 +111,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key start stop:integer",
         summary: "Keeps only the elements of a list between two indexes.",
         complexity: "O(log N) for a list of N elements",
-        more: More { idle: Some(trims_nothing), ..More::NONE },
+        more: More { dry_run: Some(trims_nothing), ..More::NONE },
     },
     Spec {
         name: "lpos",

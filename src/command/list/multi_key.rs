@@ -33,7 +33,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT)",
         summary: "Moves one element from an end of a list to an end of another, and returns it.",
         complexity: "O(log N) for N elements in both lists",
-        more: More { idle: Some(moves_nothing), ..More::NONE },
+        more: More { dry_run: Some(moves_nothing), ..More::NONE },
     },
     Spec {
         name: "rpoplpush",
@@ -52,7 +52,7 @@ pub static COMMANDS: &[Spec] = &[
                 since: "6.2.0",
                 instead: "`LMOVE` with the `RIGHT` and `LEFT` arguments",
             }),
-            idle: Some(moves_nothing),
+            dry_run: Some(moves_nothing),
             ..More::NONE
         },
     },
@@ -69,7 +69,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops elements from the first non-empty list among the given keys.",
         complexity: "O(N log M) for N returned elements in a list of M",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::List)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::List)),
             ..More::NONE
         },
     },
@@ -86,7 +86,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops from the head of the first non-empty list, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a list of M elements",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
             waits: Some(keys_and_timeout),
             ..More::NONE
         },
@@ -104,7 +104,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops from the tail of the first non-empty list, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a list of M elements",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
             waits: Some(keys_and_timeout),
             ..More::NONE
         },
@@ -121,7 +121,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) timeout:double",
         summary: "Works like LMOVE, but blocks while the source list is empty.",
         complexity: "O(log N) for N elements in both lists",
-        more: More { idle: Some(moves_nothing), waits: Some(source_and_timeout), ..More::NONE },
+        more: More { dry_run: Some(moves_nothing), waits: Some(source_and_timeout), ..More::NONE },
     },
     Spec {
         name: "brpoplpush",
@@ -140,7 +140,7 @@ pub static COMMANDS: &[Spec] = &[
                 since: "6.2.0",
                 instead: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
             }),
-            idle: Some(moves_nothing),
+            dry_run: Some(moves_nothing),
             waits: Some(source_and_timeout),
             ..More::NONE
         },
@@ -158,7 +158,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Works like LMPOP, but blocks while all the lists are empty.",
         complexity: "O(N log M) for N returned elements in a list of M",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::List)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::List)),
             waits: Some(timeout_and_keys),
             ..More::NONE
         },

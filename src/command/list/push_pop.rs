@@ -81,7 +81,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns elements from the head of a list.",
         complexity: "O(N + log M) for N returned elements in a list of M",
-        more: More { idle: Some(pops_nothing), ..More::NONE },
+        more: More { dry_run: Some(pops_nothing), ..More::NONE },
     },
     Spec {
         name: "rpop",
@@ -95,7 +95,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns elements from the tail of a list.",
         complexity: "O(N + log M) for N returned elements in a list of M",
-        more: More { idle: Some(pops_nothing), ..More::NONE },
+        more: More { dry_run: Some(pops_nothing), ..More::NONE },
     },
 ];
 

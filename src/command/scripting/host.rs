@@ -344,7 +344,9 @@ impl<'v, 'a> OnView<'v, 'a> {
                     return Ok(reply);
                 }
                 self.view.note_write();
-                self.run_on_view(|view| call.dry_run().map_or(Ok(None), |idle| idle(view, &args)))
+                self.run_on_view(|view| {
+                    call.dry_run().map_or(Ok(None), |dry_run| dry_run(view, &args))
+                })
             }
             Action::Read(read) => {
                 self.view.note_read(spec.keys_of(&args));

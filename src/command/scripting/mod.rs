@@ -44,9 +44,9 @@ impl LuaCall {
 }
 
 const BY_TEXT: More =
-    More { idle: Some(writes_nothing), behaviours: &[Behaviour::RunsScript], ..More::NONE };
+    More { dry_run: Some(writes_nothing), behaviours: &[Behaviour::RunsScript], ..More::NONE };
 const BY_NAME: More = More {
-    idle: Some(named_writes_nothing),
+    dry_run: Some(named_writes_nothing),
     behaviours: &[Behaviour::RunsNamedScript],
     ..More::NONE
 };

@@ -41,7 +41,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key member ...",
         summary: "Removes members from a set, and returns how many were in it.",
         complexity: "O(N log M) for N given members in a set of M",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
     Spec {
         name: "smembers",
@@ -111,7 +111,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns random members of a set.",
         complexity: "O(N log M) for N returned members in a set of M",
-        more: More { tips: &[Tip::NondeterministicOutput], idle: Some(pops_nothing), ..More::NONE },
+        more: More {
+            tips: &[Tip::NondeterministicOutput],
+            dry_run: Some(pops_nothing),
+            ..More::NONE
+        },
     },
     Spec {
         name: "srandmember",
@@ -139,7 +143,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key member",
         summary: "Removes a member from one set and adds it to another.",
         complexity: "O(log N) for N members in both sets",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
     Spec {
         name: "sscan",

@@ -56,7 +56,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key member ...",
         summary: "Removes members from a sorted set, and returns how many were in it.",
         complexity: "O(N log M) for N given members in a set of M",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
     Spec {
         name: "zcard",

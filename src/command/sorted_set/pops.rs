@@ -33,7 +33,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns the members with the lowest scores.",
         complexity: "O(N log M) for N returned members in a set of M",
-        more: More { idle: Some(pops_nothing), ..More::NONE },
+        more: More { dry_run: Some(pops_nothing), ..More::NONE },
     },
     Spec {
         name: "zpopmax",
@@ -47,7 +47,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns the members with the highest scores.",
         complexity: "O(N log M) for N returned members in a set of M",
-        more: More { idle: Some(pops_nothing), ..More::NONE },
+        more: More { dry_run: Some(pops_nothing), ..More::NONE },
     },
     Spec {
         name: "zmpop",
@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops members from the first non-empty sorted set among the given keys.",
         complexity: "O(N log M) for N returned members in a set of M",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::SortedSet)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::SortedSet)),
             ..More::NONE
         },
     },
@@ -79,7 +79,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops the lowest member of the first non-empty sorted set, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a set of M members",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
             waits: Some(keys_and_timeout),
             ..More::NONE
         },
@@ -97,7 +97,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops the highest member of the first non-empty sorted set, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a set of M members",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
             waits: Some(keys_and_timeout),
             ..More::NONE
         },
@@ -115,7 +115,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Works like ZMPOP, but blocks while all the sorted sets are empty.",
         complexity: "O(N log M) for N returned members in a set of M",
         more: More {
-            idle: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::SortedSet)),
+            dry_run: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::SortedSet)),
             waits: Some(timeout_and_keys),
             ..More::NONE
         },

@@ -190,7 +190,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key start stop:integer",
         summary: "Removes the members in a range of ranks.",
         complexity: "O(M log N) for N members, of which M are removed",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
     Spec {
         name: "zremrangebyscore",
@@ -204,7 +204,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key min:double max:double",
         summary: "Removes the members in a range of scores.",
         complexity: "O(M log N) for N members, of which M are removed",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
     Spec {
         name: "zremrangebylex",
@@ -218,7 +218,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key min:string max:string",
         summary: "Removes the members in a lexicographic range; all scores should be equal.",
         complexity: "O(M log N) for N members, of which M are removed",
-        more: More { idle: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(removes_nothing), ..More::NONE },
     },
 ];
 

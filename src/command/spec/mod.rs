@@ -17,7 +17,7 @@ pub use self::flag::{Behaviour, Flag, Tip};
 pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, access};
 use super::batch;
 use super::connection::Connection;
-use super::outcome::{Apply, Check, Idle, Read};
+use super::outcome::{Apply, Check, DryRun, Read};
 use super::parse;
 use crate::keyspace::V1;
 
@@ -99,7 +99,7 @@ pub struct More {
     /// Marks an assertion, and validates its arguments before its transaction runs.
     pub assertion: Option<Check>,
     /// For a write that often changes nothing, tries it on a view so that it can skip the log.
-    pub idle: Option<Idle>,
+    pub dry_run: Option<DryRun>,
     /// For a blocking command, returns what a call blocks on. Where blocking is impossible, as in a
     /// transaction, the command returns null.
     pub waits: Option<WaitsOf>,
@@ -141,7 +141,7 @@ impl More {
         level: |_| 1,
         min_version: |_| 0,
         assertion: None,
-        idle: None,
+        dry_run: None,
         waits: None,
     };
 }

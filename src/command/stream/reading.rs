@@ -49,7 +49,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key ... id ...",
         summary: "Delivers new or pending entries to a consumer of a group, optionally blocking.",
         complexity: "O(N log M) for N returned entries in a stream of M",
-        more: More { idle: Some(nothing_new), waits: Some(waits), ..More::NONE },
+        more: More { dry_run: Some(nothing_new), waits: Some(waits), ..More::NONE },
     },
 ];
 

@@ -17,7 +17,7 @@ pub(super) fn reply(spec: &Spec, args: &[Bytes], view: &View) -> Result<Option<R
     if !spec.runs_lua() {
         view.note_write();
     }
-    match spec.more.idle.map_or(Ok(None), |idle| idle(view, args)) {
+    match spec.more.dry_run.map_or(Ok(None), |idle| idle(view, args)) {
         Ok(reply) => reply.map(|reply| within_allowance(reply, view, before)).transpose(),
         // Where more is allowed, it is tried again; otherwise the log will tell. But a script that is too much for any
         // view would hold up all updates there.
@@ -54,7 +54,7 @@ impl Session {
         args: &[Bytes],
         backend: &dyn Backend,
     ) -> Result<Option<Reply>, NoResult> {
-        if spec.more.idle.is_none() {
+        if spec.more.dry_run.is_none() {
             return Ok(None);
         }
         let (db, seed) = (self.db, self.seed());

@@ -57,7 +57,7 @@ pub struct Counters {
 impl Default for Counters {
     fn default() -> Counters {
         Counters {
-            places: (0..table::places()).map(|_| Place::default()).collect(),
+            places: (0..table::index_count()).map(|_| Place::default()).collect(),
             errors: Mutex::default(),
             errors_total: AtomicU64::new(0),
             hits: AtomicU64::new(0),

@@ -41,7 +41,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Runs a library function atomically.",
         complexity: "Depends on the function",
         more: More {
-            idle: Some(writes_nothing),
+            dry_run: Some(writes_nothing),
             behaviours: &[Behaviour::RunsFunction],
             ..More::NONE
         },
