@@ -13,7 +13,7 @@ const NAMES: &str = include_str!("redis_commands.txt");
 const BEGIN: &str = "<!-- The table of commands begins; a test writes it. -->\n";
 const END: &str = "<!-- The table of commands ends. -->\n";
 
-const MEMBERSHIP: &str = "who belongs to the cluster is in the config file";
+const MEMBERSHIP: &str = "the config file defines the membership";
 const SLOTS: &str = "one master has all hash slots";
 
 /// Commands that will not be implemented, with the reason.
@@ -32,37 +32,37 @@ const NOT_PLANNED: &[(&str, &str)] = &[
     ("cluster|set-config-epoch", MEMBERSHIP),
     ("cluster|setslot", SLOTS),
     ("migrate", "keys stay in their cluster; DUMP and RESTORE move them"),
-    ("psync", "nodes have a protocol of their own"),
-    ("replconf", "nodes have a protocol of their own"),
+    ("psync", "nodes use their own replication protocol"),
+    ("replconf", "nodes use their own replication protocol"),
     ("replicaof", MEMBERSHIP),
     ("restore-asking", SLOTS),
     ("slaveof", MEMBERSHIP),
-    ("sync", "nodes have a protocol of their own"),
+    ("sync", "nodes use their own replication protocol"),
 ];
 
 /// Commands that are implemented with restrictions.
 const LIMITS: &[(&str, &str)] = &[
-    ("acl|deluser", "an error: the only user stays"),
-    ("acl|load", "an error: there is no file of users"),
-    ("acl|save", "an error: there is no file of users"),
+    ("acl|deluser", "an error: the only user cannot be deleted"),
+    ("acl|load", "an error: there is no ACL file"),
+    ("acl|save", "an error: there is no ACL file"),
     ("acl|setuser", "an error: there is no other user"),
-    ("auth", "as without a password"),
-    ("bgrewriteaof", "asks for a head"),
-    ("bgsave", "asks for a head"),
-    ("client|no-evict", "shown only"),
-    ("client|no-touch", "shown only"),
+    ("auth", "as in Redis without a password"),
+    ("bgrewriteaof", "requests a snapshot"),
+    ("bgsave", "requests a snapshot"),
+    ("client|no-evict", "only shown in CLIENT LIST"),
+    ("client|no-touch", "only shown in CLIENT LIST"),
     ("config|rewrite", "an error"),
     ("config|set", "see above"),
-    ("debug", "HELP tells what; only where the config file enables it"),
-    ("memory|malloc-stats", "answers that there are none"),
+    ("debug", "only if the config file enables it; HELP lists the subcommands"),
+    ("memory|malloc-stats", "reports that there are no statistics"),
     ("memory|purge", "does nothing: the allocator gives memory back by itself"),
     ("module|load", "an error"),
     ("module|loadex", "an error"),
     ("module|unload", "an error"),
     ("object|freq", "an error, as without LFU"),
     ("object|idletime", "0"),
-    ("publish", "the master only; see above about its answer"),
-    ("save", "asks for a head and waits for it"),
+    ("publish", "only on the master; see above for its reply"),
+    ("save", "requests a snapshot and waits for it"),
     ("spublish", "as PUBLISH"),
 ];
 
@@ -106,7 +106,7 @@ fn section() -> String {
     // Writing to a string cannot fail.
     let _ = write!(
         text,
-        "\n{} commands, parts of containers counted one by one: {} done, {} not planned.\n\n| Command | Group | State | Note |\n|---|---|---|---|\n",
+        "\n{} commands, counting each subcommand: {} done, {} not planned.\n\n| Command | Group | State | Note |\n|---|---|---|---|\n",
         all.len(),
         count("done"),
         count("not planned")

@@ -209,7 +209,7 @@ impl Runner for Scripts {
             }
             "_stopped" => {
                 let stopped = std::mem::take(&mut self.node.0.lock().told_to_stop);
-                return Ok(if stopped { "stopped" } else { "goes on" }.to_owned());
+                return Ok(if stopped { "stopped" } else { "running" }.to_owned());
             }
             "_cluster" => self.shared.parameters.set_cluster_enabled(first == "on"),
             "_pause" => self.paused = first == "off",

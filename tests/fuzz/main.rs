@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use test_support::{env_number, released_program, report_skipped};
 
 use nodes::Nodes;
-use sender::{ANSWER_WITHIN, Record, Sender};
+use sender::{REPLY_TIMEOUT, Record, Sender};
 use values::{Inputs, Values};
 
 const CONNECTIONS: usize = 4;
@@ -114,7 +114,7 @@ impl Run {
             });
         }
         for _ in 0..CONNECTIONS {
-            let within = 5 * ANSWER_WITHIN;
+            let within = 5 * REPLY_TIMEOUT;
             let ended =
                 self.nodes.wait_for("the last replies", within, |_| results.try_recv().ok());
             if let (number, Err(fault)) = ended {

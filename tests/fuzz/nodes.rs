@@ -11,7 +11,7 @@ use resp::Reply;
 use tempfile::TempDir;
 use test_support::{Cluster, env_number, program};
 
-use crate::sender::{ANSWER_WITHIN, abbreviated_bytes};
+use crate::sender::{REPLY_TIMEOUT, abbreviated_bytes};
 
 const NODES: usize = 3;
 /// Short enough to stop a node that allocates without bound before the machine runs out of memory.
@@ -85,7 +85,7 @@ impl Nodes {
 
     /// Sends a command to the master until it succeeds.
     pub fn command(&mut self, arguments: &[&str]) {
-        self.wait_for(arguments[0], ANSWER_WITHIN, |cluster| {
+        self.wait_for(arguments[0], REPLY_TIMEOUT, |cluster| {
             let reply = cluster.call(cluster.master_now()?, arguments).ok()?;
             (!matches!(reply, Reply::Error(_))).then_some(())
         });
@@ -115,10 +115,10 @@ impl Nodes {
     /// Makes all nodes write a snapshot at the same index, and compares the hashes.
     pub fn compare_states(&mut self) {
         self.command(&["ak.nop"]);
-        let wanted = self.wait_for("a master", ANSWER_WITHIN, |cluster| {
+        let wanted = self.wait_for("a master", REPLY_TIMEOUT, |cluster| {
             cluster.report(cluster.master_now()?)?.number("applied_index")
         });
-        let hashes = self.wait_for("a snapshot on every node", ANSWER_WITHIN, |cluster| {
+        let hashes = self.wait_for("a snapshot on every node", REPLY_TIMEOUT, |cluster| {
             let reports: Vec<_> = (0..NODES).map(|it| cluster.report(it)).collect::<Option<_>>()?;
             let master = reports.iter().position(|report| report.is_master())?;
             let index = reports[master].number("head_index")?;

@@ -15,7 +15,7 @@ use crate::scripts;
 use crate::values::{Values, text, words};
 
 /// Generous, because three unoptimized nodes may share one busy processor.
-pub const ANSWER_WITHIN: Duration = Duration::from_secs(120);
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// The minimum number of requests on each connection in a round, however slow the machine is.
 const REQUESTS_MIN: usize = 3;
@@ -199,12 +199,12 @@ impl Sender {
     fn exchange(&mut self, calls: &[Call]) -> io::Result<Vec<Reply>> {
         let client = match &mut self.client {
             Some(client) => client,
-            None => self.client.insert(Client::connect(&self.addresses[self.node], ANSWER_WITHIN)?),
+            None => self.client.insert(Client::connect(&self.addresses[self.node], REPLY_TIMEOUT)?),
         };
-        client.set_timeout(ANSWER_WITHIN);
+        client.set_timeout(REPLY_TIMEOUT);
         calls.iter().try_for_each(|call| client.send(call))?;
         let receive = |_| {
-            client.set_timeout(ANSWER_WITHIN);
+            client.set_timeout(REPLY_TIMEOUT);
             // Only error replies are kept, to bound the fuzzer's own memory.
             let reply = client.receive()?;
             Ok(if matches!(reply, Reply::Error(_)) || internal_fault(&reply).is_some() {
@@ -222,7 +222,7 @@ impl Sender {
         let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
         match (error.kind(), cause) {
             (ErrorKind::TimedOut | ErrorKind::WouldBlock, _) => {
-                return Err(format!("no answer within {ANSWER_WITHIN:?}"));
+                return Err(format!("no reply within {REPLY_TIMEOUT:?}"));
             }
             (_, Some(ReplyDecodeError::Malformed(_))) => return Err(error.to_string()),
             (_, Some(ReplyDecodeError::TooBig(_))) => self.client = None,

@@ -23,7 +23,7 @@ pub fn run(criterion: &mut Criterion) {
 
     let mut group = criterion.benchmark_group("range");
     group.throughput(Throughput::Elements(RANGE_KEYS));
-    for (name, store) in [("layer", &in_memtable), ("sled", &in_sled)] {
+    for (name, store) in [("memtable", &in_memtable), ("sled", &in_sled)] {
         let mut random = fastrand::Rng::with_seed(1);
         group.bench_function(format!("{RANGE_KEYS} keys with values, {name}"), |bencher| {
             bencher.iter(|| read(store, random.u64(0..KEYS - RANGE_KEYS)));

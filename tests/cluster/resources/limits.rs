@@ -75,7 +75,11 @@ fn keys_of_megabytes_are_written_flushed_and_read_again() {
         assert_eq!(client.call(&["GET", key]).expect("a reply"), Reply::bulk("second"));
     }
     for seat in 0..3 {
-        assert!(cluster.report(seat).is_some(), "node {seat} is gone:\n{}", cluster.log(seat));
+        assert!(
+            cluster.report(seat).is_some(),
+            "node {seat} does not reply:\n{}",
+            cluster.log(seat)
+        );
     }
 }
 

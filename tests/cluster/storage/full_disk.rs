@@ -89,7 +89,11 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
     assert!(refused.starts_with("MISCONF "), "{refused}");
     assert!(number > 100, "refused at once, after {number} writes");
     for seat in 0..3 {
-        assert!(cluster.report(seat).is_some(), "node {seat} is gone:\n{}", cluster.log(seat));
+        assert!(
+            cluster.report(seat).is_some(),
+            "node {seat} does not reply:\n{}",
+            cluster.log(seat)
+        );
     }
     for read in [1, number / 2, number - 1] {
         let answer = cluster.call(master, &["GET", &format!("fill:{read}")]).expect("a reply");
@@ -182,7 +186,11 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
         }
     }
     for seat in 0..3 {
-        assert!(cluster.report(seat).is_some(), "node {seat} is gone:\n{}", cluster.log(seat));
+        assert!(
+            cluster.report(seat).is_some(),
+            "node {seat} does not reply:\n{}",
+            cluster.log(seat)
+        );
     }
     drop(cluster);
     drop(disk);

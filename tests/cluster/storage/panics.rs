@@ -1,4 +1,4 @@
-//! A command that panics while it is applied costs no other data, and the nodes stay identical.
+//! A command that panics during apply affects no other data, and the nodes stay identical.
 #![cfg(feature = "planted-bugs")]
 
 use resp::Reply;
