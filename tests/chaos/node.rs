@@ -17,7 +17,7 @@ use crate::network;
 /// The exit code of a node whose disk failed, as `arakoon serve` documents it.
 const EXIT_STORAGE_FAILED: i32 = 3;
 /// Words in a node's log that are a violation, whatever fault goes on.
-const BAD_WORDS: [&str; 3] = ["panicked at", "HEAD MISMATCH", "head mismatch"];
+const BAD_WORDS: [&str; 2] = ["panicked at", "STORES DIFFER"];
 
 /// What the runner has done to the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
