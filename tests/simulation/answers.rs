@@ -1,24 +1,25 @@
-//! What became of submissions: each is answered exactly once, and this notices when not.
+//! Collects the outcomes of submissions, and detects a callback that is dropped without being
+//! called.
 
 use std::sync::{Arc, Mutex};
 
 use arakoon::node::Outcome;
 use arakoon::node::environment::Respond;
 
-/// Whose submission, when and where.
+/// Identifies a submission by its connection and the time at which it was made.
 #[derive(Clone, Copy, Debug)]
 pub struct Ticket {
     pub connection: usize,
-    /// By the node's boot clock.
+    /// The submission time on the node's boot clock.
     pub read_at_us: u64,
-    /// True time.
+    /// The submission time in simulated real time.
     pub asked_at_us: u64,
 }
 
-/// `None`: dropped without an answer.
+/// A submission and its outcome. `None` means that the callback was dropped without being called.
 type Given = (Ticket, Option<Outcome>);
 
-/// Answers that came out of drivers and appliers and have not been looked at yet.
+/// The outcomes that drivers and appliers have reported and the simulator has not processed yet.
 #[derive(Clone, Default)]
 pub struct Answers {
     list: Arc<Mutex<Vec<Given>>>,

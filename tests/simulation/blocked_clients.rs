@@ -7,12 +7,13 @@ use crate::world::World;
 
 /// The timeout of the idle clients, as their commands state it.
 const TIMEOUT_US: u64 = 400_000;
-/// Time between two looks at the replies.
+/// The interval at which replies are polled.
 const POLL_US: u64 = 20_000;
 /// How long a reply may take on a healed cluster with the slowest disks and network.
 const PATIENCE_US: u64 = 15_000_000;
 
-/// Whether these items are for the clients of this check, whose keys no other client uses.
+/// Returns whether the encoded commands belong to this check's clients. No other client uses their
+/// keys.
 pub fn is_for_idle_client(items: &[u8]) -> bool {
     items.windows(5).any(|bytes| bytes == b"idle:")
 }

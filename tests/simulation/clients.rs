@@ -1,5 +1,5 @@
-//! Closed-loop clients: each sends some operations together, waits, notes what it heard, thinks,
-//! and goes on, like a library with a pool of one connection.
+//! Simulated closed-loop clients. Each has one connection, and repeats the same round: it sends a
+//! pipeline of operations, waits for the replies, records them in the history, and pauses.
 
 use std::collections::VecDeque;
 
@@ -16,29 +16,29 @@ use crate::checker::{Conversation, Heard, Kind, Role};
 use crate::machine::node_of_address;
 use crate::world::{Event, World};
 
-/// After this long a client waits no more.
+/// A client closes its connection if a round takes longer than this.
 const PATIENCE_US: u64 = 8_000_000;
 
-/// What replies are waited for.
+/// An operation whose replies have not all arrived.
 struct Pending {
-    /// `None`: of the connection's beginning.
+    /// The operation's number, or `None` for a command of the connection handshake.
     op: Option<usize>,
     replies: Vec<Reply>,
     expected: usize,
 }
 
-/// One client.
+/// The state of one simulated client.
 pub struct Client {
-    /// Where it thinks the master is.
+    /// The node that the client believes to be the master.
     node: usize,
     pub connection: Option<usize>,
     pub conversation: Conversation,
     pending: VecDeque<Pending>,
-    /// Where to go once all pending is heard.
+    /// The node to reconnect to once all pending replies have arrived.
     go_to: Option<usize>,
-    /// Counts its rounds, so that the patience of an earlier one is recognized.
+    /// The number of the current round, used to ignore timeouts of earlier rounds.
     round: u64,
-    /// Its next round is planned.
+    /// Whether the next round is already scheduled.
     thinks: bool,
     pub stopped: bool,
 }
@@ -62,7 +62,8 @@ impl Client {
     }
 }
 
-/// Always an update: service is back when these are acknowledged.
+/// Returns whether the operation appends to a list. Appends always go through the log, so an
+/// acknowledged one proves that the cluster is available.
 fn is_append(kind: &Kind) -> bool {
     matches!(kind, Kind::Append { .. } | Kind::AppendBoth { .. } | Kind::ReadAppend { .. })
 }
@@ -74,7 +75,7 @@ fn encode(requests: &[Vec<Bytes>], out: &mut BytesMut) {
 }
 
 impl World {
-    /// A client sends its next operations.
+    /// Starts a client's next round by sending a pipeline of operations.
     pub fn next_ops(&mut self, client: usize) {
         self.clients[client].thinks = false;
         if self.clients[client].stopped || self.clients[client].waits() {
@@ -90,7 +91,7 @@ impl World {
             let World { plan, now_us, clients, history, rng, .. } = self;
             let conversation = &mut clients[client].conversation;
             let kind = plan.workload.choose(*now_us, conversation, history, rng);
-            // What follows depends on the reply.
+            // The operation after a WATCH or SCAN depends on its reply, so the pipeline ends here.
             let ends = matches!(kind, Kind::Watch { .. } | Kind::Scan { .. });
             let op = self.history.ask(client, kind, self.now_us);
             let requests = requests(op, &self.history.ops[op].kind);
@@ -107,7 +108,8 @@ impl World {
         self.after(PATIENCE_US, Event::ClientTimeout { client, round });
     }
 
-    /// Whoever is master now, or later, knows that keys remember since when they have been there.
+    /// Returns whether every running node has applied cluster version 1, from which keys record
+    /// when they were created. If so, every current or future master has applied it.
     fn is_upgraded(&self) -> bool {
         let mut running = self.machines.iter().filter_map(|machine| machine.process.as_ref());
         running.all(|process| {
@@ -136,7 +138,7 @@ impl World {
         connection
     }
 
-    /// A reply reaches a client.
+    /// Handles a reply or push message that has reached a client.
     pub fn client_gets(&mut self, client: usize, reply: Reply) {
         if let Reply::Push(push) = &reply {
             return self.clients[client].conversation.cache.take_push(push);
@@ -160,7 +162,7 @@ impl World {
                 self.client_hears(op, heard);
             }
             None if matches!(replies[0], Reply::Error(_)) => {
-                // LOADING: the next place may be ready.
+                // The node replied LOADING. Another node may be ready.
                 self.clients[client].go_to = Some(self.rng.usize(..self.plan.seats));
             }
             None => {}
@@ -203,7 +205,7 @@ impl World {
         clients[client].conversation.heard(history, op, rng);
     }
 
-    /// All is answered.
+    /// Ends a round once no reply is pending: follows any redirect and schedules the next round.
     fn end_round(&mut self, client: usize) {
         let mut pause_us = self.plan.think_us;
         if let Some(node) = self.clients[client].go_to.take() {
@@ -219,7 +221,8 @@ impl World {
         }
     }
 
-    /// The connection is gone. `sent`: what was asked for may have reached the node.
+    /// Handles the loss of a client's connection. `sent` is true if the pending requests may have
+    /// reached the node.
     pub fn client_disconnected(&mut self, client: usize, sent: bool) {
         self.clients[client].connection = None;
         self.clients[client].go_to = None;
@@ -240,7 +243,7 @@ impl World {
         }
     }
 
-    /// The connection breaks; the node's end notices later.
+    /// Breaks a client's connection. The node notices only later.
     pub fn cut_client(&mut self, client: usize) {
         if let Some(connection) = self.clients[client].connection {
             self.close_by_client(connection);
@@ -248,7 +251,7 @@ impl World {
         }
     }
 
-    /// Looks at what drivers and appliers answered.
+    /// Processes the outcomes that drivers and appliers have reported.
     pub fn settle_answers(&mut self, node: usize) {
         self.propose_for_waiting(node);
         for (ticket, outcome) in self.answers.take() {
@@ -268,7 +271,8 @@ impl World {
         }
     }
 
-    /// Refusals come within the promised time of the request or the node's last progress, unless it stood still.
+    /// Checks that an outcome arrived within the promised time after the request or the node's last
+    /// progress. A node that was paused in the meantime is exempt.
     fn check_bound(&mut self, node: usize, ticket: &Ticket, outcome: &Option<Outcome>) {
         let machine = &self.machines[node];
         let paused = machine.paused_lately_us >= ticket.asked_at_us;
@@ -276,7 +280,8 @@ impl World {
             .clock
             .now_us(self.now_us)
             .saturating_sub(ticket.read_at_us.max(machine.progress.1));
-        // A tick is at most 10 ms; execution comes on top.
+        // A refusal may be late by one tick (at most 10 ms). A success also needs time to be
+        // applied.
         let limit_us = match outcome {
             Some(Err(_)) => self.plan.answer_within_us() + 12_000,
             Some(Ok(_)) => self.plan.answer_within_us() + 3_000_000,

@@ -1,7 +1,9 @@
-//! Clients' connections: bytes both ways, in order, and the node's sessions at their ends.
+//! Simulated client connections: an ordered byte stream in each direction, with a real session at
+//! the node's end.
 //!
-//! Stands in for `server::connection` and its sockets; the session, its backend and both codecs are
-//! the node's own. What a client has sent still arrives after it has gone to another node.
+//! This module replaces `server::connection` and its sockets. The session, its backend and both
+//! codecs are the production code. Bytes that a client has sent still arrive after it has moved to
+//! another node.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,47 +31,49 @@ use crate::checker::Role;
 use crate::machine::client_address;
 use crate::world::{Event, World};
 
-/// One connection, as the network and the client know it.
+/// The client side and the network state of one connection.
 pub struct Connection {
-    /// `None`: the replies are left in `received`, see [`World::replies`].
+    /// The client that owns the connection. With `None`, replies stay in `received`; see
+    /// [`World::replies`].
     pub client: Option<usize>,
     pub node: usize,
-    /// The client still listens.
+    /// Whether the client side is still open.
     pub open: bool,
-    /// The node accepted it, or will.
+    /// Whether the node has accepted the connection.
     accepted: bool,
-    /// Bytes arrive in order.
+    /// The latest scheduled arrival time in each direction, which keeps the bytes in order.
     to_server_us: u64,
     to_client_us: u64,
     received: BytesMut,
     decoder: ReplyDecoder,
 }
 
-/// The node's end.
+/// The server side of a connection.
 pub struct ServerEnd {
     session: Session,
     registration: Registration,
-    /// It goes on when it is called, or at this true time.
+    /// While the session is parked, the simulated time at which it resumes unless it is woken
+    /// earlier.
     parked_until_us: Option<u64>,
     decoder: RequestDecoder,
     buffer: BytesMut,
     requests: VecDeque<Request>,
-    /// A submission is out.
+    /// Whether the session is waiting for the outcome of a submission.
     waiting: bool,
-    /// A turn is about to come.
+    /// Whether a turn of the session is already scheduled.
     serving: bool,
-    /// To be closed once what was begun is answered.
+    /// Whether to close the connection after replying to the requests in progress.
     finish: bool,
 }
 
 impl ServerEnd {
-    /// Whether its client waits for elements.
+    /// Returns whether the client is blocked in a command such as BLPOP.
     pub fn is_blocked(&self) -> bool {
         self.session.is_blocked()
     }
 }
 
-/// What the sessions of one process share.
+/// The sessions of one process and the state that they share.
 pub struct Sessions {
     shared: Arc<Shared>,
     backend: NodeBackend,
@@ -77,11 +81,11 @@ pub struct Sessions {
     pub handle: Handle,
     clock_us: Arc<AtomicU64>,
     fatal: Arc<Mutex<Option<String>>>,
-    /// What is to be proposed for clients that wait for elements.
+    /// Submissions to propose on behalf of blocked clients.
     for_waiting: Arc<Mutex<Vec<(arakoon::server::Submission, Respond)>>>,
     /// Submissions whose phase has begun, with their connections.
     admitted: Arc<Mutex<Vec<(usize, arakoon::server::Submission, Permit)>>>,
-    /// By the number of the connection.
+    /// The open connections, by connection number.
     pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
 }
 
@@ -120,12 +124,12 @@ impl Sessions {
         Sessions { shared, backend, registry, handle, clock_us, fatal, for_waiting, admitted, ends }
     }
 
-    /// Who is to hear of what the applier has to say.
+    /// Returns the shared server state, which receives the applier's events.
     pub fn shared(&self) -> Arc<Shared> {
         self.shared.clone()
     }
 
-    /// What a session said that makes the node stop.
+    /// Takes the fatal error that a session has reported, if any. The node must then stop.
     pub fn failure(&self) -> Option<String> {
         self.fatal.lock().take()
     }
@@ -143,16 +147,17 @@ fn config(seats: usize) -> Config {
     Config::parse("simulated.toml".as_ref(), &text).expect("a config made here is right")
 }
 
-/// A state that was read a while ago, and the log's clock then.
+/// A view of the store taken before a session's turn, with the log clock at that time.
 pub struct EarlierView {
     view: FrozenView,
     stamp_ms: u64,
-    /// So many requests had arrived by then.
+    /// The number of requests that had arrived when the view was taken.
     requests: usize,
 }
 
-/// The node as a session sees it in one turn: perhaps by a view from a while ago. The lease is
-/// asked for now: between the two a real node may stand still.
+/// The backend for one turn of a session. Reads may use an earlier view while the lease is checked
+/// at the current time, because a real node can be paused between taking a view and checking the
+/// lease.
 struct Turn<'a> {
     node: &'a NodeBackend,
     earlier: Option<&'a EarlierView>,
@@ -234,7 +239,8 @@ impl Backend for Turn<'_> {
 }
 
 impl World {
-    /// A client opens a connection; what it sends follows behind.
+    /// Opens a connection to a node and returns its number. Bytes sent on it arrive after the node
+    /// has accepted it.
     pub fn connect(&mut self, client: Option<usize>, node: usize) -> usize {
         let connection = self.connections.len();
         self.connections.push(Connection {
@@ -273,7 +279,7 @@ impl World {
         *last_us
     }
 
-    /// The client sends; at times in two pieces.
+    /// Sends bytes from the client to the node, sometimes split into two parts.
     pub fn send_to_server(&mut self, connection: usize, mut bytes: Bytes) {
         let node = self.connections[connection].node;
         if bytes.len() > 1 && self.rng.u8(..4) == 0 {
@@ -285,7 +291,7 @@ impl World {
         self.at(at_us, Event::ToServer { node, connection, bytes });
     }
 
-    /// The client closes: the node hears of it some time, or never if it is gone before.
+    /// Closes the client side. The node notices after a delay, unless its process ends first.
     pub fn close_by_client(&mut self, connection: usize) {
         if std::mem::replace(&mut self.connections[connection].open, false) {
             let node = self.connections[connection].node;
@@ -294,7 +300,7 @@ impl World {
         }
     }
 
-    /// The node's end is closed: the client hears of it behind all that was sent to it.
+    /// Closes the server side. The client notices after it has received all earlier bytes.
     fn close_by_server(&mut self, node: usize, connection: usize) {
         if let Some(process) = self.process(node) {
             process.sessions.ends.remove(&connection);
@@ -324,7 +330,7 @@ impl World {
         self.connections[connection].accepted = true;
     }
 
-    /// Nobody is there, or the process that accepted is gone.
+    /// Resets a connection because the node is down or the process that accepted it has ended.
     pub fn refuse_connection(&mut self, connection: usize) {
         let at_us = self.arrival_at_client(connection);
         self.at(at_us, Event::ClosedToClient { connection });
@@ -352,11 +358,12 @@ impl World {
         }
     }
 
-    /// The session goes on soon. What it reads is at times what is there already now.
+    /// Schedules the session's next turn. Sometimes the view for that turn is taken now.
     fn plan_turn(&mut self, node: usize, connection: usize) {
         let (now_us, life) = (self.now_us, self.machines[node].life);
         let looks_now = self.chance(self.plan.early_views);
-        // A key is noted before the view is taken in which it is read.
+        // A tracking client gets no early view, because its keys must be registered before the view
+        // is taken.
         let client = self.connections[connection].client;
         let looks_now = looks_now
             && client.is_some_and(|client| self.clients[client].conversation.role != Role::Keeping);
@@ -378,7 +385,7 @@ impl World {
         self.after(delay_us, Event::Serve { node, life, connection, earlier });
     }
 
-    /// A turn of the session, as `server::connection` gives it.
+    /// Runs one turn of a session, as `server::connection` does.
     pub fn serve(&mut self, node: usize, connection: usize, earlier: Option<Box<EarlierView>>) {
         let machine = &mut self.machines[node];
         let clock_us = machine.clock.now_us(self.now_us);
@@ -400,7 +407,8 @@ impl World {
         end.requests.append(&mut later);
         end.waiting = matches!(step, Step::Submit(_));
         if end.finish && matches!(step, Step::Park(_)) {
-            // As `server::connection` does: what was not begun is dropped, and who waits is told.
+            // As in `server::connection`, requests that have not started are dropped, and a blocked
+            // client gets a reply.
             end.requests.clear();
             step = end.session.handle(&mut end.requests, &mut out, &turn);
         }
@@ -432,7 +440,7 @@ impl World {
         }
     }
 
-    /// Clients that wait for elements are served, see `server::blocked`.
+    /// Proposes the commands of blocked clients that can now be served; see `server::blocking`.
     pub fn propose_for_waiting(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let read_at_us = process.sessions.clock_us.load(Ordering::SeqCst);
@@ -451,7 +459,7 @@ impl World {
         self.submit_admitted(node);
     }
 
-    /// Submits what `server::blocking::phases` has let through.
+    /// Submits the writes that `server::blocking::phases` has admitted.
     fn submit_admitted(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let admitted = std::mem::take(&mut *process.sessions.admitted.lock());
@@ -460,7 +468,7 @@ impl World {
         }
     }
 
-    /// The session goes on when it is called, or after this much time.
+    /// Parks a session until it is woken or `longest` has passed.
     fn park(&mut self, node: usize, connection: usize, longest: Option<Duration>) {
         let life = self.machines[node].life;
         let until_us = longest.map(|longest| self.now_us + longest.as_micros() as u64);
@@ -473,8 +481,8 @@ impl World {
         self.wake_parked(node);
     }
 
-    /// Parked sessions get a turn if they were called, or their time has come. No others do, so a call that is missing
-    /// shows.
+    /// Schedules a turn for each parked session that was woken or has timed out. Other sessions
+    /// stay parked, so that a missing wake-up makes the run fail.
     pub fn wake_parked(&mut self, node: usize) {
         let (now_us, life) = (self.now_us, self.machines[node].life);
         let Some(process) = self.process(node) else { return };
@@ -510,7 +518,7 @@ impl World {
         self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
     }
 
-    /// The outcome of a submission reaches its session.
+    /// Delivers the outcome of a submission to its session.
     pub fn resume(&mut self, connection: usize, outcome: Outcome) {
         let node = self.connections[connection].node;
         let Some(process) = self.process(node) else { return };
@@ -523,7 +531,7 @@ impl World {
         end.session.complete(outcome.map_err(Refusal::from), &mut out);
         end.session.deliver(&mut out);
         if end.finish {
-            // Only what was begun is answered.
+            // Only the requests in progress get a reply.
             end.requests.clear();
         }
         self.send_to_client(connection, out.freeze());
@@ -537,7 +545,7 @@ impl World {
         }
     }
 
-    /// A node that lost mastership parts from its clients, but for those in READONLY mode.
+    /// Disconnects the clients of a node that is no longer master, except those in READONLY mode.
     pub fn close_clients(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let mut idle = Vec::new();
@@ -554,7 +562,7 @@ impl World {
         }
     }
 
-    /// A process ended: its clients hear of it, sooner or later.
+    /// Resets the connections of a process that has ended. The clients notice after a delay.
     pub fn end_connections(&mut self, ends: Vec<usize>) {
         for connection in ends {
             self.refuse_connection(connection);

@@ -1,8 +1,9 @@
-//! A majority is lost for good, and the operator runs `recover`, amid the seed's other faults.
+//! Disaster recovery: a majority of the nodes is lost permanently and the operator runs `recover`,
+//! while the seed's other faults continue.
 //!
-//! One survivor holds all that was applied anywhere, so nothing may be lost and the ordinary checks of the history
-//! still apply. The other survivors, often a deposed master among them, return with their old data before the
-//! operator empties them.
+//! One survivor holds every entry that any node has applied, so no data may be lost and the usual
+//! history checks still apply. The other survivor, often a deposed master, restarts with its old
+//! data before the operator wipes it.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::world::{Event, World};
 const LOOK_EVERY_US: u64 = 2_000;
 
 impl World {
-    /// Runs the first two thirds of the time of faults, with a disaster in them.
+    /// Runs up to two thirds of the fault period, and injects the disaster during that time.
     pub fn run_with_disaster(&mut self) {
         let third_us = self.plan.faults_us / 3;
         self.run_until(third_us / 2);
@@ -63,7 +64,8 @@ impl World {
         };
         self.recover(best);
         survivors.retain(|node| *node != best);
-        // The nodes start in any order; the old one is emptied only after the others have met it.
+        // The nodes start in any order. The other survivor is wiped only after it has had time to
+        // contact them.
         for node in 0..seats {
             self.machines[node].life += 1;
             let (life, delay_us) = (self.machines[node].life, self.rng.u64(..2_000_000));
@@ -77,8 +79,8 @@ impl World {
         }
     }
 
-    /// Whether a message cannot arrive: its connection ended with the disaster, or the greeting refuses it because
-    /// the two nodes belong to different clusters.
+    /// Returns whether a message must be dropped: its connection ended in the disaster, or the
+    /// handshake would fail because the two nodes belong to different clusters.
     pub fn is_cut_off(&self, from: usize, to: usize) -> bool {
         let identity = |node: usize| {
             let process = self.machines.get(node)?.process.as_ref()?;
@@ -88,7 +90,8 @@ impl World {
             || identity(from).zip(identity(to)).is_some_and(|(from, to)| from != to)
     }
 
-    /// Cuts the master off for long enough to be deposed, while its clients make its log grow.
+    /// Isolates every leader for long enough to be deposed, while its clients keep extending its
+    /// log.
     fn isolate_leaders(&mut self) {
         let until_us = self.now_us + 4 * self.plan.lease_us;
         for node in 0..self.plan.seats {
@@ -105,7 +108,8 @@ impl World {
         !self.machines[node].damaged && !self.machines[node].headless
     }
 
-    /// Whether a running node's log durably holds the last entry that was applied anywhere.
+    /// Returns whether the node is running and its log durably holds the last entry that any node
+    /// has applied.
     fn holds_all(&self, node: usize) -> bool {
         let (index, process) = (Index(self.applied.len() as u64), &self.machines[node].process);
         let (Some(process), Some((ballot, _))) = (process, self.applied.last()) else {
@@ -116,7 +120,8 @@ impl World {
             && replica.position_at(index).is_some_and(|it| it.ballot == *ballot)
     }
 
-    /// A node that holds all that was applied, under the highest ballot that any node has accepted.
+    /// Returns a node that holds every applied entry and has accepted the highest ballot of all
+    /// nodes.
     fn holder(&mut self) -> Option<usize> {
         let accepted = |machine: &Machine| machine.durable.accepted;
         let highest = self.machines.iter().map(accepted).max().unwrap_or(Ballot::ZERO);
@@ -128,7 +133,8 @@ impl World {
         })
     }
 
-    /// A deposed master whose log is longer than the holder's, but lacks the last applied entry.
+    /// Returns a deposed master whose log is longer than that of `holder` but lacks the last
+    /// applied entry.
     fn deposed_with_longer_log(&self, holder: usize) -> Option<usize> {
         let last = |node: usize| Some(self.machines[node].process.as_ref()?.log.last().index);
         let (index, applied) = (Index(self.applied.len() as u64), self.applied.last()?.0);
@@ -149,7 +155,7 @@ impl World {
             })
     }
 
-    /// Runs `recover` until it is done; the first attempts are interrupted.
+    /// Runs `recover` until it succeeds. Up to three attempts are interrupted by disk failures.
     fn recover(&mut self, node: usize) {
         let fresh =
             Incarnation(self.machines[node].wall_ms(self.now_us) * 1000 + self.rng.u64(..1000));
@@ -198,7 +204,8 @@ impl World {
             let power = self.rng.bool();
             self.crash(node, power);
         }
-        // The recovery has applied the survivor's whole log, and the new cluster's origin takes one more index.
+        // Recovery has applied the survivor's whole log, and the start of the new cluster takes one
+        // more index.
         for entry in &tail {
             self.check_applied(node, entry);
             if let Value::Batch(batch) = &entry.value {

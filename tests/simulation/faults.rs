@@ -1,4 +1,4 @@
-//! What goes wrong, and how nodes come back.
+//! Fault injection, and the crashing, restarting and healing of nodes.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,8 @@ use crate::plan::Fault;
 use crate::world::{CHANNELS, Event, World};
 
 impl World {
-    /// The next stroke of a fault, in a memoryless way.
+    /// Schedules the next occurrence of a fault after an exponentially distributed delay. `rate` is
+    /// per second.
     pub fn plan_fault(&mut self, fault: Fault, rate: f64) {
         let seconds = -(1.0 - self.rng.f64()).ln() / rate;
         let at_us = self.now_us + (seconds * 1e6) as u64;
@@ -83,7 +84,8 @@ impl World {
                     true => self.rng.i64(-3_600_000..3_600_000),
                     false => self.rng.i64(-1_500..1_500),
                 };
-                // While it stands still nobody sets its clock: that would hide that time is missing.
+                // The wall clock of a frozen machine is not changed, because that could hide the
+                // freeze from the node.
                 if !self.machines[node].lacks_time {
                     self.machines[node].wall_offset_ms = jump_ms;
                 }
@@ -109,13 +111,13 @@ impl World {
         }
     }
 
-    /// The master is asked to hand over, in any of the ways there are; or a replica wants to be it; or
-    /// what was begun is broken off. Several may meet.
+    /// Injects one handover event: the node is asked to hand over with random options, a node asks
+    /// to become master, or a handover is aborted. These events may overlap.
     fn hand_over(&mut self, node: usize) {
         let seats = self.plan.seats as u8;
         let target = match self.rng.bool() {
             true => None,
-            // Also itself, one that is down, and one that has no vote.
+            // The target may be the node itself, a node that is down, or a non-voting node.
             false => Some(NodeId(self.rng.u8(..seats))),
         };
         let timeout_us = match self.rng.u8(..4) {
@@ -137,7 +139,8 @@ impl World {
         }
     }
 
-    /// What is left is little: the node says so in time, or runs into it.
+    /// Leaves little or no free space on a disk for a while. In half of the cases the node is
+    /// warned.
     fn fill_disk(&mut self, node: usize) {
         let free = [0, 2_000, 100_000][self.rng.usize(..3)];
         let machine = &self.machines[node];
@@ -156,7 +159,8 @@ impl World {
         self.input(node, Input::DiskNearlyFull(false));
     }
 
-    /// Without its log a node is another one; without its heads it may have to become another.
+    /// Deletes the log directory or the snapshot directory. Without its log a node starts a new
+    /// incarnation. Without its snapshots it may have to be wiped.
     fn lose_directory(&mut self, node: usize) {
         if !self.may_lose(node) {
             return;
@@ -174,7 +178,8 @@ impl World {
         }
     }
 
-    /// That the leader's ballot is over, from one who cannot know, or from nobody.
+    /// Sends a forged message that ends the leader's ballot. The sender is a node that does not own
+    /// the ballot, or not a member at all.
     fn forge(&mut self, to: usize) {
         let Some(process) = self.process(to) else { return };
         let ballot = process.driver.replica().state().promised;
@@ -192,7 +197,8 @@ impl World {
         self.after(1, Event::Deliver { to, from, incarnation, message });
     }
 
-    /// A step of a head's way is this process's last, perhaps halfway through.
+    /// Sometimes injects a fault at a step of a snapshot transfer: a crash before the step, or a
+    /// disk failure during it. Returns true if the process has crashed.
     pub fn interrupt_head(&mut self, node: usize) -> bool {
         if self.healed || !self.chance(self.plan.head_interrupts) {
             return false;
@@ -217,8 +223,8 @@ impl World {
         self.machines.iter().find(leads).map(|machine| machine.node)
     }
 
-    /// A node may lose its disk while the others that vote, durably, are a majority: an entry must be
-    /// chosen to admit it again.
+    /// Returns whether a node may lose its disk. The other nodes that are durably voters must form
+    /// a majority, because readmitting the node requires choosing an entry.
     pub fn may_lose(&self, node: usize) -> bool {
         let votes = |seat: usize| {
             let machine = &self.machines[seat];
@@ -228,14 +234,15 @@ impl World {
         others.len() > self.plan.seats / 2
     }
 
-    /// A store can be rebuilt, unless the heads that it would be rebuilt from are gone as well.
+    /// Returns whether a node may lose its store: either its snapshots can rebuild it, or the node
+    /// may lose its whole disk.
     fn may_lose_store(&self, node: usize) -> bool {
         !self.machines[node].headless || self.may_lose(node)
     }
 
-    /// Flips a bit of what was certainly synced, or cuts the file there.
+    /// Corrupts the synced part of the log, by flipping a bit or truncating a segment.
     fn damage_log(&mut self, node: usize) {
-        // The same bit flipped twice would be as before.
+        // A corrupt log is left alone, because a second flip of the same bit would repair it.
         if self.machines[node].damaged || !self.may_lose(node) {
             return;
         }
@@ -252,7 +259,8 @@ impl World {
         let chosen = self.rng.usize(..=at);
         let Some(bytes) = disk.contents(&segments[chosen]) else { return };
         let (records_end, stated_synced) = records_of(&bytes);
-        // In the last segment only what a later record calls synced must be there.
+        // In the last segment, recovery can only detect corruption below an offset that a later
+        // record marks as synced.
         let (first, end) = (4096, if chosen == at { stated_synced } else { records_end });
         if end <= first {
             return;
@@ -272,22 +280,23 @@ impl World {
         let seats = self.plan.seats;
         let other = self.rng.usize(..seats);
         let kind = self.rng.u8(..6);
-        // Both connections, or one of them.
+        // The channel that stays up, or `None` if both are cut.
         let whole = self.rng.u8(..3).checked_sub(1).map(usize::from);
         for from in 0..seats {
             for to in 0..seats {
                 let cut = match kind {
-                    // One link, one way.
+                    // One link, in one direction.
                     0 => from == node && to == other,
-                    // One link: with three nodes both still see the third.
+                    // One link, in both directions. With three nodes, both ends still reach the
+                    // third.
                     1 => (from == node && to == other) || (from == other && to == node),
-                    // One node is heard by nobody.
+                    // All messages from one node.
                     2 => from == node,
-                    // One node hears nobody.
+                    // All messages to one node.
                     3 => to == node,
-                    // A bridge: both sides see it, but not each other.
+                    // A bridge: both sides reach the node, but not each other.
                     4 => (from < node && node < to) || (to < node && node < from),
-                    // Halves.
+                    // A split into two groups.
                     _ => (from <= node) != (to <= node),
                 };
                 let blocked = self.blocked_until_us[from][to].iter_mut().enumerate();
@@ -298,9 +307,10 @@ impl World {
         }
     }
 
-    /// Ends a process, or cuts the power of its machine.
+    /// Kills a node's process and schedules its restart. With `power`, the machine also loses
+    /// power.
     pub fn crash(&mut self, node: usize, power: bool) {
-        // Without a head, a power cut may cost a node all it has.
+        // A power cut can destroy the store, which a node without snapshots cannot rebuild.
         let power = power && self.may_lose_store(node);
         let lost = self.rng.u8(..3);
         let (row, bit) = (self.rng.usize(..1 << 20), self.rng.usize(..1 << 20));
@@ -328,7 +338,7 @@ impl World {
         let life = machine.life;
         self.settle_answers(node);
         self.ending = false;
-        // A machine without power says nothing: clients find out when their patience ends.
+        // A machine without power may not reset its connections. Those clients have to time out.
         ends.retain(|_| !power || self.rng.bool());
         self.end_connections(ends);
         self.note(node, "ended", (u64::from(power), life));
@@ -369,7 +379,7 @@ impl World {
                 self.after(1_000, Event::Start { node, life });
             }
             Err(error) if is_disk_failure(&error.to_string()) => {
-                // A planned failure of the disk struck while opening.
+                // An injected disk failure occurred during startup.
                 machine.disk.crash(false);
                 self.after(50_000, Event::Start { node, life });
             }
@@ -396,7 +406,8 @@ impl World {
         self.after(delay_us, Event::Drain { node, life });
     }
 
-    /// A node whose disk or store failed stops.
+    /// Stops a node that has reported a fatal error. An error that no injected fault explains is a
+    /// violation.
     pub fn end_if_failed(&mut self, node: usize) {
         let failed = self.process(node).and_then(|process| process.failed.take());
         if let Some(why) = failed {
@@ -412,7 +423,7 @@ impl World {
         }
     }
 
-    /// The cluster knows a later life: this one starts again above it.
+    /// Restarts a node with a higher incarnation if the cluster knows a later one than its own.
     pub fn restart_if_outlived(&mut self, node: usize) {
         let outlived = self.process(node).and_then(|process| process.driver.outlived());
         if let Some(above) = outlived {
@@ -422,7 +433,7 @@ impl World {
         }
     }
 
-    /// A planned stop ends in order.
+    /// Completes a graceful shutdown once the driver has stopped.
     pub fn end_if_stopped(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         if process.driver.stopped() {
@@ -439,13 +450,13 @@ impl World {
         }
     }
 
-    /// From now on nothing fails any more, and what is down starts.
+    /// Ends all faults for the rest of the run, and restarts the nodes that are down.
     pub fn heal(&mut self) {
         self.healed = true;
         self.note(255, "healed", (0, 0));
         let network = &mut self.plan.network;
         (network.loss, network.repeat, network.late) = (0.0, 0.0, 0.0);
-        // The bound on the way back is for a machine that works.
+        // The recovery time limit assumes that snapshots are fast.
         self.plan.head_us_max = self.plan.head_us_max.min(20_000);
         for node in 0..self.plan.seats {
             self.blocked_until_us[node].fill([0; CHANNELS]);
@@ -469,8 +480,8 @@ impl World {
     }
 }
 
-/// Where a segment's records end, and the highest synced offset that they state; see `docs/formats.md`.
-/// Behind them, a file that was used before has records of an older segment.
+/// Returns the offset at which a segment's records end, and the highest synced offset that they
+/// record; see `docs/formats.md`. In a reused file, records of an older segment follow.
 fn records_of(segment: &[u8]) -> (u64, u64) {
     let number = |at: usize, length: usize| {
         let bytes = segment.get(at..at + length)?;
@@ -489,7 +500,7 @@ fn records_of(segment: &[u8]) -> (u64, u64) {
     (at as u64, stated)
 }
 
-/// What a planned failure of the disk makes of an operation.
+/// Returns whether an error message comes from an injected disk failure.
 fn is_disk_failure(why: &str) -> bool {
     ["os error 5", "disk is full", "no storage space", "failed before"]
         .iter()

@@ -1,4 +1,4 @@
-//! What a node has in the end, which every history must fit.
+//! Reads a node's final state, against which the history is checked.
 
 use arakoon::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use crate::checker::workload::QUEUES;
 use crate::world::World;
 
 impl World {
-    /// The lists as they are in the end, which every history must fit.
+    /// Passes the final lists, queues and stream of a node to the history checker.
     pub fn read_final_lists(&mut self, node: usize) -> Result<(), Violation> {
         let Some(process) = self.machines[node].process.as_mut() else { return Ok(()) };
         let keys: Vec<u32> = self.history.list_keys();
@@ -61,7 +61,7 @@ fn read_stream(view: &View) -> Result<End, ReadError> {
     let Some(stored) = view.find(STREAM.as_bytes())? else { return Ok(end) };
     let stream: Elements = view.elements(&stored)?;
     stream.range(StreamId::MIN..=StreamId::MAX, false, &mut |(at, fields)| {
-        // What is no element is none of those that were added.
+        // A malformed element gets a number that no operation has, so that the checker rejects it.
         let element = fields.get(1).and_then(|text| elements(text.get(..8)?)?.pop());
         end.entries.push((id(at), element.unwrap_or(usize::MAX)));
         Ok(true)

@@ -1,5 +1,5 @@
-//! One machine: what stays when its process dies (disk, engine, clocks), the process, and what the
-//! driver asks of it.
+//! A simulated machine: the state that survives a crash (disk, engine, clocks), the node's process,
+//! and the `Environment` that records the driver's effects.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -31,23 +31,24 @@ use crate::world::Event;
 /// Wall time at the start of every run, in milliseconds since the epoch.
 const WALL_START_MS: u64 = 1_700_000_000_000;
 
-/// Where the simulated nodes live.
+/// Returns the data directory, which is the same on every simulated disk.
 pub fn directory() -> PathBuf {
     PathBuf::from("/node")
 }
 
-/// A machine's clocks since it was booted, as functions of true time.
+/// A machine's clocks since boot, as functions of simulated real time.
 #[derive(Clone, Copy, Debug)]
 pub struct BootClock {
     booted_at_us: u64,
     start_us: u64,
-    /// How much faster than true time the oscillator runs, in parts per million,
+    /// How much faster than real time the oscillator runs, in parts per million.
     ppm: i64,
-    /// and how much faster than that a time daemon has the steered clocks run.
+    /// The additional rate by which a time daemon slews the adjustable clocks, in parts per
+    /// million.
     slew_ppm: i64,
-    /// The machine stood still for so long, not counting the last time,
+    /// The total duration of all freezes except the latest.
     stood_still_us: u64,
-    /// which began and ended then.
+    /// The start and end of the latest freeze.
     still_us: (u64, u64),
 }
 
@@ -57,24 +58,24 @@ impl BootClock {
         BootClock { booted_at_us, start_us, ppm, slew_ppm, stood_still_us, still_us }
     }
 
-    /// The same machine, booted again.
+    /// Returns the clock of the same machine after a reboot.
     pub fn booted(self, booted_at_us: u64, start_us: u64) -> BootClock {
         BootClock::new(booted_at_us, start_us, self.ppm, self.slew_ppm)
     }
 
-    /// The machine stands still from now on, and its clocks with it, until then.
+    /// Freezes the clocks from `now_us` to `until_us`.
     pub fn stand_still(&mut self, now_us: u64, until_us: u64) {
         self.go_on(now_us);
         self.stood_still_us += self.still_us.1 - self.still_us.0;
         self.still_us = (now_us, until_us);
     }
 
-    /// If it still stands still, it does no longer.
+    /// Ends the current freeze, if there is one.
     pub fn go_on(&mut self, now_us: u64) {
         self.still_us.1 = self.still_us.1.min(now_us).max(self.still_us.0);
     }
 
-    /// What the node takes for the time at this true time.
+    /// Returns the time that the node reads at the given real time.
     pub fn now_us(&self, true_us: u64) -> u64 {
         let (from_us, until_us) = self.still_us;
         let still_us = self.stood_still_us + true_us.clamp(from_us, until_us) - from_us;
@@ -85,7 +86,7 @@ impl BootClock {
     }
 }
 
-/// What a machine keeps.
+/// One machine, with the state that outlives its process.
 pub struct Machine {
     pub node: usize,
     pub disk: SimulatedDisk,
@@ -96,31 +97,33 @@ pub struct Machine {
     pub boots: u64,
     pub wall_offset_ms: i64,
     pub process: Option<Process>,
-    /// Counts processes, so that events of an earlier one are recognized.
+    /// Changes whenever a process starts or ends, so that events for an earlier process can be
+    /// dropped.
     pub life: u64,
     pub paused_until_us: u64,
-    /// Its clocks stood still, too, and its node has not looked at them since.
+    /// Whether the machine was frozen and the node has not read its clocks since.
     pub lacks_time: bool,
-    /// What came to it meanwhile, with the places it came in.
+    /// The events that arrived during a pause, with their sequence numbers.
     pub held: Vec<(u64, Event)>,
     pub stalled_until_us: u64,
     pub slow_until_us: u64,
-    /// Where its store spills layers.
+    /// The directory to which the store spills memtables.
     spill_directory: Option<PathBuf>,
     pub paused_lately_us: u64,
-    /// The chosen and applied indexes, and when they last advanced or nothing was unchosen, by the node's clock.
+    /// The chosen and applied indexes, and the last time on the node's clock at which they advanced
+    /// or every entry was chosen.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
     pub above: Incarnation,
-    /// The state that a power cut would leave.
+    /// The Paxos state that would survive a power cut.
     pub durable: DurableState,
     pub damaged: bool,
-    /// It has lost its heads, and perhaps cannot start without them.
+    /// Whether the node has lost its snapshots, which may prevent it from starting.
     pub headless: bool,
-    /// The highest cluster version that its program supports.
+    /// The highest cluster version that the installed program supports.
     pub version: u16,
 }
 
-/// A save that is in the page cache only.
+/// A save that has been written to the page cache but not synced.
 pub struct PendingSave {
     pub id: SaveId,
     pub truncate_from: Option<Index>,
@@ -128,14 +131,14 @@ pub struct PendingSave {
     pub state: Option<DurableState>,
 }
 
-/// Work of the thread that applies.
+/// A job for the apply thread.
 pub enum ApplyWork {
     Job(ApplyJob),
     Install(HeadName),
     Freeze(Position),
 }
 
-/// Work of the thread that writes and reads heads.
+/// A job for the snapshot thread.
 pub enum HeadWork {
     Write(Box<Frozen>),
     Job(HeadJob),
@@ -151,11 +154,11 @@ pub struct Process {
     pub incarnation: Incarnation,
     pub inbox: VecDeque<Input>,
     pub woken: bool,
-    /// Until then no more updates are admitted, as if the engine were behind.
+    /// No writes are admitted until this time, which simulates a write stall.
     pub held_until_us: u64,
-    /// Saves that are not in the log yet, as they wait for the log's thread: a kill takes them.
+    /// Saves that are queued for the log thread and not written yet. A kill loses them.
     pub queued: Vec<Save>,
-    /// Those in the log that are not synced: a power cut takes them.
+    /// Saves that are written but not synced. A power cut may lose them.
     pub saves: VecDeque<PendingSave>,
     pub syncing: bool,
     pub applying: VecDeque<ApplyWork>,
@@ -163,10 +166,10 @@ pub struct Process {
     pub head_busy: bool,
     pub status: Arc<Status>,
     pub standstill: Standstill,
-    /// The last ballot that it won.
+    /// The last ballot that this process won.
     pub led: Ballot,
     pub sessions: Sessions,
-    /// Why it must stop.
+    /// The fatal error that stops the process.
     pub failed: Option<String>,
 }
 
@@ -204,7 +207,8 @@ impl Machine {
         }
     }
 
-    /// Real files, of which nothing is left when the process ends.
+    /// Makes the store spill memtables to real files in `directory`. The files do not outlive the
+    /// process.
     pub fn spill_to(&mut self, directory: &Path) {
         self.spill_directory = Some(directory.join(format!("n{}", self.node + 1)));
     }
@@ -213,7 +217,7 @@ impl Machine {
         (WALL_START_MS + true_us / 1000).saturating_add_signed(self.wall_offset_ms)
     }
 
-    /// Forgets everything, as a new machine.
+    /// Erases all persistent state, as if the machine had been replaced.
     pub fn wipe(&mut self) {
         self.disk.delete_directory(Path::new("/"));
         self.engine = MemoryEngine::new();
@@ -225,7 +229,7 @@ impl Machine {
         self.headless = false;
     }
 
-    /// Opens what is there.
+    /// Opens the node's log, snapshots and store, running the usual startup recovery.
     pub fn open(
         &mut self,
         plan: &Plan,
@@ -250,7 +254,7 @@ impl Machine {
         recovery::open(&disk, &directory(), place, settings, fresh, self.above, seed, now_us)
     }
 
-    /// Starts a process on what is there.
+    /// Starts a process on the machine's current persistent state.
     pub fn start(
         &mut self,
         plan: &Plan,
@@ -260,7 +264,7 @@ impl Machine {
     ) -> Result<(), StartError> {
         let opened = self.open(plan, fresh, seed, now_us)?;
         let OpenedNode { log, heads, store, mut applier, start, .. } = opened;
-        // Opening a log makes all that it holds durable.
+        // Opening a log syncs its contents.
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start);
@@ -330,18 +334,18 @@ fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
     }
 }
 
-/// What MOVED names.
+/// Returns the client address of a node, as it appears in MOVED replies.
 pub fn client_address(node: usize) -> String {
     format!("10.0.0.{}:4000", node + 1)
 }
 
-/// The node of a client's address.
+/// Returns the node that has this client address.
 pub fn node_of_address(address: &str) -> Option<usize> {
     let number = address.strip_prefix("10.0.0.")?.strip_suffix(":4000")?;
     number.parse::<usize>().ok()?.checked_sub(1)
 }
 
-/// What the driver asked for in one step.
+/// An action that the driver requested during a step.
 pub enum Effect {
     Save(Vec<Save>),
     Send(NodeId, NodeMessage),
@@ -354,18 +358,19 @@ pub enum Effect {
     CloseClients,
 }
 
-/// Takes down what the driver asks for, in order.
+/// An `Environment` that records the effects of one driver step, in order.
 pub struct Collector {
     pub wall_ms: u64,
     pub stood_still: bool,
     pub over_bound: bool,
-    /// Updates come at a pace: after an entry of them the next has to wait.
+    /// Whether writes are throttled: after an entry of writes is proposed, the next one has to
+    /// wait.
     pub keeps_pace: bool,
-    /// Until it is its time.
+    /// Whether writes are currently stalled by that throttle.
     pub held: Cell<bool>,
-    /// One was proposed.
+    /// Whether an entry of writes was proposed in this step.
     pub proposed: Cell<bool>,
-    /// By seat.
+    /// The highest cluster version that each node is known to support, by member id.
     pub peer_versions: Vec<Option<u16>>,
     pub effects: Vec<Effect>,
 }

@@ -1,4 +1,5 @@
-//! Whole clusters of the real node code in one thread each, under one seed: see `docs/testing.md`.
+//! The deterministic simulator. It runs a whole cluster of the real node code in one thread, driven
+//! by one seed; see `docs/testing.md`.
 
 mod answers;
 mod blocked_clients;
@@ -23,15 +24,15 @@ mod world;
 use plan::Plan;
 use runner::{run, run_many, run_traced};
 
-/// The program's.
+/// The same allocator as in the `arakoon` binary.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Seeds of an ordinary test run.
+/// The seeds that `many_seeds` runs by default.
 const SEEDS: std::ops::Range<u64> = 0..300;
 
-/// Seeds that once failed, and why. Changes to the simulator deal their chances anew, so each fault
-/// is also kept in another way: see `docs/testing.md`.
+/// Seeds that once failed, with the cause. A change to the simulator changes what a seed does, so
+/// each of these bugs is also covered in another way; see `docs/testing.md`.
 const ONCE_FAILED: [(u64, &str); 16] = [
     (8539, "a life number was had twice"),
     (8577, "a life below one that was never admitted was not told so"),
@@ -59,8 +60,8 @@ fn seeds_that_once_failed() {
     }
 }
 
-/// `ARAKOON_SEEDS=FROM..TO` chooses others; with `ARAKOON_SECONDS=N` it goes on from `FROM` until the
-/// time is over.
+/// Runs a range of seeds, which `ARAKOON_SEEDS=FROM..TO` overrides. With `ARAKOON_SECONDS=N`, it
+/// runs seeds from `FROM` on for that many seconds.
 #[test]
 fn many_seeds() {
     let seeds = match std::env::var("ARAKOON_SEEDS") {
@@ -86,13 +87,14 @@ fn one_plan(seed: u64) -> Plan {
     Plan::new(seed)
 }
 
-/// With `ARAKOON_BUG=Name` the plan under which that bug is searched for, and the bug.
+/// Returns the plan for `one_seed`. With `ARAKOON_BUG=Name`, this is the plan that searches for
+/// that planted bug.
 #[cfg(feature = "planted-bugs")]
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG").map_or_else(|_| Plan::new(seed), |bug| planted::of(seed, &bug))
 }
 
-/// `ARAKOON_SEED=N` chooses which; with `ARAKOON_TRACE` set all its events are printed.
+/// Runs the seed that `ARAKOON_SEED=N` selects. If `ARAKOON_TRACE` is set, every event is printed.
 #[test]
 fn one_seed() {
     let seed = match std::env::var("ARAKOON_SEED") {

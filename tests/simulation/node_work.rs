@@ -1,4 +1,5 @@
-//! The work of one node's threads: log, apply, heads, draining, sessions' reads, sending.
+//! Simulates a node's background threads (log, apply, snapshot, flush and peer connections), and
+//! checks the invariants of the entries that they apply.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -21,7 +22,8 @@ impl World {
         }
     }
 
-    /// Into the page cache at once, or once the sync before has ended; on disk some time later, in order.
+    /// Writes saves to the page cache, either at once or after the running sync. They become
+    /// durable later, in order.
     pub fn save(&mut self, node: usize, saves: Vec<Save>) {
         self.check_raises(&saves);
         let Some(process) = self.process(node) else { return };
@@ -30,7 +32,8 @@ impl World {
         }
         let entries = saves.iter().flat_map(|save| &save.entries);
         let largest = entries.map(|entry| entry.value.size_bytes()).max().unwrap_or(0);
-        // Before it fails: what it sent counts all the same.
+        // Record the size before the write can fail, because the entry may be sent to followers in
+        // any case.
         self.entry_bytes_max = self.entry_bytes_max.max(largest);
         let Some(process) = self.process(node) else { return };
         process.queued.extend(saves);
@@ -40,7 +43,7 @@ impl World {
         self.begin_sync(node);
     }
 
-    /// Whether it could.
+    /// Appends the queued saves to the log. Returns false if that fails or the node is down.
     fn write_queued(&mut self, node: usize) -> bool {
         let Some(process) = self.process(node) else { return false };
         let queued = std::mem::take(&mut process.queued);
@@ -183,7 +186,7 @@ impl World {
         self.input(node, Input::Read(purpose, entries));
     }
 
-    /// One entry at a time, so that readers come in between.
+    /// Queues each entry as a separate job, so that reads can run between entries.
     pub fn queue_apply(&mut self, node: usize, job: ApplyJob) {
         for entry in job.entries {
             self.queue_apply_work(node, ApplyWork::Job(ApplyJob { entries: vec![entry] }));
@@ -215,7 +218,7 @@ impl World {
                 None => self.input(node, Input::HeadFailed(position.index)),
             },
         }
-        // What a failed store leaves unanswered, its process takes with it.
+        // After a store failure, the process may drop callbacks without calling them.
         self.ending = self.process(node).is_some_and(|process| process.failed.is_some());
         self.settle_answers(node);
         self.ending = false;
@@ -246,12 +249,12 @@ impl World {
             Err(error) => return self.fail(node, error.to_string()),
         };
         if process.applier.applied().expired_keys > before.expired_keys {
-            // Now quick, now slow.
+            // Report varying durations for the expiry work.
             process.applier.note_expiry(entry.index.0 % 4 * apply_us_max);
         }
         let (applied, deferred) = (process.applier.applied(), process.applier.take_deferred());
         for frozen in frozen {
-            // One that waits is not written any more: only the newest matters.
+            // A newer snapshot replaces one that is still queued.
             process.heading.retain(|work| !matches!(work, HeadWork::Write(_)));
             process.heading.push_back(HeadWork::Write(Box::new(frozen)));
         }
@@ -265,7 +268,7 @@ impl World {
         deferred.into_iter().for_each(|submission| self.input(node, Input::Deferred(submission)));
     }
 
-    /// Every node applies the same at one index.
+    /// Checks that all nodes apply the same entry at each index.
     pub fn check_applied(&mut self, node: usize, entry: &Entry) {
         let mut hasher = DefaultHasher::new();
         postcard::to_stdvec(&entry.value).expect("writing to memory cannot fail").hash(&mut hasher);
@@ -284,7 +287,8 @@ impl World {
         }
     }
 
-    /// What was just answered is on the disks of an accept quorum.
+    /// Delivers the outcomes of an applied entry, after checking that an acknowledged entry is
+    /// durable on an accept quorum.
     fn acknowledge(&mut self, node: usize, entry: &Entry) {
         let answered = self.answers.take();
         if answered.iter().any(|(_, outcome)| matches!(outcome, Some(Ok(_)))) {
@@ -292,7 +296,8 @@ impl World {
                 self.durable[usize::from(*seat)].get(&entry.index.0) == Some(&entry.ballot)
             };
             let set: Vec<u8> = (0..self.plan.seats as u8).filter(holds).collect();
-            // Not asked of the node's own code.
+            // The quorum rule is repeated here so that the check does not depend on the code under
+            // test.
             let zones = &self.plan.zones;
             let in_zone = |zone: &String| set.iter().any(|seat| zones[usize::from(*seat)] == *zone);
             if 2 * set.len() <= self.plan.seats || !zones.iter().all(in_zone) {
@@ -332,7 +337,7 @@ impl World {
         self.begin_head(node);
     }
 
-    /// The first in the queue is at work.
+    /// Schedules the first job in the snapshot queue, unless one is running.
     fn begin_head(&mut self, node: usize) {
         let (max_us, life) = (self.plan.head_us_max, self.machines[node].life);
         let Some(process) = self.process(node) else { return };
@@ -371,7 +376,7 @@ impl World {
                 Err(HeadFileError::Store(StoreError::Replaced)) => {
                     self.input(node, Input::HeadFailed(frozen.position.index));
                 }
-                // The log stays as long as it is.
+                // A full disk is not fatal here. The log is just not compacted.
                 Err(error) if error.is_full_disk() => {
                     self.input(node, Input::HeadFailed(frozen.position.index));
                 }
@@ -401,7 +406,7 @@ impl World {
 
     pub fn collapse(&mut self, node: usize, below: Index) {
         let kept = self.rng.u64(..=self.plan.kept_entries_max);
-        // What was to be saved before comes first.
+        // The log thread works in order, so earlier saves are written first.
         if !self.write_queued(node) {
             return;
         }
@@ -423,7 +428,8 @@ impl World {
         }
     }
 
-    /// The thread that drains: it rests when there is nothing to do, and hurries when memory fills.
+    /// Runs one round of the flush thread, which does more work and runs more often when memory is
+    /// filling up.
     pub fn drain(&mut self, node: usize) {
         let life = self.machines[node].life;
         let (steps, choice) = (self.rng.u8(..6), self.rng.u8(..20));
@@ -452,8 +458,8 @@ impl World {
         self.after(delay_us, Event::Drain { node, life });
     }
 
-    /// Restarts nodes that cannot read all their rows: a flipped bit shows only when it is read.
-    /// Says whether all could.
+    /// Reads every row of every store, because a flipped bit is only detected on a read, and
+    /// restarts the nodes where that fails. Returns true if all stores are intact.
     pub fn restart_damaged_stores(&mut self) -> bool {
         let mut whole = true;
         for node in 0..self.plan.seats {
@@ -468,7 +474,7 @@ impl World {
         whole
     }
 
-    /// Equal rows, and a history that fits them.
+    /// Checks that all nodes have the same rows and that the history is consistent with them.
     pub fn check_final_state(&mut self) {
         let mut states = VecDeque::new();
         for machine in &self.machines {

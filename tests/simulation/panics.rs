@@ -5,10 +5,10 @@ use arakoon::paxos::Index;
 
 use crate::world::World;
 
-/// One entry in so many panics, until the faults end.
+/// One in this many entries panics, until the faults end.
 const ENTRIES_PER_PANIC: u64 = 211;
 
-/// Where commands panic.
+/// The nodes on which commands panic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Panics {
     Nowhere,
@@ -28,7 +28,8 @@ impl Panics {
 }
 
 impl World {
-    /// Decides whether the commands of the entry that this node applies next will panic. A replay gets the same answer.
+    /// Decides whether the commands of the entry that this node applies next will panic. A replay
+    /// of the entry gets the same decision.
     pub fn plant_panics(&mut self, node: usize, index: Index) {
         let is_new = index.0 as usize > self.applied.len();
         if is_new && !self.healed {
@@ -42,7 +43,7 @@ impl World {
         let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
         set_panics(is_poisoned && (is_everywhere || node == 0));
         if is_poisoned && is_everywhere {
-            // The operator's part, for when the master that proposed the entry is gone.
+            // The operator must allow the skip if the master that proposed the entry is gone.
             self.operator_skips = true;
         }
     }

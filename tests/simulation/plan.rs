@@ -1,19 +1,20 @@
-//! What one seed asks for: the cluster's shape, its sizes, and how often which fault strikes.
+//! The parameters that a seed chooses for a run: the cluster's shape, its size limits, and the rate
+//! of each fault.
 //!
-//! Each kind of fault has its own rate, and most seeds have only some kinds: mixed all together
-//! they would hide each other.
+//! Most seeds enable only some kinds of fault, because faults can mask each other when all are
+//! active.
 
 use fastrand::Rng;
 
 use crate::checker::Workload;
 use crate::panics::Panics;
 
-/// What can be done to a cluster.
+/// A kind of fault that the simulator injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
-    /// One process dies; its machine goes on.
+    /// One process is killed or shut down gracefully. Its machine keeps running.
     Kill,
-    /// All processes die.
+    /// All processes are killed.
     KillAll,
     /// One machine loses power.
     PowerOne,
@@ -23,35 +24,37 @@ pub enum Fault {
     WriteError,
     /// A sync fails.
     SyncError,
-    /// A machine loses all that it had on disk.
+    /// A machine loses everything on its disk.
     Wipe,
     /// The store's directory is emptied while the process is down.
     EmptyStore,
-    /// A bit of the store flips while the process is down.
+    /// A bit in the store flips, while the process is down or running.
     FlipStoreBit,
-    /// A bit of the synced log flips, or the file is cut, while the process is down.
+    /// A bit in the synced log flips, or a segment is truncated, while the process is down.
     DamageLog,
-    /// A process stands still for longer than the lease.
+    /// A process is paused, often for longer than the lease.
     Pause,
-    /// A machine stands still and its clocks with it, as a virtual one that is moved.
+    /// A machine freezes together with its clocks, like a virtual machine during migration.
     StandStill,
-    /// Links go down: one, one way, a node, halves, or a bridge.
+    /// The network is partitioned: a link or a node is cut off, or the cluster is split with or
+    /// without a bridge node.
     Partition,
     /// A wall clock jumps.
     WallJump,
-    /// A disk answers no sync for long.
+    /// A disk completes no sync for a long time.
     DiskStall,
     /// A disk is slow for a while.
     SlowDisk,
-    /// A disk has hardly any room left, for a while.
+    /// A disk has almost no free space for a while.
     FullDisk,
-    /// A machine loses its log's directory, or that of its heads, and nothing else.
+    /// A machine loses either its log directory or its snapshot directory.
     LoseDirectory,
-    /// The operator asks the master to hand over.
+    /// The operator starts or aborts a leadership handover.
     HandOver,
     /// A client's connection breaks.
     CutClient,
-    /// A message says something of a ballot that is not its sender's, or comes from no seat.
+    /// A node receives a message about a ballot that the sender does not own, or from a sender that
+    /// is not a member.
     Forgery,
 }
 
@@ -79,19 +82,19 @@ pub const FAULTS: [Fault; 21] = [
     Fault::StandStill,
 ];
 
-/// How the network treats messages.
+/// The network's fault probabilities and delays.
 #[derive(Clone, Copy, Debug)]
 pub struct Network {
     pub loss: f64,
     pub repeat: f64,
-    /// Messages that are late, and by how much at most.
+    /// The probability that a message gets an extra delay of up to `late_us_max`.
     pub late: f64,
     pub late_us_max: u64,
-    /// Ordinary delay at most.
+    /// The maximum delay of a normal message.
     pub delay_us_max: u64,
 }
 
-/// Everything that a seed decides before the run.
+/// All parameters of a run. They are derived from the seed before the run starts.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
@@ -102,10 +105,11 @@ pub struct Plan {
     pub clients: usize,
     pub think_us: u64,
     pub stale_clients: usize,
-    /// And so many that keep what they read.
+    /// The number of additional clients that cache their reads with CLIENT TRACKING.
     pub keeping_clients: usize,
     pub workload: Workload,
-    /// Per second of simulated time, for the whole cluster; in the order of [`FAULTS`].
+    /// The enabled faults in the order of [`FAULTS`], each with its cluster-wide rate per simulated
+    /// second.
     pub rates: Vec<(Fault, f64)>,
     pub network: Network,
     pub restart_us_max: u64,
@@ -114,45 +118,47 @@ pub struct Plan {
     pub head_us_max: u64,
     pub stall_us_max: u64,
     pub clock_ppm_max: i64,
-    /// How much a time daemon speeds up or slows down the clocks that it steers.
+    /// The rate by which a time daemon speeds up or slows down the adjustable clocks, in parts per
+    /// million.
     pub slew_ppm: i64,
-    /// Questions for a promise that come up to ten seconds late.
+    /// The probability that a Prepare message is delayed by up to ten seconds.
     pub late_questions: f64,
     pub segment_bytes: u64,
     pub head_every_bytes: u64,
     pub kept_entries_max: u64,
     pub layer_bytes: usize,
-    /// Memory for layers; past it updates wait.
+    /// The memory limit for all memtables. Writes stall above it.
     pub layers_bytes_max: usize,
-    /// How long updates are kept waiting after an entry of them at most, as by an engine that is behind.
+    /// The longest write stall after each entry of writes, which simulates a slow engine. 0
+    /// disables it.
     pub pace_us_max: u64,
     pub chunk_bytes: usize,
     pub window_bytes: usize,
     pub window_messages: usize,
     pub cache_bytes: usize,
     pub head_chunk_bytes: usize,
-    /// How often a step of a head's way to another node is its last: a process dies, a disk fails
-    /// or a machine loses power there.
+    /// The probability of a crash, disk failure or power cut at each step of a snapshot transfer.
     pub head_interrupts: f64,
-    /// How often a machine loses power just before a promise of its node is on disk.
+    /// The probability that a machine loses power just before a promise becomes durable.
     pub promise_interrupts: f64,
-    /// How often a session reads what was there when its turn was planned, not when it comes.
+    /// The probability that a session reads from a view taken when its turn was scheduled, rather
+    /// than when it runs.
     pub early_views: f64,
-    /// How long a session waits for its turn at most.
+    /// The longest time that a session waits for its turn.
     pub turn_us_max: u64,
-    /// Saves wait outside of the log until the sync before them has ended, as for the log's thread: a kill
-    /// takes them.
+    /// Whether saves stay queued until the running sync ends, as they do for the real log thread. A
+    /// kill loses queued saves.
     pub saves_wait: bool,
-    /// Every second machine's engine takes many rows at once.
+    /// Whether the engine of every second machine supports bulk ingestion.
     pub ingests: bool,
-    /// Layers that wait for a view go to a file when they are large.
+    /// Whether large memtables that a view keeps from being flushed are spilled to files.
     pub spills: bool,
-    /// The cluster starts with an old program and is upgraded during the run.
+    /// Whether the cluster starts with an old program and is upgraded during the run.
     pub upgrades: bool,
-    /// How long the nodes must agree on a higher cluster version before it is taken.
+    /// How long all nodes must support a higher cluster version before it is raised.
     pub raise_after_us: u64,
     pub panics: Panics,
-    /// A majority is lost for good, and `recover` starts a new cluster.
+    /// Whether a majority is lost permanently and `recover` starts a new cluster.
     pub disaster: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
@@ -222,7 +228,8 @@ impl Plan {
         };
         plan.clock_ppm_max *= 2;
         if seed.is_multiple_of(3) || plan.spills {
-            // Layers fill, so that updates wait for draining and layers are spilled.
+            // A low limit makes the memtables fill up, so that writes stall and memtables are
+            // spilled.
             plan.layers_bytes_max = plan.layer_bytes * 8;
         }
         plan.choose_faults(&mut rng);
@@ -230,7 +237,7 @@ impl Plan {
     }
 
     fn choose_faults(&mut self, rng: &mut Rng) {
-        // A few kinds, half of them, or nearly all.
+        // Enable a few kinds of fault, about half of them, or nearly all.
         let share = [0.15, 0.4, 0.9][rng.usize(..3)];
         for fault in FAULTS {
             if rng.f64() < share {
@@ -256,7 +263,7 @@ impl Plan {
         }
     }
 
-    /// These faults only, and a network that loses nothing.
+    /// Replaces the plan's faults with these, and makes the network reliable.
     #[cfg(feature = "planted-bugs")]
     pub fn only(mut self, rates: &[(Fault, f64)]) -> Plan {
         self.rates = rates.to_vec();
@@ -264,7 +271,7 @@ impl Plan {
         self
     }
 
-    /// The rate of a fault is at least this.
+    /// Enables a fault with at least this rate.
     #[cfg(feature = "planted-bugs")]
     pub fn at_least(mut self, fault: Fault, rate: f64) -> Plan {
         match self.rates.iter_mut().find(|(known, _)| *known == fault) {
@@ -274,12 +281,14 @@ impl Plan {
         self
     }
 
-    /// Once all is well again, service and equality must be back within this time.
+    /// Returns the time after healing within which the cluster must be available again, and then
+    /// converge.
     pub fn recovery_us(&self) -> u64 {
         10 * self.lease_us + 5_000_000 + self.stall_us_max + self.network.late_us_max
     }
 
-    /// Within this time of being read an update is answered, by the clock of its node.
+    /// Returns the time within which a write must get a reply after it was received, on the node's
+    /// clock.
     pub fn answer_within_us(&self) -> u64 {
         (2 * self.lease_us).clamp(1_000_000, 5_000_000)
     }

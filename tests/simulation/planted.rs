@@ -1,7 +1,9 @@
-//! The checks, checked: deliberate faults in the node, each of which some seed must find.
+//! Tests the checks themselves: each bug that can be planted in the node must be found by some
+//! seed.
 //!
-//! Each runs under the ordinary plans, with the circumstances it needs made more frequent.
-//! `ARAKOON_BUG=Name` searches for one only, `ARAKOON_BUG_SEEDS=N` further.
+//! Each bug runs under the usual plans, adjusted so that the conditions which trigger it are
+//! frequent. `ARAKOON_BUG=Name` searches for one bug only, and `ARAKOON_BUG_SEEDS=N` sets the
+//! number of seeds to try.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -12,7 +14,7 @@ use crate::checker::Violation;
 use crate::plan::{Fault, Plan};
 use crate::runner::run;
 
-/// Seeds within which each bug must be found.
+/// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 800;
 
 const BUGS: &[Bug] = &[
@@ -86,17 +88,19 @@ const BUGS: &[Bug] = &[
     Bug::SkipNotConfirmed,
 ];
 
-/// The plan of a seed in which the circumstances of a bug are frequent.
+/// Returns the plan of a seed, adjusted so that it is likely to trigger the bug.
 fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
-    // One node alone keeps no other waiting; of five two may forget what they said without harm.
+    // Three nodes expose the most bugs. A single node has no peers, and five nodes tolerate two
+    // that forget their votes.
     plan.seats = 3;
     plan.window_messages = 256;
     plan.pace_us_max = 0;
     plan.disaster = false;
-    // Where saves wait, what is in the log and not on disk is rare.
+    // When saves are queued, the log rarely holds entries that are not synced.
     plan.saves_wait = false;
-    // The rarest is found in the runs that it was found in.
+    // Only this bug is searched for with bulk ingestion. Enabling it for the others would change
+    // the seeds that find the rarest ones.
     plan.ingests = bug == Bug::IndexBehindRows;
     plan.upgrades = false;
     plan.panics = crate::panics::Panics::Nowhere;
@@ -278,7 +282,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan.only(&[(Fault::Partition, 1.0)])
         }
-        // `tests/paxos_simulation` searches for these: they need more lives than a simulator of whole nodes has.
+        // `tests/paxos_simulation` searches for these. They need more restarts than this slower
+        // simulator can run.
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk
         | Bug::BallotReused
@@ -293,14 +298,14 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan
 }
 
-/// The plan of a seed for the bug of that name.
+/// Returns the plan of a seed for the bug with this name.
 pub fn of(seed: u64, name: &str) -> Plan {
     let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
     plan(seed, bug.unwrap_or_else(|| panic!("no bug is called {name}")))
 }
 
-/// Where the search begins: chance brings these late, and what was there before is not looked at each time. A changed
-/// simulator finds them elsewhere, from here on.
+/// Returns the seed at which the search starts. Rare bugs start near a seed that is known to find
+/// them, to save time. If the simulator changes, the search continues from there.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
         Bug::AcceptsLowerBallot => 427,
@@ -310,8 +315,8 @@ fn first_seed(bug: Bug) -> u64 {
     }
 }
 
-/// The first seed that finds a bug, and how. Not serving is a symptom of many things: a wrong
-/// answer or a broken promise must be found, except for the bugs that do nothing else.
+/// Returns the first seed that finds a bug, counted from 1, and the violation. A liveness failure
+/// can have many causes, so it only counts for bugs that have no other effect.
 fn search(bug: Bug) -> Option<(u64, Violation)> {
     let seeds = std::env::var("ARAKOON_BUG_SEEDS").ok().and_then(|text| text.parse().ok());
     let first = first_seed(bug);
@@ -320,7 +325,7 @@ fn search(bug: Bug) -> Option<(u64, Violation)> {
             matches!(bug, Bug::UnansweredNotResent | Bug::RecoveredNodeJoinsOldCluster);
         let wanted = |found: &Violation| found.check != "liveness" || only_stalls;
         let found = run(plan(seed, bug)).failure.filter(wanted)?;
-        // It is the bug that was found, not the circumstances.
+        // The same run must pass without the bug. Otherwise the adjusted plan caused the failure.
         let without = run(Plan { planted: None, ..plan(seed, bug) });
         assert!(without.failure.is_none(), "{bug:?}, not planted: {}", without.report());
         Some((seed + 1, found))

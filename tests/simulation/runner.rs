@@ -1,4 +1,4 @@
-//! Runs seeds, on several threads, and tells what failed.
+//! Runs seeds on several threads and reports the failures.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
@@ -10,7 +10,7 @@ use crate::checker::history::{Op, Outcome};
 use crate::plan::Plan;
 use crate::world::World;
 
-/// What a run came to.
+/// The result and statistics of one run.
 pub struct Done {
     pub seed: u64,
     pub failure: Option<Violation>,
@@ -19,7 +19,7 @@ pub struct Done {
     pub simulated_us: u64,
     pub operations: usize,
     pub acknowledged: usize,
-    /// Registers whose search for an order was given up.
+    /// The number of registers for which the linearizability search gave up.
     pub undecided: usize,
     pub scans: usize,
     pub held: u64,
@@ -39,7 +39,7 @@ impl Done {
         )
     }
 
-    /// What happened and how to see it again.
+    /// Returns a report of the failure, with the latest events and the command that replays it.
     pub fn report(&self) -> String {
         let Some(Violation { check, what }) = &self.failure else { return self.summary() };
         format!(
@@ -59,8 +59,8 @@ pub fn run(plan: Plan) -> Done {
     run_traced(plan, false)
 }
 
-/// Runs one seed; prints each event at once, if `live`. A panic inside the node code is a failure
-/// like any other.
+/// Runs one seed, printing each event as it happens if `live` is set. A panic in the node counts as
+/// a violation.
 pub fn run_traced(plan: Plan, live: bool) -> Done {
     let plan_text = format!("{plan:?}");
     #[cfg(feature = "planted-bugs")]
@@ -91,7 +91,8 @@ pub fn run_traced(plan: Plan, live: bool) -> Done {
     }
 }
 
-/// Runs many seeds, for so long at most; returns those that failed, after printing a report of each.
+/// Runs a range of seeds, stopping early after `at_most`. Prints a report for each failure and
+/// returns the failed seeds.
 pub fn run_many(
     seeds: std::ops::Range<u64>,
     at_most: Option<Duration>,

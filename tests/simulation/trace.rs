@@ -1,10 +1,11 @@
-//! What happened lately, for people, and a hash of all that happened, for comparing runs.
+//! The trace of a run: the latest events for failure reports, and a hash of all events for
+//! comparing runs.
 
 use std::collections::VecDeque;
 
 const LINES_KEPT: usize = 150;
 
-/// One event: when, where, what, and two numbers that the kind gives a meaning.
+/// One event: its time, node and label, and two numbers whose meaning depends on the label.
 #[derive(Clone, Copy)]
 struct Line {
     at_us: u64,
@@ -18,7 +19,7 @@ pub struct Trace {
     lines: VecDeque<Line>,
     hash: u64,
     events: u64,
-    /// Print each line at once.
+    /// Whether each event is printed as it happens.
     pub live: bool,
 }
 
@@ -61,7 +62,7 @@ impl Trace {
         self.lines.push_back(line);
     }
 
-    /// Adds something to the hash only.
+    /// Mixes a number into the hash without recording an event.
     pub fn mix(&mut self, number: u64) {
         self.hash = (self.hash ^ number).wrapping_mul(0x0000_0100_0000_01b3).rotate_left(23);
     }
@@ -74,7 +75,7 @@ impl Trace {
         self.events
     }
 
-    /// The last events, a line each.
+    /// Returns the latest events, one per line.
     pub fn text(&self) -> String {
         self.lines.iter().map(Line::text).collect()
     }

@@ -21,11 +21,11 @@ use crate::world::{Event, World};
 
 /// The version of the old program.
 const OLD: u16 = V1;
-/// Every error of a program that is too old for its data ends like this.
+/// The text that ends every error about a program being too old for its data.
 const TOO_OLD: &str = "upgrade this node";
-/// The clients use other databases.
+/// The database for [`PROBE`]. The simulated clients do not use it.
 const PROBE_DATABASE: u8 = 9;
-/// Stores what a script gets from a command that the old program does not have.
+/// A script that stores the error it gets from a command that the old program does not have.
 const PROBE: &str = "return redis.call('set', 'probe', redis.pcall('ak.upgrade').err)";
 
 /// The state of a run with a rolling upgrade.
@@ -121,7 +121,7 @@ impl World {
         self.input(node, Input::Submission(submission));
     }
 
-    /// Returns the version of every node as this one knows it, by seat.
+    /// Returns the version of every node as this node knows it, by member id.
     pub fn peer_versions(&self, node: usize) -> Vec<Option<u16>> {
         let version = |other| match &self.upgrade {
             Some(upgrade) => upgrade.peers[node].of(NodeId(other)),
@@ -130,11 +130,12 @@ impl World {
         (0..self.plan.seats as u8).map(version).collect()
     }
 
-    /// Whether a message gets through. It opens the connection, unless one of the two nodes refuses the other.
+    /// Returns whether a message can be delivered. The message opens the connection, unless one of
+    /// the two nodes refuses the other.
     pub fn connects(&mut self, from: usize, to: usize) -> bool {
         let Some(upgrade) = &mut self.upgrade else { return true };
         let Some(sender) = self.machines.get(from).filter(|it| it.process.is_some()) else {
-            // The message was under way when its sender ended, or it is forged.
+            // The message was in flight when its sender ended, or it is forged.
             return true;
         };
         let refuses = |here: usize, other: usize| {
@@ -152,7 +153,7 @@ impl World {
         !is_refused
     }
 
-    /// A process has ended, and with it its connections and what it knew.
+    /// Closes the connections of a process that has ended, and resets what it knew about its peers.
     pub fn close_links(&mut self, node: usize) {
         let Some(upgrade) = &mut self.upgrade else { return };
         upgrade.links.iter_mut().for_each(|links| links[node] = None);
@@ -160,13 +161,13 @@ impl World {
         upgrade.peers[node] = PeerVersions::new(self.plan.seats);
     }
 
-    /// Returns the error with which the old program ends at a raise.
+    /// Returns the error with which the old program stops if the entry raises the cluster version.
     pub fn too_old_for(&self, node: usize, entry: &Entry) -> Option<String> {
         (self.machines[node].version == OLD && raise_in(entry).is_some())
             .then(|| TOO_OLD.to_owned())
     }
 
-    /// Whether a process has ended because its program is too old. Then the operator upgrades it.
+    /// Upgrades the machine if the error says that its program is too old. Returns whether it did.
     pub fn upgrades_after(&mut self, node: usize, error: &str) -> bool {
         let machine = &mut self.machines[node];
         let is_too_old = machine.version == OLD && error.contains(TOO_OLD);
@@ -188,13 +189,13 @@ impl World {
         }
     }
 
-    /// Checks that a node's program supports its state, and that a state of the old version is what the old program
-    /// would have.
+    /// Checks that a node's program supports the version of its state, and that no script has seen
+    /// a newer command while the cluster is at the old version.
     pub fn check_version_of_state(&mut self, node: usize) {
         let machine = &self.machines[node];
         let (Some(_), Some(process)) = (&self.upgrade, &machine.process) else { return };
         let version = cluster_version(machine);
-        // A damaged store fails the read, which is another check's concern.
+        // A corrupt store makes the read fail. Other checks cover that case.
         let probe = || {
             let rows = process.store.read();
             let stored = View::open(&rows, PROBE_DATABASE, 0, 0).ok()?.find(b"probe").ok()??;
@@ -213,7 +214,7 @@ impl World {
         self.violate("version gate", format!("n{}: {what}", node + 1));
     }
 
-    /// Whether every node has applied the newest cluster version.
+    /// Returns whether every node has applied the newest cluster version.
     pub fn is_upgrade_complete(&self) -> bool {
         self.upgrade.is_none()
             || self.machines.iter().all(|it| cluster_version(it) == CLUSTER_VERSION)

@@ -1,7 +1,8 @@
-//! The run of one seed: events in order of true time, and what each does.
+//! The event loop of one run, and the invariants that are checked after each driver step.
 //!
-//! One thread, one source of chance. A node's own threads (driver, log, apply, heads, sessions)
-//! are queues here whose work is done at random later times, each queue in order.
+//! Events run in order of simulated real time, on one thread and with one random number generator.
+//! Each thread of a real node (driver, log, apply, snapshot, sessions) is modelled as a queue whose
+//! jobs run in order, after random delays.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -22,10 +23,10 @@ use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
 use crate::upgrade::Upgrade;
 
-/// Heartbeats and the master's time have a connection of their own.
+/// The number of connections between two nodes. Heartbeats and clock stamps use their own.
 pub const CHANNELS: usize = 2;
 
-/// What happens at some time.
+/// An event in the simulator's queue.
 pub enum Event {
     Deliver {
         to: usize,
@@ -70,11 +71,11 @@ pub enum Event {
     Fault(Fault),
     /// The next step of a rolling upgrade.
     Operator,
-    /// A full disk has room again.
+    /// A full disk has free space again.
     DiskFreed {
         node: usize,
     },
-    /// A pause ends, if no later one goes on.
+    /// A pause ends, unless a later pause has extended it.
     PauseEnds {
         node: usize,
     },
@@ -98,14 +99,14 @@ pub enum Event {
         node: usize,
         connection: usize,
     },
-    /// A session's turn; what it reads may have been there earlier.
+    /// A session gets a turn. With `earlier`, it reads from that older view.
     Serve {
         node: usize,
         life: u64,
         connection: usize,
         earlier: Option<Box<EarlierView>>,
     },
-    /// A parked session's time has come.
+    /// The timeout of a parked session expires.
     ParkEnds {
         node: usize,
         life: u64,
@@ -122,7 +123,7 @@ pub enum Event {
 struct Scheduled {
     at_us: u64,
     sequence: u64,
-    /// Boxed: the heap moves its items all the time.
+    /// The event is boxed because the heap moves its items often.
     event: Box<Event>,
 }
 
@@ -143,57 +144,59 @@ impl Ord for Scheduled {
     }
 }
 
-/// A cluster, its clients, and everything around them.
+/// The whole simulation: the cluster, its clients, the network and the state of the checks.
 pub struct World {
     pub plan: Plan,
     pub rng: Rng,
     pub now_us: u64,
     queue: BinaryHeap<Reverse<Scheduled>>,
     pub sequence: u64,
-    /// The sequence number of the event that happens now.
+    /// The sequence number of the event being handled.
     pub current: u64,
     /// The last sequence number before the disaster; 0 without one.
     pub disaster_at: u64,
     pub machines: Vec<Machine>,
-    /// Until when messages from one node to another are lost, by connection.
+    /// The time until which messages are dropped, by sender, receiver and channel.
     pub blocked_until_us: Vec<Vec<[u64; CHANNELS]>>,
     pub clients: Vec<Client>,
     pub connections: Vec<Connection>,
     pub history: History,
     pub answers: Answers,
-    /// Steps in which updates were kept waiting by the pace that they are held to.
+    /// The number of driver steps in which a simulated write stall kept writes waiting.
     pub held: u64,
-    /// A process is being ended: its answers may be dropped.
+    /// Whether a process is being ended, in which case it may drop callbacks without calling them.
     pub ending: bool,
     pub healed: bool,
     pub upgrade: Option<Upgrade>,
-    /// No later entry panics.
+    /// The last index at which a panic may be injected.
     pub panics_until: arakoon::paxos::Index,
-    /// Commands have panicked on all nodes, so the operator will allow skipping them.
+    /// Whether commands have panicked on all nodes, so that the operator will allow skipping them.
     pub operator_skips: bool,
     pub trace: Trace,
     pub violation: Option<Violation>,
-    /// By index, ballot and hash of what any node applied there.
+    /// The ballot and hash of each entry that any node has applied, in order from index 1.
     pub applied: Vec<(Ballot, u64)>,
-    /// The furthest log clock applied anywhere.
+    /// The highest log clock value that any node has applied.
     pub clock_ms: u64,
-    /// By how much the log's clock was ahead of true time when a master last may have set it, and
-    /// when that was, in ms.
+    /// How far the log clock was ahead of real time when a master was last allowed to reset it, and
+    /// the real time then. Both are in milliseconds.
     pub clock_base: Option<(i64, i64)>,
-    /// The log's clock and true time, in ms, when the present master was first seen.
+    /// The current master's ballot, with the log clock and its boot clock in milliseconds when it
+    /// was first seen.
     pub reign_clock: Option<(Ballot, i64, i64)>,
-    /// The ballots whose leaders may have set the clock by their own: nobody who must have elected
-    /// them had kept time. Whether they were established.
+    /// The ballots whose leader may set the log clock from its own wall clock, because none of its
+    /// electors was tracking the log clock. The value is true once that leader is established.
     pub timeless: std::collections::BTreeMap<Ballot, bool>,
-    /// By seat and index, what was ever durable there and not truncated since.
+    /// The ballot of each entry that has been synced and not truncated since, by member id and
+    /// index.
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
     pub incarnations: std::collections::BTreeSet<u64>,
     pub acknowledged_since_heal: u64,
-    /// Submissions that were made for the clients of `blocked_clients.rs`.
+    /// The number of submissions made for the clients of `blocked_clients.rs`.
     pub proposed_for_idle: usize,
-    /// The largest entry that any node ever logged.
+    /// The size of the largest entry that any node has logged.
     pub entry_bytes_max: usize,
-    /// Of layers that were spilled; gone with this.
+    /// The directory for spilled memtables, which is deleted on drop.
     _spilled: Option<tempfile::TempDir>,
 }
 
@@ -276,7 +279,7 @@ impl World {
         self.at(self.now_us + delay_us, event);
     }
 
-    /// A delay of at most so much, mostly much less.
+    /// Returns a random delay of up to `max_us`, skewed towards short delays.
     pub fn delay_us(&mut self, max_us: u64) -> u64 {
         let share = self.rng.f64();
         (share * share * share * max_us as f64) as u64 + 1
@@ -292,7 +295,8 @@ impl World {
         }
     }
 
-    /// Runs all of it: faults, healing, the way back to service and equality, the checks.
+    /// Runs the whole simulation: injects faults, heals the cluster, waits until it is available
+    /// and has converged, and runs the final checks.
     pub fn run(&mut self) {
         let faults_us = self.plan.faults_us;
         if self.plan.disaster {
@@ -317,7 +321,7 @@ impl World {
             client.stopped = true;
         }
         while self.violation.is_none() && !(self.quiet() && self.restart_damaged_stores()) {
-            // One that applies slowly may have many entries left: it goes on while it comes nearer.
+            // A slow node may have many entries left to apply, so progress extends the deadline.
             let sum = self.applied_sum();
             if sum > std::mem::replace(&mut applied, sum) {
                 equal_by_us = limit_us.min(self.now_us + self.plan.recovery_us());
@@ -355,7 +359,8 @@ impl World {
         self.now_us = self.now_us.max(end_us);
     }
 
-    /// The node whose process an event belongs to, and the life it was meant for, if for one.
+    /// Returns the node whose process handles an event and, if the event is for one particular
+    /// process, that process's generation.
     fn target(event: &Event) -> Option<(usize, Option<u64>)> {
         match event {
             Event::Deliver { to, .. } => Some((*to, None)),
@@ -375,7 +380,8 @@ impl World {
         }
     }
 
-    /// A node stands still; a pause within another does not end it sooner.
+    /// Pauses a node's process for `us` microseconds. This never shortens a pause that is in
+    /// progress.
     pub fn pause(&mut self, node: usize, us: u64) {
         let machine = &mut self.machines[node];
         let until_us = machine.paused_until_us.max(self.now_us + us);
@@ -384,12 +390,13 @@ impl World {
         self.at(until_us, Event::PauseEnds { node });
     }
 
-    /// A machine stands still, and its clocks with it; then somebody puts its wall clock right.
+    /// Freezes a machine and its clocks for `us` microseconds. Afterwards its wall clock is correct
+    /// again.
     pub fn stand_still(&mut self, node: usize, us: u64) {
         if self.machines[node].paused_until_us > self.now_us {
             return;
         }
-        // Its last look at the clocks was just before.
+        // The node reads its clocks just before the freeze.
         self.step(node);
         self.pause(node, us);
         let machine = &mut self.machines[node];
@@ -397,8 +404,8 @@ impl World {
         machine.lacks_time = true;
     }
 
-    /// A pause ends, perhaps before its time. What was held keeps its place before what comes now:
-    /// bytes must not overtake others.
+    /// Ends a pause, possibly early. Deferred events keep their sequence numbers, so that they run
+    /// before newer events and the bytes of a connection stay in order.
     pub fn end_pause(&mut self, node: usize) {
         let at_us = self.now_us;
         self.machines[node].paused_until_us = 0;
@@ -462,7 +469,8 @@ impl World {
             Event::PauseEnds { node } if self.machines[node].paused_until_us <= self.now_us => {
                 self.end_pause(node);
                 if self.machines[node].lacks_time {
-                    // The log's clock has lost what the master's did.
+                    // The log clock stopped with the master's clock, so its rate is measured again
+                    // from here.
                     self.reign_clock = None;
                     self.step(node);
                 }
@@ -482,7 +490,7 @@ impl World {
         }
     }
 
-    /// An event for a process that is not there.
+    /// Handles an event for a process that is not running.
     fn miss(&mut self, event: Event) {
         match event {
             Event::Connect { connection, .. } | Event::ToServer { connection, .. } => {
@@ -492,7 +500,7 @@ impl World {
         }
     }
 
-    /// Puts something into the driver's inbox and wakes it soon.
+    /// Adds an input to the driver's inbox and schedules a driver step.
     pub fn input(&mut self, node: usize, input: Input) {
         let machine = &mut self.machines[node];
         let life = machine.life;
@@ -547,7 +555,8 @@ impl World {
             }
         }
         let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
-        // Its first entry is applied: what it made of the clock counts, for others as well.
+        // The leader has applied its first entry, so its value of the log clock now holds for all
+        // nodes.
         if leads && keeps_time && self.timeless.contains_key(&status.ballot) {
             if self.timeless.insert(status.ballot, true) == Some(false) {
                 self.check_timeless(node, status.ballot);
@@ -584,11 +593,13 @@ impl World {
         self.end_if_stopped(node);
     }
 
-    /// A leader that set the log's clock by its own is established: none of those who elected it
-    /// had kept time. With so many others that do, one of them would have been among them. (Before
-    /// that it may be one that stood still since it asked, and whom nobody follows any more.) Who has
-    /// promised a later ballot does not count: it may have the time from that leader, elected while
-    /// this one had yet to apply its first entry.
+    /// Checks that a leader which set the log clock from its own wall clock was allowed to. If
+    /// enough other nodes track the log clock, every election quorum includes one of them.
+    ///
+    /// The check runs once the leader is established. Before that, it may be a candidate that was
+    /// paused after sending Prepare and has lost its followers. Nodes that have promised a later
+    /// ballot are not counted: they may have the log clock from a later leader, elected before this
+    /// one applied its first entry.
     fn check_timeless(&mut self, node: usize, ballot: Ballot) {
         let keeps = |machine: &&Machine| {
             let keeps = machine.process.as_ref().is_some_and(|it| {
@@ -603,9 +614,10 @@ impl World {
         }
     }
 
-    /// A master's idea of the log's clock keeps to its boot clock, `clock_us`, but for the slewing towards its
-    /// wall clock, by a tenth, which may be wrong by an hour. Over all reigns since the last master that may
-    /// have set it, it is not ahead of true time by more than that.
+    /// Checks the master's log clock. It must advance at the rate of the boot clock `clock_us`,
+    /// apart from slewing by a tenth towards the wall clock, which may be an hour off. Across all
+    /// masters since the last one that was allowed to reset it, it must not gain more than that on
+    /// real time.
     fn check_clock(&mut self, ballot: Ballot, stamp_ms: i64, clock_us: u64) {
         let now_ms = (self.now_us / 1000) as i64;
         let ahead_ms = stamp_ms - now_ms;
@@ -653,12 +665,13 @@ impl World {
         self.machines[node].process.as_mut()
     }
 
-    /// Never two nodes that may answer at one true time, each by its own clock.
+    /// Checks that at most one node holds a valid lease at this moment, each judged by its own
+    /// clock.
     fn check_masters(&mut self) {
         let now_us = self.now_us;
         let serving = self.machines.iter().filter(|machine| {
             let until_us = machine.process.as_ref().map_or(0, |p| p.status.serving_until_us);
-            // One that lacks time has not answered anything since.
+            // A frozen node has not served any request since the freeze began.
             machine.clock.now_us(now_us) < until_us && !machine.lacks_time
         });
         let serving: Vec<usize> = serving.map(|machine| machine.node + 1).collect();
