@@ -1,4 +1,5 @@
-//! The runner's arguments, and what it does when `cargo test` starts it like any other test.
+//! Parses the runner's command line, including the test harness arguments that `cargo test` passes
+//! to every test.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -8,7 +9,7 @@ use clap::Parser;
 
 use crate::faults::Kind;
 
-/// A run without arguments, as part of `cargo test`.
+/// The duration of a run without arguments, as part of `cargo test`.
 const SMOKE_SECONDS: u64 = 20;
 
 const EXAMPLES: &str = "\
@@ -26,35 +27,38 @@ Needs root, and from Debian: iproute2, nftables, faketime, util-linux. Everythin
 network and a mount namespace of the run's own, which are gone with its last process, however it
 ends. Where root may not make those, ARAKOON_NO_MOUNT=1 skips the run. Exit code 0: no violation, or SKIPPED; 1: a violation; 2: wrong arguments; 130: interrupted.";
 
-/// Real nodes under faults: kills, stalls, partitions, full disks, wrong clocks, lost disks, while
-/// clients write and read and every answer is checked.
+/// Runs real nodes under faults (kills, pauses, partitions, full disks, clock jumps and lost disks)
+/// while clients read and write, and checks every reply.
 #[derive(Parser, Clone, Debug)]
 #[command(name = "chaos", after_help = EXAMPLES, disable_version_flag = true)]
 pub struct Arguments {
-    /// How long faults strike. Start, recovery and the checks at the end come on top.
+    /// How many seconds to inject faults for. Startup, recovery and the final checks take extra
+    /// time.
     #[arg(long, default_value_t = 600, value_name = "N")]
     pub seconds: u64,
-    /// Decides which faults strike, when, whom and for how long. At random when not given; printed.
+    /// The seed that selects the faults, their targets and their timing. By default a random seed
+    /// is chosen and printed.
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// How many nodes: 3 or 5.
+    /// The number of nodes: 3 or 5.
     #[arg(long, default_value_t = 3, value_parser = odd)]
     pub nodes: usize,
-    /// How many clients read and write on the master; a quarter as many read in READONLY mode, and as many keep what they read.
+    /// The number of clients that read and write on the master. A quarter as many are added that
+    /// read in READONLY mode, and another quarter that use client-side caching.
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=200))]
     pub clients: u16,
-    /// Writes a page that shows operations and faults over time.
+    /// Write an HTML page that shows operations and faults over time.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Only these kinds of fault, separated by commas; `none` for no fault at all.
+    /// Inject only these kinds of fault, separated by commas. `none` disables all faults.
     #[arg(long, value_name = "KINDS", value_parser = kinds)]
     pub only: Option<Kinds>,
-    /// Keeps logs, data and history of a run that went well too.
+    /// Keep the logs, data and history even if the run passes.
     #[arg(long)]
     pub keep: bool,
 }
 
-/// A choice of faults.
+/// The kinds of fault selected by `--only`.
 #[derive(Clone, Debug)]
 pub struct Kinds(pub Vec<Kind>);
 
@@ -79,17 +83,17 @@ fn kinds(text: &str) -> Result<Kinds, String> {
     text.split(',').map(find).collect::<Result<Vec<_>, _>>().map(Kinds)
 }
 
-/// What to do.
+/// The action that the command line asks for.
 pub enum Task {
     Run(Arguments),
-    /// `cargo test` asks for the names of the tests.
+    /// `cargo test -- --list` asks for the test names.
     List,
-    /// `cargo test NAME` wants other tests.
+    /// The test filter excludes this test.
     NotMeant,
 }
 
 impl Arguments {
-    /// From the command line; ends the process after help or an error.
+    /// Parses the command line. Exits the process after printing help or a usage error.
     pub fn read() -> Task {
         let given: Vec<OsString> = std::env::args_os().skip(1).collect();
         let texts: Vec<String> = given.iter().map(|word| word.to_string_lossy().into()).collect();
@@ -110,12 +114,12 @@ impl Arguments {
         self.seed.expect("read() always sets one")
     }
 
-    /// Which kinds of fault strike.
+    /// Returns the kinds of fault to inject.
     pub fn kinds(&self) -> Vec<Kind> {
         self.only.as_ref().map_or_else(|| Kind::ALL.to_vec(), |only| only.0.clone())
     }
 
-    /// The command that strikes the same faults.
+    /// Returns the command that repeats this run's faults.
     pub fn command(&self) -> String {
         let mut text = format!(
             "cargo test --test chaos -- --seconds {} --seed {} --nodes {} --clients {}",
@@ -133,7 +137,7 @@ impl Arguments {
     }
 }
 
-/// Arguments of this runner, which the ones that `cargo test` hands to every test are not.
+/// Returns whether a word is an option of this runner, rather than of the standard test harness.
 fn is_ours(word: &str) -> bool {
     const OURS: [&str; 7] =
         ["--seconds", "--seed", "--nodes", "--clients", "--html", "--only", "--keep"];
@@ -141,7 +145,8 @@ fn is_ours(word: &str) -> bool {
     OURS.contains(&name) || matches!(word, "--help" | "-h")
 }
 
-/// Started as one of all tests: with a test harness's options, perhaps with the names of tests.
+/// Interprets the options and name filters of the standard test harness. If they select this test,
+/// returns a short run.
 fn smoke(words: &[String]) -> Task {
     const WITH_VALUE: [&str; 6] =
         ["--test-threads", "--color", "--format", "--logfile", "--shuffle-seed", "-Z"];

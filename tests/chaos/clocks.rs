@@ -1,21 +1,21 @@
-//! Clocks of a node that are wrong.
+//! Gives each node drifting and offset clocks.
 //!
-//! The wall clock is libfaketime's: it reads from a file how far to be off, so it can jump while
-//! the node runs, and at which rate to run. The boot clock, on which leases rest, is read past
-//! libfaketime; its rate is the product's own test variable, a new one for each life, and where it
-//! starts is a time namespace.
+//! libfaketime controls the wall clock. It reads the offset and rate from a file, so the clock can
+//! jump while the node runs. The boot clock, which leases use, bypasses libfaketime. Its rate comes
+//! from the node's test variable and changes at each start, and its origin comes from a time
+//! namespace.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use arakoon::node::clock::TEST_DRIFT_VARIABLE;
 
-/// What leases allow a clock to be off, in millionths, either way.
+/// The largest clock drift that leases tolerate in either direction, in parts per million.
 const DRIFT_PPM_MAX: i64 = 500;
-/// Nodes believe to have been up for so long, at most.
+/// The largest simulated uptime of a node's machine.
 const UPTIME_SECONDS_MAX: u64 = 10 * 24 * 3600;
 
-/// One node's clocks.
+/// The clock settings of one node.
 pub struct Clocks {
     offset_file: PathBuf,
     library: PathBuf,
@@ -37,18 +37,20 @@ impl Clocks {
         Ok(clocks)
     }
 
-    /// The wall clock jumps to be so far off. A node sees it within a second.
+    /// Sets the wall clock's offset from real time. The node sees the jump within a second.
     pub fn set_wall(&mut self, offset_ms: i64) -> anyhow::Result<()> {
         self.wall_offset_ms = offset_ms;
         let rate = 1.0 + self.drift_ppm as f64 / 1e6;
-        // Renamed into place: libfaketime ends a process that reads half a line.
+        // Replace the file atomically, because libfaketime ends a process that reads a partial
+        // line.
         let aside = self.offset_file.with_extension("new");
         std::fs::write(&aside, format!("{:+.3} x{rate:.6}\n", offset_ms as f64 / 1e3))?;
         std::fs::rename(&aside, &self.offset_file)?;
         Ok(())
     }
 
-    /// Another rate for the life that begins: both ends of the bound are likely.
+    /// Chooses and returns the drift for the next start. The two extremes are the most likely
+    /// values.
     pub fn new_rate(&mut self, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
         self.drift_ppm = match rng.u8(..4) {
             0 => -DRIFT_PPM_MAX,
@@ -59,7 +61,7 @@ impl Clocks {
         Ok(self.drift_ppm)
     }
 
-    /// Words that start a program under these clocks, in the same process.
+    /// Returns the command prefix that executes a program with these clocks, without forking.
     pub fn wrapper(&self) -> Vec<String> {
         vec![
             "unshare".into(),
@@ -70,7 +72,7 @@ impl Clocks {
             format!("LD_PRELOAD={}", self.library.display()),
             format!("FAKETIME_TIMESTAMP_FILE={}", self.offset_file.display()),
             "FAKETIME_CACHE_DURATION=1".into(),
-            // Timers and file times stay right: only the wall clock is meant.
+            // libfaketime must only change the wall clock, not timers or file times.
             "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
             "NO_FAKE_STAT=1".into(),
             format!("{TEST_DRIFT_VARIABLE}={}", self.drift_ppm),
@@ -78,7 +80,7 @@ impl Clocks {
     }
 }
 
-/// The variant of libfaketime for programs with threads; its place depends on the processor.
+/// Finds the multi-threaded build of libfaketime, whose directory depends on the architecture.
 fn library() -> anyhow::Result<PathBuf> {
     let place = |library: &Path| library.join("faketime/libfaketimeMT.so.1");
     std::fs::read_dir("/usr/lib")

@@ -1,4 +1,4 @@
-//! All nodes of a run, their network, and what they say of themselves.
+//! The cluster under test: its node processes, its network and the status monitor.
 
 use std::path::Path;
 
@@ -9,11 +9,11 @@ use crate::monitor::Monitor;
 use crate::network::{self, Network};
 use crate::node::Node;
 
-/// The lease of the cluster, in ms: the default.
+/// The cluster's lease duration, which is the default.
 pub const LEASE_MS: u64 = 500;
 
-/// Small sizes, so that every few seconds segments fill, heads are made and logs are cut off, and a
-/// node that was down has to be sent a head.
+/// The cluster settings. Sizes are small, so that segments fill, snapshots are written and the log
+/// is compacted every few seconds, and a node that was down needs a snapshot.
 const SETTINGS: &str = "\
 lease = \"500ms\"
 log_segment = \"128KiB\"
@@ -21,10 +21,10 @@ log_keep = \"64KiB\"
 head_every = \"64KiB\"
 disk_reserve = \"32MiB\"
 ";
-/// [`SETTINGS`], the reserve: with less than this free, a master refuses updates.
+/// The `disk_reserve` of [`SETTINGS`]. A master with less free space refuses writes.
 pub const DISK_RESERVE_BYTES: u64 = 32 << 20;
 
-/// A cluster of real processes; they end with it.
+/// A cluster of real processes, which are killed on drop.
 pub struct Cluster {
     pub nodes: Vec<Node>,
     pub network: Network,
@@ -32,7 +32,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Nothing runs yet.
+    /// Creates the network, the disks and the config file, without starting any node.
     pub fn make(
         count: usize,
         directory: &Path,
@@ -57,12 +57,12 @@ impl Cluster {
         Ok(Cluster { nodes, network, monitor })
     }
 
-    /// Starts a node that does not run; says how its clock drifts.
+    /// Starts a node that is down, and returns its clock drift in parts per million.
     pub fn start(&mut self, seat: usize, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
         self.nodes[seat].start(rng)
     }
 
-    /// What is wrong with a process, its log lines or what it says.
+    /// Returns an error if a process has exited unexpectedly or a node reports a snapshot mismatch.
     pub fn poll(&mut self) -> Result<(), String> {
         for node in &mut self.nodes {
             node.poll()?;
@@ -70,7 +70,7 @@ impl Cluster {
         self.monitor.complaint().map_or(Ok(()), Err)
     }
 
-    /// Looks for log lines that must not be there.
+    /// Returns an error if a node has logged a line that indicates a bug.
     pub fn read_logs(&mut self) -> Result<(), String> {
         self.nodes.iter_mut().try_for_each(Node::read_log)
     }

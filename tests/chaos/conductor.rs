@@ -1,8 +1,9 @@
-//! Strikes faults, watches the nodes, and makes peace now and then.
+//! Schedules and injects faults, watches the nodes, and periodically heals the cluster.
 //!
-//! Every [`PEACE_EVERY`], and at the end, all faults end and the cluster must recover: writes within
-//! [`SERVICE_BACK_WITHIN`], all nodes voting and up to date within [`ALL_CURRENT_WITHIN`]. The bounds
-//! are wide because the machine may be busy with other work; what it took is printed.
+//! Every [`PEACE_EVERY`], and at the end of the run, all faults end and the cluster must recover.
+//! It must acknowledge writes within [`SERVICE_BACK_WITHIN`], and all nodes must be voting and up
+//! to date within [`ALL_CURRENT_WITHIN`]. These limits are generous because the machine may be
+//! busy. The actual times are printed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,22 +21,23 @@ use crate::timeline::Timeline;
 
 pub const SERVICE_BACK_WITHIN: Duration = Duration::from_secs(30);
 pub const ALL_CURRENT_WITHIN: Duration = Duration::from_secs(60);
-/// A node that was told to stop has ended by then.
+/// The time within which a node must exit after SIGTERM.
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
 const PEACE_EVERY: Duration = Duration::from_secs(60);
-/// After a peace, before the next fault: what goes on undisturbed is a measure too.
+/// The fault-free time after healing, which provides a baseline for the report.
 const CALM: Duration = Duration::from_secs(3);
-/// So many faults in ten are followed by another at once; others have time to themselves.
+/// The number of faults out of ten that the next fault overlaps. The others run alone.
 const OVERLAPPING_IN_TEN: u8 = 4;
-/// After the beginning of one fault until the next that overlaps with it, in seconds.
+/// The range of delays, in seconds, from the start of a fault to the start of an overlapping one.
 const OVERLAPPING: (f64, f64) = (0.1, 1.5);
-/// After the end of all faults until the next, in seconds. Longer than the aftermath.
+/// The range of delays, in seconds, from the end of all faults to the next one. It exceeds the
+/// timeline's `AFTERMATH_US`.
 const ALONE: (f64, f64) = (2.1, 4.0);
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 const LOGS_READ_EVERY: Duration = Duration::from_secs(1);
 const LOOKED_AFTER_EVERY: Duration = Duration::from_millis(10);
 
-/// Why a run ended before its time.
+/// The reason why a run ended early.
 pub enum Stop {
     Violation(Violation),
     Interrupted,
@@ -51,27 +53,28 @@ impl From<anyhow::Error> for Stop {
 
 type Goes = Result<(), Stop>;
 
-/// A fault that goes on.
+/// A fault that is in progress.
 struct Active {
     fault: usize,
     taken: Vec<usize>,
     disturbed: Vec<usize>,
     steps: VecDeque<Step>,
-    /// When the present step began.
+    /// The time at which the current step began.
     since: Instant,
-    /// What a node must have applied to be up to date.
+    /// The index that a node must have applied to count as up to date.
     target: Option<u64>,
 }
 
-/// Everything of a run but its end.
+/// Runs the fault phase of a chaos run.
 pub struct Conductor {
     pub cluster: Cluster,
     pub timeline: Timeline,
     shared: Arc<Shared>,
     rng: Rng,
     kinds: Vec<Kind>,
-    /// Kinds whose turn comes: first of those that begin when all is quiet, then of those that
-    /// join a fault that goes on. Apart, or the kinds that fit to any other would never be alone.
+    /// Two shuffled decks of the kinds still to inject: one for when no fault is active, and one
+    /// for overlapping faults. With a single deck, the kinds that can overlap any fault would never
+    /// run alone.
     decks: [Vec<Kind>; 2],
     active: Vec<Active>,
     wiped: Vec<usize>,
@@ -108,7 +111,8 @@ impl Conductor {
         }
     }
 
-    /// Faults for so long, then peace. Ends early with a violation.
+    /// Starts the nodes, injects faults for `duration`, and heals the cluster. Returns early on a
+    /// violation.
     pub fn conduct(&mut self, duration: Duration) -> Goes {
         for seat in 0..self.cluster.nodes.len() {
             self.start(seat)?;
@@ -116,7 +120,7 @@ impl Conductor {
         self.peace("started")?;
         let end = Instant::now() + duration;
         let mut joins = false;
-        // None: so long after all is quiet again.
+        // `None` means that the next fault is scheduled once all active faults have ended.
         let mut strike_at = Some(Instant::now() + CALM);
         let mut peace_at = Instant::now() + PEACE_EVERY;
         while Instant::now() < end {
@@ -143,7 +147,7 @@ impl Conductor {
         self.peace("the end")
     }
 
-    /// Every kind has its turn before any has its second.
+    /// Starts the next fault from the deck, so that every kind is used before any is repeated.
     fn strike(&mut self) {
         let joins = usize::from(!self.active.is_empty());
         let mut deck = std::mem::take(&mut self.decks[joins]);
@@ -161,7 +165,7 @@ impl Conductor {
             disturbed: all(|active| &active.disturbed, &self.active),
             wiped: self.wiped.clone(),
         };
-        // One that cannot strike now stays for the next time.
+        // A kind that cannot be injected now stays in the deck.
         let script = (0..deck.len()).rev().find_map(|place| {
             let script = faults::script(deck[place], &now, &mut self.rng)?;
             deck.remove(place);
@@ -180,7 +184,7 @@ impl Conductor {
         });
     }
 
-    /// Takes every fault as many steps further as can be taken now.
+    /// Runs all steps of the active faults that are ready. With `hurry`, `Step::Wait` is skipped.
     fn go_on(&mut self, hurry: bool) -> Goes {
         let mut active = std::mem::take(&mut self.active);
         for fault in &mut active {
@@ -201,7 +205,7 @@ impl Conductor {
         Ok(())
     }
 
-    /// Whether the step is done.
+    /// Runs or polls one step, and returns whether it is complete.
     fn take_step(&mut self, step: &Step, fault: &mut Active, hurry: bool) -> Result<bool, Stop> {
         match step {
             Step::Kill(seat) => self.cluster.nodes[*seat].kill(),
@@ -246,7 +250,7 @@ impl Conductor {
         let node = &self.cluster.nodes[seat];
         if node.may_stop_for_disk && node.life == Life::Down {
             self.start(seat)?;
-            // What it said before is not about this life.
+            // Restart the timer, so that status reports from the previous process are not used.
             fault.since = Instant::now();
             return Ok(false);
         }
@@ -270,11 +274,12 @@ impl Conductor {
         Ok(())
     }
 
-    /// Ends all faults; then the cluster must recover within the bounds.
+    /// Ends all faults, and checks that the cluster recovers within the time limits.
     fn peace(&mut self, why: &str) -> Goes {
         let began = Instant::now();
         let deadline = began + ALL_CURRENT_WITHIN;
-        // Scripts that wait for a node to be up to date need the others healed too.
+        // All faults are advanced together, because a node can only catch up once the other faults
+        // have ended.
         while !self.active.is_empty() {
             self.look_after()?;
             self.go_on(true)?;
@@ -325,7 +330,8 @@ impl Conductor {
         Err(Stop::Violation(Violation { check: "liveness", what }))
     }
 
-    /// What must be seen to all the time.
+    /// Checks for signals and violations, and prints master changes and progress. It must be called
+    /// frequently.
     pub fn look_after(&mut self) -> Goes {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(Stop::Interrupted);

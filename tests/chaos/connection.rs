@@ -17,7 +17,7 @@ pub struct Connection {
     stream: TcpStream,
     decoder: ReplyDecoder,
     received: BytesMut,
-    /// What came unasked for since it was last taken.
+    /// The push messages that have arrived and have not been taken yet.
     pub pushes: Vec<Vec<Reply>>,
 }
 
@@ -29,8 +29,8 @@ impl Connection {
         Ok(Connection { stream, decoder, received: BytesMut::new(), pushes: Vec::new() })
     }
 
-    /// Sends requests together and waits for all their replies. After an error, or when it is
-    /// dropped half-way, the connection is of no more use.
+    /// Sends requests as one pipeline and waits for all replies. The connection must not be used
+    /// after an error or cancellation.
     pub async fn talk(&mut self, requests: &[Vec<Bytes>]) -> io::Result<Vec<Reply>> {
         let mut bytes = BytesMut::new();
         requests.iter().for_each(|request| encode_request(request, &mut bytes));

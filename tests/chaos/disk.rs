@@ -1,7 +1,7 @@
-//! A small disk of a node's own, which can be filled: a file system in memory.
+//! A small tmpfs for each node, which a fault can fill.
 //!
-//! What was written stays when the node is killed. Left out: power cuts and lost syncs; the
-//! simulator has those.
+//! Written data survives when the node is killed. Power cuts and lost syncs are only tested in the
+//! simulator.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::enclosure::run;
 
 const DISK_MIB: u64 = 512;
 
-/// Mounted in the enclosure, and gone with it.
+/// A tmpfs in the run's mount namespace, which is unmounted on drop.
 pub struct SmallDisk {
     mount_point: PathBuf,
 }
@@ -35,13 +35,13 @@ impl SmallDisk {
         self.mount_point.join("ballast")
     }
 
-    /// Leaves so many bytes free.
+    /// Fills the disk until only `left_bytes` are free.
     pub fn fill(&self, left_bytes: u64) -> anyhow::Result<()> {
         let usage = statvfs(&self.mount_point)?;
         let ballast_bytes = (usage.f_bavail * usage.f_frsize).saturating_sub(left_bytes);
         let file = File::create(self.ballast())?;
         match fallocate(&file, FallocateFlags::empty(), 0, ballast_bytes.max(1)) {
-            // The node was faster: the disk is full as well.
+            // ENOSPC means that the node used the space first, so the disk is full anyway.
             Ok(()) | Err(rustix::io::Errno::NOSPC) => Ok(()),
             Err(error) => Err(error).context("cannot fill the disk"),
         }
@@ -54,7 +54,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: the node is gone, but the kernel may not have noticed yet.
+        // Unmount lazily, because the kernel may still hold files of the killed node.
         if let Some(place) = self.mount_point.to_str()
             && let Err(error) = run(&["umount", "--lazy", place])
         {

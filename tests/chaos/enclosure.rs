@@ -1,9 +1,9 @@
-//! The namespaces that a run lives in.
+//! Isolates a run in its own namespaces.
 //!
-//! The runner starts itself anew in a network and a mount namespace without a name. The bridge, the
-//! nodes' network namespaces and their disks are made inside, so nothing of it is seen from the
-//! machine, several runs do not collide, and the kernel takes all of it away when the last process
-//! of the run is gone: also after kill -9 of the runner, because its nodes end with it.
+//! The runner re-executes itself in anonymous network and mount namespaces, and creates the bridge,
+//! the nodes' network namespaces and their disks there. These are invisible to the host, and
+//! concurrent runs do not collide. The kernel removes them when the run's last process exits. That
+//! also holds if the runner gets SIGKILL, because the nodes exit with it.
 
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -11,12 +11,12 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail};
 use rustix::process::geteuid;
 
-/// Set in the runner that is inside.
+/// The environment variable that marks the re-executed runner.
 const INSIDE_VARIABLE: &str = "ARAKOON_CHAOS_INSIDE";
-/// Skips tests that mount, also for root.
+/// The environment variable that skips tests which mount file systems, even for root.
 const NO_MOUNT_VARIABLE: &str = "ARAKOON_NO_MOUNT";
 
-/// Programs that a run needs, and their packages in Debian.
+/// The programs that a run needs, each with its Debian package.
 const PROGRAMS: [(&str, &str); 7] = [
     ("unshare", "util-linux"),
     ("nsenter", "util-linux"),
@@ -27,7 +27,7 @@ const PROGRAMS: [(&str, &str); 7] = [
     ("env", "coreutils"),
 ];
 
-/// Why there can be no run here, if that is nobody's mistake.
+/// Returns the reason to skip the run, if mounting is disabled or the user is not root.
 pub fn reason_to_skip() -> Option<String> {
     if std::env::var_os(NO_MOUNT_VARIABLE).is_some() {
         return Some(format!("{NO_MOUNT_VARIABLE} is set"));
@@ -36,7 +36,7 @@ pub fn reason_to_skip() -> Option<String> {
         .then(|| "it needs root, to make network namespaces and to mount small disks".to_string())
 }
 
-/// Goes on inside; returns only there, or with an error.
+/// Re-executes the runner in new namespaces. It returns `Ok` only in the re-executed process.
 pub fn enter() -> anyhow::Result<()> {
     if std::env::var_os(INSIDE_VARIABLE).is_some() {
         return furnish();
@@ -59,7 +59,7 @@ pub fn enter() -> anyhow::Result<()> {
     Err(error).context("cannot start in namespaces of its own")
 }
 
-/// What inside is not shared with the machine: names of network namespaces, shared memory.
+/// Mounts private directories for network namespace names and shared memory.
 fn furnish() -> anyhow::Result<()> {
     std::fs::create_dir_all("/run/netns").context("cannot make /run/netns")?;
     for directory in ["/run/netns", "/dev/shm"] {
@@ -75,7 +75,7 @@ fn is_there(program: &str) -> bool {
         .any(|directory| directory.join(program).is_file())
 }
 
-/// Runs a program to its end; an error with what it wrote when it fails.
+/// Runs a program to completion. If it fails, the error includes its standard error output.
 pub fn run(words: &[&str]) -> anyhow::Result<()> {
     let mut command = Command::new(words[0]);
     let output = command

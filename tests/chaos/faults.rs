@@ -1,7 +1,7 @@
-//! The kinds of fault, each as a script: what is done, one step after the other.
+//! The kinds of fault, each defined as a script of steps.
 //!
-//! A script ends with everything healed. So a run can be brought to peace at any time by letting
-//! its scripts run to their ends without waiting.
+//! Every script ends by undoing its fault. The cluster can therefore be healed at any time by
+//! running the active scripts to their ends without waiting.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -50,7 +50,7 @@ impl Kind {
         Kind::Wipe,
     ];
 
-    /// As people read it.
+    /// Returns the name used in reports.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Kill => "kill a replica",
@@ -71,17 +71,18 @@ impl Kind {
         }
     }
 
-    /// As an argument: "kill the master" is `kill-master`.
+    /// Returns the name used by `--only`. For example, "kill the master" becomes `kill-master`.
     pub fn option(self) -> String {
         self.name().replace(',', "").replace(" the ", "-").replace(" a ", "-").replace(' ', "-")
     }
 
-    /// It means every node; others leave a majority alone.
+    /// Returns whether the fault affects every node. Other faults normally spare a majority.
     fn is_for_all(self) -> bool {
         matches!(self, Kind::KillAll | Kind::RollingRestart)
     }
 
-    /// It does something to processes or disks, which two faults must not do to one node at once.
+    /// Returns whether the fault acts on processes or disks. Two such faults must not affect the
+    /// same node at once.
     fn takes_nodes(self) -> bool {
         !matches!(
             self,
@@ -95,66 +96,67 @@ impl Kind {
     }
 }
 
-/// One thing that is done, or waited for.
+/// An action or a wait in a fault's script.
 #[derive(Clone, Debug)]
 pub enum Step {
     Kill(usize),
     Terminate(usize),
     AwaitExit(usize),
-    /// Does nothing when it runs.
+    /// Starts a node, unless it is already running.
     Start(usize),
     Pause(usize),
     Resume(usize),
     Cut(Vec<Link>),
     Mend(Vec<Link>),
-    /// Leaves so many bytes free on a node's disk.
+    /// Fills a node's disk until this many bytes are free.
     Fill(usize, u64),
     Free(usize),
-    /// A node's wall clock is so many ms off.
+    /// Sets the offset of a node's wall clock, in milliseconds.
     SetWall(usize, i64),
     /// Removes a node's data.
     Wipe(usize),
-    /// Others may strike this node again, though the fault is not over.
+    /// Allows other faults to target this node before this fault has ended.
     Release(usize),
-    /// It votes and is up to date. Starts it if its disk was full and it stopped for that.
+    /// Waits until a node is voting and up to date. Restarts it if it stopped because its disk was
+    /// full.
     AwaitCurrent(usize),
-    /// The fault is over; what follows is recovery.
+    /// Marks the end of the fault in the timeline. The remaining steps are recovery.
     Over,
-    /// As long as the fault shall last; cut short when the run ends.
+    /// Waits for the duration of the fault. Healing cuts this short.
     Wait(Duration),
-    /// As long as effects take to show.
+    /// Waits for the fault's effects to appear. Healing does not cut this short.
     Settle(Duration),
 }
 
-/// A fault that is to strike.
+/// A fault that is ready to be injected.
 pub struct Script {
     pub kind: Kind,
-    /// For people.
+    /// The description for the timeline.
     pub text: String,
-    /// Nodes that no other fault may take meanwhile.
+    /// The nodes that this fault reserves. No other process or disk fault may target them.
     pub taken: Vec<usize>,
-    /// Nodes that cannot do their part meanwhile; a minority, unless the fault is meant for all.
+    /// The nodes that the fault impairs. They are a minority, unless the fault affects all nodes.
     pub disturbed: Vec<usize>,
-    /// Nodes that it is about, for people.
+    /// The nodes on which the HTML page shows the fault.
     pub about: Vec<usize>,
     pub steps: VecDeque<Step>,
 }
 
-/// What the choice of a victim depends on.
+/// The cluster state on which the choice of a fault's target depends.
 pub struct Situation {
     pub nodes: usize,
     pub master: usize,
-    /// By faults that go on.
+    /// The nodes that active faults have reserved.
     pub taken: Vec<usize>,
     pub disturbed: Vec<usize>,
-    /// Lost their disks, and are not known to vote again.
+    /// The nodes that were wiped and are not yet known to be voting again.
     pub wiped: Vec<usize>,
 }
 
-/// A node that met a full disk has stopped, if it stops, so long after it was freed; and what it
-/// said of itself before is forgotten.
+/// The time after freeing a disk by which a node has stopped, if the full disk makes it stop, and
+/// its earlier status reports have expired.
 const DISK_SETTLES: Duration = Duration::from_secs(3);
-/// One fault in so many may leave less than a majority undisturbed.
+/// One in this many faults may impair more than a minority of the nodes.
 const BEYOND_A_MINORITY_IN: u8 = 10;
 
 fn seconds(rng: &mut Rng, from: f64, to: f64) -> Duration {
@@ -165,7 +167,7 @@ fn name(seat: usize) -> String {
     format!("n{}", seat + 1)
 }
 
-/// A fault of this kind, if one can strike now.
+/// Returns a script for a fault of this kind, or `None` if it cannot be injected now.
 pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
     let beyond = rng.u8(..BEYOND_A_MINORITY_IN) == 0;
     let victims: Vec<usize> = match kind {
@@ -255,7 +257,7 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             cut(text, links, seconds(rng, 1.0, 6.0))
         }
         Kind::Bridge => {
-            // The master may be the other one, or the bridge itself.
+            // The master may be the other end of the cut link, or the bridge node.
             let other = (victim + rng.usize(1..now.nodes)) % now.nodes;
             about.push(other);
             let links = both_ways(End::Node(victim), End::Node(other)).to_vec();

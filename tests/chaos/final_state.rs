@@ -1,4 +1,4 @@
-//! What is in the store when all is over: it must fit the history, and be the same on every node.
+//! Checks that the final state is consistent with the history and equal on all nodes.
 
 use std::time::{Duration, Instant};
 
@@ -13,16 +13,16 @@ use crate::checker::{Checked, Violation, operation};
 use crate::load::Record;
 use crate::network::client_address;
 
-/// A busy machine may take so long to read everything.
+/// The timeout for one read, which can be slow on a busy machine.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
-/// The master may be changing.
+/// How long a read is retried while the master may be changing.
 const READ_WITHIN: Duration = Duration::from_secs(30);
-/// Until every node has applied what the master has.
+/// How long a node may take to catch up with the master.
 const EQUAL_WITHIN: Duration = Duration::from_secs(30);
 const TRIED_EVERY: Duration = Duration::from_millis(50);
 
-/// Reads all lists at once, on the master and then on every node, and checks the whole history.
-/// The clients must have ended.
+/// Reads the final state from the master, compares every node's lists with it, and checks the whole
+/// history. The clients must have stopped.
 pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
     let keys = record.history.list_keys();
     let mut request = vec!["MGET".into()];
@@ -30,7 +30,7 @@ pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
     if keys.is_empty() {
         bail!("the clients did nothing");
     }
-    // In one reply, and so at one moment: an operation without an answer may still be applied.
+    // Read all lists atomically, because an operation with an unknown outcome may still be applied.
     let Some(lists) = read_master(&request, nodes) else {
         let what = "no master answers the final read".to_string();
         return Ok(Err(Violation { check: "liveness", what }));
@@ -69,7 +69,8 @@ pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
     Ok(record.history.check())
 }
 
-/// All at one moment: entries, the last one that was given out, who waits for which, and how many each consumer has.
+/// A script that atomically reads the stream's entries, the last delivered id, the pending entries
+/// and each consumer's pending count.
 const READ_STREAM: &str = "
     local last, groups = '0-0', redis.pcall('xinfo', 'groups', KEYS[1])
     if groups.err or #groups == 0 then return {redis.call('xrange', KEYS[1], '-', '+'), last, {}, {}} end
@@ -109,7 +110,7 @@ fn end_of(reply: &[Reply]) -> Option<End> {
     })
 }
 
-/// The operation that pushed an element.
+/// Returns the number of the operation that pushed an element.
 fn number(reply: &Reply) -> Option<usize> {
     match reply {
         Reply::Bulk(element) => operation::elements(element.get(..8)?)?.pop(),
@@ -147,7 +148,7 @@ fn read_stale(seat: usize, request: &[bytes::Bytes]) -> anyhow::Result<Vec<Reply
     lists(client.call(request)?).context("a stale read")
 }
 
-/// A node has the lists that the master has.
+/// Waits until a node has the same lists as the master, and reports a violation on timeout.
 fn compare(seat: usize, request: &[bytes::Bytes], lists: &[Reply]) -> Checked<()> {
     let deadline = Instant::now() + EQUAL_WITHIN;
     loop {

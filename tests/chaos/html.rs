@@ -1,6 +1,7 @@
-//! A page that shows a run: operations of every client, faults, masters and writes over time.
+//! Renders a run as an HTML page that shows each client's operations, the faults, the masters and
+//! the write rate over time.
 //!
-//! One file that needs no network. The runner puts data into it; `page.html` draws them.
+//! The page is one self-contained file: `page.html` with the run's data inserted as JSON.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -61,7 +62,7 @@ pub fn page(
         "lanes": lanes,
         "writes": writes_per_tenth(&report.acknowledged_us, now_us),
     });
-    // Text in the data must not end the script that it stands in.
+    // A string in the data must not close the surrounding script element.
     let data = data.to_string().replace("</", "<\\/");
     TEMPLATE.replace(DATA_GOES_HERE, &data)
 }
@@ -74,8 +75,9 @@ fn writes_per_tenth(acknowledged_us: &[u64], end_us: u64) -> Vec<u32> {
     tenths
 }
 
-/// Per client a flat list of four numbers per operation: asked (from the operation before), how
-/// long it took, its number, and its label and outcome together; and the labels.
+/// Returns the operation labels, and a flat list for each client with four numbers per operation:
+/// the time since the previous invocation, the duration, the operation's number, and `label * 3 +
+/// outcome`.
 fn lanes(ops: &[Op], now_us: u64) -> (Vec<String>, Vec<Vec<u64>>) {
     let mut labels = Vec::new();
     let mut known: HashMap<String, usize> = HashMap::new();

@@ -1,4 +1,4 @@
-//! Where a run has its files, and what is kept of one that failed.
+//! The temporary directory of a run, and the files that are saved after a failure or with `--keep`.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -9,21 +9,22 @@ use crate::enclosure::run;
 use crate::load::Record;
 use crate::timeline::Timeline;
 
-/// Directories of runs begin with this; the pid of the runner follows.
+/// The prefix of a run directory's name. The runner's process id follows it.
 const PREFIX: &str = "arakoon-chaos-";
 
-/// A directory for logs, clocks and mount points; gone at the end of the run.
+/// The directory for logs, clock files and mount points. It is removed on drop.
 pub struct RunDirectory(PathBuf);
 
 impl RunDirectory {
-    /// Makes it, and removes those of runs that were killed.
+    /// Creates the directory, and removes any that killed runs have left behind.
     pub fn make() -> anyhow::Result<RunDirectory> {
         let parent = std::env::temp_dir();
         for entry in std::fs::read_dir(&parent).context("the temporary directory")?.flatten() {
             let name = entry.file_name();
             let pid = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<u32>().ok());
             if pid.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists()) {
-                // Their disks were mounted in namespaces that are gone: only empty places are left.
+                // The disks of that run disappeared with its namespaces, so its mount points are
+                // empty.
                 let _ = std::fs::remove_dir_all(entry.path());
             }
         }
@@ -36,7 +37,8 @@ impl RunDirectory {
         &self.0
     }
 
-    /// Copies everything to below `target`, with history, timeline and page; says where.
+    /// Copies the directory to a new one under `target`, adds the history, timeline and HTML page,
+    /// and returns its path.
     pub fn keep(
         &self,
         seed: u64,

@@ -1,9 +1,8 @@
-//! Clients that read and write all the time, and the history of what they heard.
+//! The clients that read and write throughout a run and record the history.
 //!
-//! Each sends one operation, waits, notes what it heard, thinks, and goes on. A connection that
-//! breaks, or a reply that does not come within the client's patience, leaves the outcome unknown.
-//! Patience differs, as with real clients: the short ones find a new master soon, the long ones
-//! hear what a node says at last.
+//! Each client sends one operation, waits for the reply, records it and pauses. A broken connection
+//! or a timeout leaves the outcome unknown. The clients have different timeouts: short ones find a
+//! new master quickly, and long ones receive a node's late replies.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,28 +29,28 @@ const PATIENCE: [Duration; 4] = [
     Duration::from_millis(1_500),
     Duration::from_millis(7_000),
 ];
-/// Between two operations, at most.
+/// The longest pause between two operations.
 const THINK_MS_MAX: u64 = 30;
-/// Before another node is tried.
+/// The longest pause before reconnecting.
 const RETRY_MS_MAX: u64 = 20;
-/// Lists and registers at a time.
+/// The number of lists, and of registers, in use at one time.
 const LISTS: u32 = 4;
-/// Between the wall clocks of the runner and the nodes, besides the jumps: drift, and what the log's
-/// clock runs ahead by; ms.
+/// How far the log clock may be ahead of the runner's wall clock, apart from injected jumps. This
+/// covers drift and the log clock's own lead.
 const CLOCK_SLACK_MS: u64 = 2_000;
 
-/// What the clients did, as it is collected.
+/// The history and statistics that the clients collect.
 #[derive(Default)]
 pub struct Record {
     pub history: History,
-    /// When a write was acknowledged, and by which node.
+    /// The time and node of each acknowledged write.
     pub acknowledged: Vec<(u64, u8)>,
     pub violation: Option<Violation>,
     pub refused: u64,
     pub unknown: u64,
 }
 
-/// What clients and runner share.
+/// The state that the clients share with the runner.
 pub struct Shared {
     pub clock: Clock,
     record: Mutex<Record>,
@@ -61,7 +60,7 @@ pub struct Shared {
     /// The node that acknowledged the last write.
     master: AtomicUsize,
     writes: AtomicU64,
-    /// The furthest that any node's wall clock was ever ahead.
+    /// The largest amount by which any node's wall clock has been set ahead.
     wall_ahead_ms: AtomicI64,
     connections: AtomicU64,
 }
@@ -75,17 +74,17 @@ impl Shared {
         self.master.load(Ordering::Relaxed)
     }
 
-    /// Acknowledged so far.
+    /// Returns the number of writes acknowledged so far.
     pub fn writes(&self) -> u64 {
         self.writes.load(Ordering::Relaxed)
     }
 
-    /// A node's wall clock will be so far off.
+    /// Records a wall clock offset. It must be called before the offset is applied to a node.
     pub fn wall_will_be(&self, offset_ms: i64) {
         self.wall_ahead_ms.fetch_max(offset_ms, Ordering::Relaxed);
     }
 
-    /// No clock of the log shows more: it follows the wall clocks.
+    /// Returns an upper bound on the log clock, which follows the nodes' wall clocks.
     fn log_clock_ms_max(&self) -> u64 {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
         let ahead_ms = self.wall_ahead_ms.load(Ordering::Relaxed).max(0) as u64;
@@ -100,7 +99,8 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts clients of the master, a quarter as many that read stale data, and as many that keep what they read.
+    /// Starts the main clients, plus a quarter as many stale readers and a quarter as many caching
+    /// clients.
     pub fn start(runtime: &Runtime, clock: Clock, arguments: &Arguments) -> Load {
         let (nodes, seed) = (arguments.nodes, arguments.seed());
         let main = usize::from(arguments.clients);
@@ -129,7 +129,7 @@ impl Load {
         Load { shared, clients }
     }
 
-    /// Ends the clients, each after its present operation.
+    /// Stops the clients, letting each finish its current operation.
     pub fn stop(&mut self, runtime: &Runtime) {
         self.shared.stop.store(true, Ordering::Relaxed);
         for client in self.clients.drain(..) {
@@ -146,7 +146,8 @@ struct Client {
     conversation: Conversation,
     node: usize,
     connection: Option<Connection>,
-    /// What one connection sees follows each other.
+    /// A unique number for the current connection. The checker orders the operations of one
+    /// connection.
     number_of_connection: u64,
 }
 
@@ -174,7 +175,8 @@ impl Client {
         }
     }
 
-    /// Nothing is asked before there is a connection, so nothing can be in doubt.
+    /// Connects to the current node and returns the longest pause in milliseconds. No operation is
+    /// invoked yet, so a failure leaves no unknown outcome.
     async fn connect(&mut self) -> u64 {
         self.conversation.reconnected();
         self.number_of_connection = self.shared.connections.fetch_add(1, Ordering::Relaxed);
@@ -200,7 +202,7 @@ impl Client {
         self.node = self.rng.usize(..self.shared.nodes);
     }
 
-    /// One operation; how long to pause after it, at most.
+    /// Runs one operation and returns the longest pause after it, in milliseconds.
     async fn operate(&mut self, mut connection: Connection) -> u64 {
         let (op, kind) = {
             let mut record = self.shared.record();
@@ -215,7 +217,7 @@ impl Client {
         let heard_us = self.shared.clock.now_us();
         let heard = match answer {
             Ok(Ok(replies)) => {
-                // What comes behind the last reply is read with the next ones.
+                // Invalidations that arrive after the last reply are read with the next operation.
                 let cache = &mut self.conversation.cache;
                 connection.pushes.drain(..).for_each(|push| cache.take_push(&push));
                 self.connection = Some(connection);
@@ -245,7 +247,8 @@ impl Client {
         pause_ms_max
     }
 
-    /// Where to turn next.
+    /// Chooses the node for the next operation and returns the longest pause before it, in
+    /// milliseconds.
     fn go_on(&mut self, heard: &Heard) -> u64 {
         match heard {
             Heard::Reply(_) => return THINK_MS_MAX,
@@ -260,7 +263,8 @@ impl Client {
                     }
                 }
             }
-            // Half of them stay where they are: a master that has lost its peers hears reads too.
+            // Half of the time the client stays with its node, so that an isolated master still
+            // receives reads.
             Heard::Unknown if self.rng.bool() => {}
             Heard::Refused { master: None } | Heard::Unknown => self.leave(),
         }
@@ -269,7 +273,7 @@ impl Client {
     }
 }
 
-/// An operation that waits for the log.
+/// Returns whether the operation counts as a write in the availability statistics.
 fn writes(kind: &Kind) -> bool {
     matches!(
         kind,

@@ -1,5 +1,5 @@
-//! The chaos runner: real `arakoon serve` processes under faults, real clients, every answer
-//! checked. `docs/testing.md` has the commands; `--help` has the arguments.
+//! The chaos runner. It injects faults into real `arakoon serve` processes and checks every reply
+//! that real clients receive. See `docs/testing.md` and `--help` for usage.
 
 mod arguments;
 #[path = "../checker/mod.rs"]
@@ -72,7 +72,8 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         .build()
         .context("cannot start Tokio")?;
     let interrupted = watch_signals(&runtime)?;
-    // Started from this thread: the nodes end when the thread ends that started them.
+    // The nodes must be started from this thread, because they exit when the thread that started
+    // them does.
     let cluster = Cluster::make(arguments.nodes, directory.path(), &mut rng)?;
     let clock = Clock::start();
     let mut load = Load::start(&runtime, clock, arguments);
@@ -128,7 +129,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(exit)
 }
 
-/// True once SIGINT or SIGTERM came.
+/// Returns a flag that is set when SIGINT, SIGTERM or SIGHUP arrives.
 fn watch_signals(runtime: &Runtime) -> anyhow::Result<Arc<AtomicBool>> {
     let interrupted = Arc::new(AtomicBool::new(false));
     let _inside = runtime.enter();

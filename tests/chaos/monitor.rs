@@ -1,5 +1,5 @@
-//! Asks every node again and again what it says of itself, each from a thread of its own, so that
-//! one that stalls hides none of the others.
+//! Polls the status of every node. Each node has its own thread, so that a stalled node does not
+//! delay the others.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,12 +9,12 @@ use test_support::Report;
 
 const ASKED_EVERY: Duration = Duration::from_millis(200);
 const ANSWER_WITHIN: Duration = Duration::from_millis(800);
-/// What was said longer ago is no answer to "now".
+/// The age at which a status report is ignored.
 pub const FRESH: Duration = Duration::from_secs(2);
 
 type Said = Mutex<Option<(Instant, Report)>>;
 
-/// The latest answers.
+/// The latest status report of each node.
 pub struct Monitor {
     said: Arc<Vec<Said>>,
     mismatch: Arc<Mutex<Option<String>>>,
@@ -44,18 +44,19 @@ impl Monitor {
         Monitor { said, mismatch, stop }
     }
 
-    /// Two nodes have different data at one index.
+    /// Returns an error message if a node has reported a snapshot mismatch, meaning that two nodes
+    /// have different data at one index.
     pub fn complaint(&self) -> Option<String> {
         lock(&self.mismatch).clone()
     }
 
-    /// What a node said a moment ago.
+    /// Returns a node's latest status report, unless it is too old.
     pub fn report(&self, seat: usize) -> Option<Report> {
         let said = lock(&self.said[seat]).clone();
         said.filter(|(at, _)| at.elapsed() < FRESH).map(|(_, report)| report)
     }
 
-    /// The index that the master knows to be chosen.
+    /// Returns the master's chosen index, if a master with a quorum has reported recently.
     pub fn chosen(&self) -> Option<u64> {
         (0..self.said.len()).find_map(|seat| {
             let report = self.report(seat).filter(Report::is_master)?;
@@ -63,7 +64,7 @@ impl Monitor {
         })
     }
 
-    /// A node votes, and has applied all up to this index.
+    /// Returns whether a node is voting and has applied the log up to `index`.
     pub fn is_current(&self, seat: usize, index: u64) -> bool {
         self.report(seat).is_some_and(|report| {
             matches!(report.text("part"), "master" | "replica")

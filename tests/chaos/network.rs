@@ -1,8 +1,8 @@
-//! A network namespace per node, all on one bridge, where the clients are too; and links that can
-//! be cut, each direction by itself.
+//! The test network. Each node has a network namespace, and one bridge connects the nodes and the
+//! clients. Each direction of a link can be cut separately.
 //!
-//! A cut direction drops what arrives, in the receiver's namespace: as with a broken cable, nobody
-//! is told. Left out: delay and loss, which need a kernel module that is not everywhere.
+//! A cut silently drops packets, like a broken cable. Delay and random loss are not injected,
+//! because they need a kernel module that is not always available.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -12,7 +12,7 @@ use anyhow::{Context, bail};
 
 use crate::enclosure::run;
 
-/// Nodes have the addresses 1 and up, the clients this.
+/// The host part of the clients' IP address. The nodes are numbered from 1.
 const CLIENTS_HOST: usize = 254;
 const CLIENT_PORT: u16 = 4000;
 const PEER_PORT: u16 = 4500;
@@ -24,10 +24,10 @@ pub enum End {
     Clients,
 }
 
-/// A direction: what the first sends to the second.
+/// One direction of a link: the sender and the receiver.
 pub type Link = (End, End);
 
-/// Both directions.
+/// Returns both directions of a link.
 pub fn both_ways(a: End, b: End) -> [Link; 2] {
     [(a, b), (b, a)]
 }
@@ -40,17 +40,17 @@ fn ip(end: End) -> String {
     format!("10.77.0.{host}")
 }
 
-/// Where clients reach a node.
+/// Returns the address on which a node accepts clients.
 pub fn client_address(seat: usize) -> String {
     format!("{}:{CLIENT_PORT}", ip(End::Node(seat)))
 }
 
-/// Where other nodes reach a node.
+/// Returns the address on which a node accepts peers.
 pub fn peer_address(seat: usize) -> String {
     format!("{}:{PEER_PORT}", ip(End::Node(seat)))
 }
 
-/// The name of a node's network namespace, and its file.
+/// Returns the path of a node's network namespace.
 pub fn namespace_file(seat: usize) -> String {
     format!("/run/netns/{}", namespace(seat))
 }
@@ -59,9 +59,9 @@ fn namespace(seat: usize) -> String {
     format!("n{}", seat + 1)
 }
 
-/// The bridge and the nodes' namespaces; gone with the enclosure.
+/// The bridge and the nodes' network namespaces. They disappear with the run's own namespaces.
 pub struct Network {
-    /// How many faults cut each direction now.
+    /// The number of active faults that cut each direction.
     cut: BTreeMap<Link, usize>,
 }
 
@@ -94,7 +94,7 @@ impl Network {
         Ok(Network { cut: BTreeMap::new() })
     }
 
-    /// One more fault cuts these directions.
+    /// Cuts these directions on behalf of one fault.
     pub fn cut(&mut self, links: &[Link]) -> anyhow::Result<()> {
         for link in links {
             *self.cut.entry(*link).or_default() += 1;
@@ -102,7 +102,7 @@ impl Network {
         self.apply(links)
     }
 
-    /// One fault fewer cuts them.
+    /// Undoes one fault's cut. A direction is restored once no fault cuts it.
     pub fn mend(&mut self, links: &[Link]) -> anyhow::Result<()> {
         for link in links {
             let faults = self.cut.get_mut(link).expect("what is mended was cut");
@@ -120,13 +120,14 @@ impl Network {
         ends.dedup();
         for end in ends {
             let End::Node(seat) = end else { continue };
-            // In one transaction: there is no moment at which old cuts are open.
+            // Replace the rules in one transaction, so that existing cuts are never briefly open.
             let mut rules =
                 "flush chain ip chaos arrives\nflush chain ip chaos leaves\n".to_string();
             for (from, _) in self.cut.keys().filter(|(_, to)| *to == end) {
                 rules += &format!("add rule ip chaos arrives ip saddr {} drop\n", ip(*from));
             }
-            // The clients have no filter: what a node sends them is dropped as it leaves.
+            // The clients' namespace has no filter, so packets to them are dropped as they leave
+            // the node.
             if self.cut.contains_key(&(end, End::Clients)) {
                 let clients = ip(End::Clients);
                 rules += &format!("add rule ip chaos leaves ip daddr {clients} drop\n");
@@ -137,7 +138,7 @@ impl Network {
     }
 }
 
-/// Changes a node's filter, all or nothing.
+/// Applies nftables rules atomically in a node's namespace.
 fn filter(seat: usize, rules: &str) -> anyhow::Result<()> {
     let mut nft = Command::new("ip")
         .args(["netns", "exec", &namespace(seat), "nft", "-f", "-"])

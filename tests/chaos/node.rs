@@ -16,22 +16,22 @@ use crate::network;
 
 /// The exit code of a node whose disk failed, as `arakoon serve` documents it.
 const EXIT_STORAGE_FAILED: i32 = 3;
-/// Words in a node's log that are a violation, whatever fault goes on.
+/// Texts in a node's log that are a violation under any fault.
 const BAD_WORDS: [&str; 2] = ["panicked at", "STORES DIFFER"];
 
-/// What the runner has done to the process.
+/// The state of a node's process, as the runner knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
     Down,
     Running,
     Paused,
-    /// Asked to end in order.
+    /// The process got SIGTERM and is shutting down gracefully.
     Stopping,
-    /// Asked to end so early that the signal may have struck it down.
+    /// The process got SIGTERM before it installed its handler, so the signal may kill it.
     StoppingEarly,
 }
 
-/// A node and what surrounds it.
+/// A node's process with its disk and clocks.
 pub struct Node {
     /// The first field, so that the process is killed before its disk is unmounted.
     process: NodeProcess,
@@ -39,14 +39,14 @@ pub struct Node {
     pub disk: SmallDisk,
     pub clocks: Clocks,
     pub life: Life,
-    /// Its disk is full, or was when it last wrote: it may stop because of it.
+    /// Whether the node may exit with a storage error, because its disk is or recently was full.
     pub may_stop_for_disk: bool,
     seat: usize,
     log_read_bytes: u64,
 }
 
 impl Node {
-    /// Not running yet. `directory` is where its log lines and its disk go.
+    /// Creates a node without starting it. Its disk and clock file go in `directory`.
     pub fn new(
         seat: usize,
         directory: &Path,
@@ -66,12 +66,13 @@ impl Node {
         })
     }
 
-    /// The node's data; on its disk, so that a fault can fill that beside it.
+    /// Returns the node's data directory. It is a subdirectory of the disk, so that the ballast
+    /// file stays outside it.
     pub fn data(&self) -> PathBuf {
         self.disk.path().join("data")
     }
 
-    /// Starts it; returns by how much its boot clock drifts in this life, in millionths.
+    /// Starts the process and returns the drift of its boot clock, in parts per million.
     pub fn start(&mut self, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
         let drift_ppm = self.clocks.new_rate(rng)?;
         let network = format!("--net={}", network::namespace_file(self.seat));
@@ -118,7 +119,7 @@ impl Node {
         }
     }
 
-    /// Looks whether it has ended by itself; an error is an end that no fault explains.
+    /// Checks whether the process has exited. Returns an error if no fault explains the exit.
     pub fn poll(&mut self) -> Result<(), String> {
         let exit = match self.process.exit_status() {
             Ok(None) => return Ok(()),
@@ -142,7 +143,7 @@ impl Node {
         self.may_stop_for_disk && exit.code() == Some(EXIT_STORAGE_FAILED)
     }
 
-    /// Reads on in what the node has logged; an error is a line that must not be there.
+    /// Reads the node's new log lines. Returns an error if one of them indicates a bug.
     pub fn read_log(&mut self) -> Result<(), String> {
         let Ok(mut file) = File::open(self.process.log_path()) else { return Ok(()) };
         if file.seek(SeekFrom::Start(self.log_read_bytes)).is_err() {
@@ -152,7 +153,7 @@ impl Node {
         let mut line = Vec::new();
         loop {
             line.clear();
-            // A line that is not whole yet is read again next time.
+            // An incomplete line is read again on the next call.
             if reader.read_until(b'\n', &mut line).is_err() || line.last() != Some(&b'\n') {
                 return Ok(());
             }
@@ -165,7 +166,7 @@ impl Node {
     }
 }
 
-/// Whether a process has come so far that SIGTERM does not simply end it.
+/// Returns whether a process has installed its SIGTERM handler.
 fn handles_sigterm(pid: u32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));

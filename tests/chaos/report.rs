@@ -1,14 +1,14 @@
-//! What a person reads at the end.
+//! The availability report that is printed at the end of a run.
 
 use std::collections::BTreeMap;
 
 use crate::load::Record;
 use crate::timeline::{Gap, Timeline, longest_gap};
 
-/// The figures of a run, as printed and as the page shows them.
+/// The statistics of a run, for the printed report and the HTML page.
 pub struct Report {
     pub acknowledged_us: Vec<u64>,
-    /// Per kind of fault: its name, how often, and the longest gap alone and at all.
+    /// One row for each kind of fault that was injected.
     pub rows: Vec<Row>,
     pub longest: Gap,
     pub calm: Gap,
@@ -76,8 +76,8 @@ pub fn seconds(gap: Gap) -> String {
     format!("{:.2}", gap.length_us() as f64 / 1e6)
 }
 
-/// Which node acknowledged writes from when to when; spans of one node that follow each other are
-/// one.
+/// Returns the periods in which each node acknowledged writes, as start, end and node. Consecutive
+/// writes on one node form one period.
 pub fn masters(record: &Record) -> Vec<(u64, u64, u8)> {
     let in_order: BTreeMap<(u64, u8), ()> =
         record.acknowledged.iter().map(|acknowledged| (*acknowledged, ())).collect();

@@ -1,14 +1,15 @@
-//! What happened when: faults, who was master, how many writes, and where none came through.
+//! The timeline of a run: its faults, its printed events, and the gaps in which no write was
+//! acknowledged.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use crate::faults::Kind;
 
-/// A fault still counts for so long after its end: what it broke is still being mended.
+/// How long after its end a fault is still blamed for gaps, because the cluster is recovering.
 const AFTERMATH_US: u64 = 2_000_000;
 
-/// Microseconds since the run began, of a clock that no fault touches.
+/// The runner's clock, in microseconds since the run began. No fault affects it.
 #[derive(Clone, Copy)]
 pub struct Clock(Instant);
 
@@ -22,25 +23,25 @@ impl Clock {
     }
 }
 
-/// A fault that struck.
+/// A fault that was injected.
 pub struct Fault {
     pub kind: Kind,
     pub text: String,
     pub nodes: Vec<usize>,
     pub began_us: u64,
-    /// None while it goes on.
+    /// The end time, or `None` while the fault is active.
     pub ended_us: Option<u64>,
 }
 
 impl Fault {
-    /// It may have had to do with what happened in this span.
+    /// Returns whether the fault or its aftermath overlaps this period.
     fn overlaps(&self, from_us: u64, until_us: u64) -> bool {
         let end_us = self.ended_us.map_or(u64::MAX, |us| us + AFTERMATH_US);
         self.began_us <= until_us && from_us <= end_us
     }
 }
 
-/// A time without an acknowledged write.
+/// A period without an acknowledged write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Gap {
     pub from_us: u64,
@@ -61,17 +62,18 @@ impl Gap {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Gaps {
     pub struck: usize,
-    /// Around those that struck while no other did; none if there was always another.
+    /// The longest gap around the faults that overlapped no other, or `None` if there were no such
+    /// faults.
     pub alone: Option<Gap>,
-    /// At all.
+    /// The longest gap around any fault of this kind.
     pub any: Gap,
 }
 
-/// All of a run.
+/// The faults and events of a run.
 pub struct Timeline {
     pub clock: Clock,
     pub faults: Vec<Fault>,
-    /// When what happened, as it was printed.
+    /// The printed events with their times.
     pub lines: Vec<(u64, String)>,
 }
 
@@ -80,7 +82,7 @@ impl Timeline {
         Timeline { clock, faults: Vec::new(), lines: Vec::new() }
     }
 
-    /// Prints and keeps a line.
+    /// Prints an event and records it.
     pub fn say(&mut self, text: impl Into<String>) {
         let (at_us, text) = (self.clock.now_us(), text.into());
         println!("{:>8.2} s  {text}", at_us as f64 / 1e6);
@@ -94,7 +96,7 @@ impl Timeline {
         self.faults.len() - 1
     }
 
-    /// The first end counts.
+    /// Records the end of a fault. Later calls for the same fault are ignored.
     pub fn end(&mut self, fault: usize) {
         if self.faults[fault].ended_us.is_some() {
             return;
@@ -107,7 +109,8 @@ impl Timeline {
         self.faults[fault].ended_us = Some(self.clock.now_us());
     }
 
-    /// Around every kind of fault that struck, given when writes were acknowledged, in order.
+    /// Returns the longest gaps for each kind of fault. `acknowledged_us` holds the times of the
+    /// acknowledged writes, sorted.
     pub fn gaps(&self, acknowledged_us: &[u64]) -> BTreeMap<Kind, Gaps> {
         let mut gaps: BTreeMap<Kind, Gaps> = BTreeMap::new();
         for fault in &self.faults {
@@ -124,14 +127,14 @@ impl Timeline {
         gaps
     }
 
-    /// No other fault went on, or had just ended, while this one and its aftermath did.
+    /// Returns whether no other fault overlapped this one, counting the aftermath of both.
     fn is_alone(&self, fault: &Fault) -> bool {
         let until_us = fault.ended_us.map_or(u64::MAX, |us| us + AFTERMATH_US);
         let meets = |other: &&Fault| other.overlaps(fault.began_us, until_us);
         self.faults.iter().filter(meets).count() == 1
     }
 
-    /// The longest gap with which no fault had to do.
+    /// Returns the longest gap that overlaps no fault.
     pub fn calm_gap(&self, acknowledged_us: &[u64]) -> Gap {
         let struck = |gap: &Gap| self.faults.iter().any(|f| f.overlaps(gap.from_us, gap.until_us));
         all_gaps(acknowledged_us).filter(|gap| !struck(gap)).fold(Gap::default(), Gap::longer)
@@ -142,7 +145,7 @@ fn all_gaps(acknowledged_us: &[u64]) -> impl Iterator<Item = Gap> {
     acknowledged_us.windows(2).map(|pair| Gap { from_us: pair[0], until_us: pair[1] })
 }
 
-/// The longest of all.
+/// Returns the longest gap of the whole run.
 pub fn longest_gap(acknowledged_us: &[u64]) -> Gap {
     all_gaps(acknowledged_us).fold(Gap::default(), Gap::longer)
 }

@@ -1,6 +1,8 @@
-//! A client that keeps the lists it has read (CLIENT TRACKING), and looks at them without asking again. That counts as a
-//! read of the moment in which the master answered something else: all that was acknowledged before had been told to
-//! the connection by then.
+//! A client-side cache of lists, kept valid by CLIENT TRACKING.
+//!
+//! A cache hit is checked as a read at the moment when the master replied to another request on the
+//! connection. By then, the connection must have received the invalidations for all earlier
+//! acknowledged writes.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,19 +14,20 @@ use resp::Reply;
 use super::history::Outcome;
 use super::operation::{Heard, Kind, list_number};
 
-/// The values of lists, as they were read on the present connection.
+/// The cached value of each list that was read on the current connection.
 #[derive(Clone, Debug, Default)]
 pub struct Cache(BTreeMap<u32, Reply>);
 
 impl Cache {
-    /// What such a client says first on a connection.
+    /// Returns the commands that enable tracking on a new connection, with or without NOLOOP.
     pub fn greeting(hears_of_itself: bool) -> [Vec<Bytes>; 2] {
         let words = |words: &[&'static str]| words.iter().copied().map(Bytes::from).collect();
         let tracking = ["CLIENT", "TRACKING", "ON", "NOLOOP"];
         [words(&["HELLO", "3"]), words(&tracking[..if hears_of_itself { 3 } else { 4 }])]
     }
 
-    /// What the client does next; `lists`: those of the present.
+    /// Chooses the next operation of a caching client. `lists` is the range of lists currently in
+    /// use.
     pub fn choose(&self, lists: Range<u32>, rng: &mut Rng) -> Kind {
         let key = rng.u32(lists.clone());
         let other = if key + 1 < lists.end { key + 1 } else { lists.start };
@@ -38,7 +41,7 @@ impl Cache {
         }
     }
 
-    /// The master says that keys have changed, or all of them.
+    /// Applies an invalidation message, which names some keys or invalidates all of them.
     pub fn take_push(&mut self, push: &[Reply]) {
         match push {
             [_, Reply::Array(keys)] => {
@@ -54,7 +57,8 @@ impl Cache {
         }
     }
 
-    /// What an operation says once its replies are there: a look at what is kept says that, if it still is.
+    /// Replaces the reply of a cache read with the cached value, or with a null array if the value
+    /// was invalidated. Other responses are returned unchanged.
     pub fn look(&self, kind: &Kind, heard: Heard) -> Heard {
         match (kind, heard) {
             (Kind::LookAtKept { key }, Heard::Reply(_)) => {
@@ -64,7 +68,8 @@ impl Cache {
         }
     }
 
-    /// Keeps what was read. What the client has changed itself it may not hear of.
+    /// Caches the values that an operation read. It also evicts the keys that the operation wrote,
+    /// because with NOLOOP they get no invalidation.
     pub fn heard(&mut self, kind: &Kind, outcome: &Outcome) {
         let reply = match outcome {
             Outcome::Reply(reply) => reply,

@@ -1,6 +1,8 @@
-//! A stream that a group of consumers shares. Consumers acknowledge some time after they were given an entry, or are
-//! never heard of again; then others take over what they had. No entry is lost, none is given out as new twice, and in
-//! the end each one that was given out is acknowledged or waits for exactly one consumer.
+//! Checks a stream with a consumer group.
+//!
+//! A consumer acknowledges an entry some time after delivery, or disappears, in which case others
+//! claim its entries. No entry may be lost or delivered as new twice. At the end, every delivered
+//! entry must be acknowledged or pending for exactly one consumer.
 
 use std::collections::BTreeMap;
 
@@ -12,44 +14,45 @@ use super::history::Outcome;
 use super::operation::elements;
 use super::{Checked, violation};
 
-/// Of an entry: time and sequence.
+/// A stream entry id: milliseconds and sequence number.
 pub type Id = (u64, u64);
 
-/// The stream's key,
+/// The key of the stream.
 pub const STREAM: &str = "jobs";
-/// and the group that reads it.
+/// The name of the consumer group.
 pub const GROUP: &str = "workers";
 
-/// What a consumer asks for.
+/// An operation on the stream.
 #[derive(Clone, Debug)]
 pub enum Job {
     /// XADD of the operation's number.
     Add,
-    /// XREADGROUP for so many new entries.
+    /// XREADGROUP of up to `count` new entries.
     Take { consumer: u32, count: u32 },
-    /// XACK of one that it has.
+    /// XACK of an entry that was delivered to the consumer.
     Acknowledge { id: Id },
-    /// XAUTOCLAIM of what others have had for so long.
+    /// XAUTOCLAIM of entries that have been pending for at least `idle_ms`.
     TakeOver { consumer: u32, idle_ms: u32, count: u32 },
 }
 
-/// A client as one of the group.
+/// A client's state as a consumer in the group.
 #[derive(Clone, Debug)]
 pub struct Consumer {
     name: u32,
-    /// Not acknowledged yet.
+    /// The entries that were delivered to this consumer and are not acknowledged yet.
     has: Vec<Id>,
 }
 
 impl Consumer {
-    /// What to do next. `consumer`: who the client is, if it is anybody yet.
+    /// Chooses a client's next stream operation. If `consumer` is `None`, the client becomes a new
+    /// consumer.
     pub fn choose(
         consumer: &mut Option<Consumer>,
         consumers: &mut Consumers,
         rng: &mut Rng,
     ) -> Job {
         if rng.u8(..30) == 0 {
-            // As if it stood still for ever.
+            // Abandon the consumer, as if it had crashed.
             *consumer = None;
         }
         let Consumer { name, has } = consumer.get_or_insert_with(|| {
@@ -67,7 +70,7 @@ impl Consumer {
         }
     }
 
-    /// Takes note of what it was given.
+    /// Records the entries that an operation delivered to this consumer.
     pub fn heard(&mut self, job: &Job, outcome: &Outcome) {
         let (Job::Take { consumer, .. } | Job::TakeOver { consumer, .. }) = job else { return };
         if let (true, Outcome::Reply(reply)) = (*consumer == self.name, outcome) {
@@ -85,7 +88,7 @@ fn shown((ms, sequence): Id) -> String {
     format!("{ms}-{sequence}")
 }
 
-/// The requests of an operation. Some entries are long, so that the stream has many rows.
+/// Returns the requests of an operation. Some entries are long, so that the stream spans many rows.
 pub fn requests(op: usize, job: &Job) -> Vec<Vec<Bytes>> {
     let call = |words: &[&str]| words.iter().map(text).collect::<Vec<Bytes>>();
     match job {
@@ -109,14 +112,14 @@ pub fn requests(op: usize, job: &Job) -> Vec<Vec<Bytes>> {
     }
 }
 
-/// An id as a reply has it.
+/// Parses an entry id from a reply.
 pub fn id_of(reply: &Reply) -> Option<Id> {
     let Reply::Bulk(text) = reply else { return None };
     let (ms, sequence) = std::str::from_utf8(text).ok()?.split_once('-')?;
     Some((ms.parse().ok()?, sequence.parse().ok()?))
 }
 
-/// Entries with the operations that added them.
+/// Parses a list of entries into their ids and the operations that added them.
 pub fn entries_of(reply: &Reply) -> Option<Vec<(Id, usize)>> {
     let entry = |entry: &Reply| {
         let Reply::Array(parts) = entry else { return None };
@@ -130,7 +133,7 @@ pub fn entries_of(reply: &Reply) -> Option<Vec<(Id, usize)>> {
     }
 }
 
-/// What a consumer was given; `None`: the reply makes no sense.
+/// Returns the entries that a reply delivered, or `None` if the reply is malformed.
 fn given(job: &Job, reply: &Reply) -> Option<Vec<(Id, usize)>> {
     match (job, reply) {
         (Job::Take { .. }, Reply::Null | Reply::NullArray) => Some(Vec::new()),
@@ -142,7 +145,7 @@ fn given(job: &Job, reply: &Reply) -> Option<Vec<(Id, usize)>> {
             [Reply::Array(stream)] => entries_of(stream.get(1)?),
             _ => None,
         },
-        // Nothing was deleted.
+        // The workload deletes no entries, so XAUTOCLAIM must not report any as deleted.
         (Job::TakeOver { .. }, Reply::Array(parts)) => match &parts[..] {
             [_, entries, Reply::Array(deleted)] if deleted.is_empty() => entries_of(entries),
             _ => None,
@@ -151,7 +154,7 @@ fn given(job: &Job, reply: &Reply) -> Option<Vec<(Id, usize)>> {
     }
 }
 
-/// From when an operation was asked to when it was heard.
+/// The invocation and completion times of an operation.
 #[derive(Clone, Copy, Debug)]
 struct Times {
     asked_us: u64,
@@ -160,51 +163,51 @@ struct Times {
 
 #[derive(Clone, Debug, Default)]
 struct Entry {
-    /// Known from whoever heard it first.
+    /// The entry's id, from the first reply that contained it.
     id: Option<Id>,
     refused: bool,
-    /// It was given out as new.
+    /// Whether XREADGROUP has delivered the entry as new.
     taken: bool,
     given: Vec<(u32, Times)>,
     acknowledged: Option<Times>,
 }
 
-/// The stream with its group, as clients know them.
+/// The state of the stream and its group, as observed by the clients.
 #[derive(Default)]
 pub struct Consumers {
     names: u32,
-    /// By the operation that added it.
+    /// The entries, by the operation that added them.
     entries: BTreeMap<usize, Entry>,
     ids: BTreeMap<Id, usize>,
-    /// When additions were heard, and the highest id until then.
+    /// The completion time of each XADD, with the highest id returned up to then.
     highest: Vec<(u64, Id)>,
-    /// Acknowledgements that came too late.
+    /// The XACKs that returned 0 because the entry was not pending.
     vain: Vec<(Id, Times)>,
-    /// To be given before the check.
+    /// The final state, which must be set before `check` is called.
     pub end: Option<End>,
 }
 
-/// What there is in the end.
+/// The final state of the stream and its group.
 #[derive(Clone, Debug, Default)]
 pub struct End {
     pub entries: Vec<(Id, usize)>,
-    /// Up to here entries were given out.
+    /// The group's last delivered id.
     pub last: Id,
-    /// By the group's own list.
+    /// The group's pending entries, each with its consumer.
     pub pending: Vec<(Id, String)>,
-    /// How many each consumer's list has.
+    /// The length of each consumer's own pending list.
     pub counts: BTreeMap<String, u64>,
 }
 
 impl Consumers {
-    /// A job is about to be asked for by this operation.
+    /// Records the invocation of a stream operation.
     pub fn ask(&mut self, op: usize, job: &Job) {
         if let Job::Add = job {
             self.entries.insert(op, Entry::default());
         }
     }
 
-    /// What came of it. What nobody knows is looked at in the end.
+    /// Records and checks the outcome of a stream operation. Unknown outcomes are left to `check`.
     pub fn hear(
         &mut self,
         op: usize,
@@ -236,11 +239,12 @@ impl Consumers {
                     );
                 }
                 let highest = self.highest.last().map_or(id, |(_, highest)| id.max(*highest));
-                // Who hears at the same time may tell in another order.
+                // Concurrent clients may report their completions out of order, but the list must
+                // stay sorted.
                 let latest_us = self.highest.last().map_or(0, |(heard_us, _)| *heard_us);
                 self.highest.push((heard_us.max(latest_us), highest));
             }
-            // No entry was added yet, so there is no group.
+            // The group has not been created yet.
             Job::Acknowledge { .. } | Job::TakeOver { .. } if is_without_group(reply) => {}
             Job::Acknowledge { id } => {
                 let entry = self.entry(*id);
@@ -275,7 +279,7 @@ impl Consumers {
         Ok(())
     }
 
-    /// An entry has this id, whoever says so.
+    /// Records that operation `op` added the entry `id`, and checks that all replies agree on this.
     fn know(&mut self, id: Id, op: usize) -> Checked<()> {
         let known = self.entries.get_mut(&op).map(|entry| *entry.id.get_or_insert(id));
         if known != Some(id) || *self.ids.entry(id).or_insert(op) != op {
@@ -290,7 +294,8 @@ impl Consumers {
         self.entries.get_mut(op).expect("it is known")
     }
 
-    /// All together. `unanswered`: jobs whose outcome nobody knows.
+    /// Checks all operations against the final state. `unanswered` holds the operations with an
+    /// unknown outcome.
     pub fn check(&mut self, unanswered: &[&Job]) -> Checked<()> {
         let end = self.end.take().expect("it was read");
         let End { entries, last, pending, counts } = end;
@@ -363,7 +368,8 @@ pub fn is_without_group(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if text.starts_with("NOGROUP"))
 }
 
-/// Whether nobody else has certainly been given the entry since.
+/// Returns whether `owner` can own the entry: no other consumer definitely received it later, or
+/// `owner` has a read or claim with an unknown outcome.
 fn may_have(entry: &Entry, owner: &str, unanswered: &[&Job]) -> bool {
     let is_owner = |consumer: &u32| consumer.to_string() == owner;
     let is_last = |(consumer, times): &(u32, Times)| {
@@ -395,7 +401,8 @@ fn an_entry_is_acknowledged_or_waits_for_one_consumer() {
         (Job::TakeOver { consumer, idle_ms: 1, count: 1 }, Reply::Array(parts))
     };
     let done = |reply| (Job::Acknowledge { id: ID }, Reply::Integer(reply));
-    // One entry, jobs one after the other, whom the entry waits for in the end, and what nobody knows.
+    // Adds one entry and runs `jobs` in sequence. `last` and `owner` give the final state, and
+    // `unanswered` the operations with an unknown outcome.
     let run = |jobs: &[(Job, Reply)], last: Id, owner: Option<u32>, unanswered: &[&Job]| {
         let mut consumers = Consumers::default();
         consumers.ask(0, &Job::Add);

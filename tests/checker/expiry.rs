@@ -1,5 +1,5 @@
-//! Keys with a lifetime: gone when the log's clock has passed their deadline, not before, not
-//! after, and never back.
+//! Checks keys with a TTL. A key must disappear exactly when the log clock reaches its expiry time,
+//! and must never reappear.
 
 use std::collections::BTreeMap;
 
@@ -10,40 +10,40 @@ use super::{Checked, violation};
 
 #[derive(Clone, Copy, Default)]
 struct Key {
-    /// When the log's clock ends it, in ms; known once its setter was answered.
+    /// The expiry time on the log clock. It is known once the SET has been acknowledged.
     deadline_ms: Option<u64>,
-    /// A reader or the writer knew before this time that it was there.
+    /// The earliest completion time of an operation that showed the key to exist.
     there_us: Option<u64>,
-    /// A reader knew before this time that it was gone.
+    /// The earliest completion time of a read that showed the key to have expired.
     gone_us: Option<u64>,
 }
 
-/// All such keys, by the operation that set them.
+/// All keys with a TTL, by the operation that set them.
 #[derive(Default)]
 pub struct Expiring {
     keys: BTreeMap<usize, Key>,
     clock_heard_ms: u64,
 }
 
-/// A read of one.
+/// A read of a key with a TTL.
 pub struct Get {
     pub op: usize,
     pub set: usize,
-    /// Asked and heard.
+    /// The invocation and completion times.
     pub times: (u64, u64),
-    /// Before it was asked the log's clock was known to show this.
+    /// A lower bound on the log clock when the read was invoked.
     pub clock_asked_ms: u64,
-    /// The log's clock shows at most this now.
+    /// An upper bound on the log clock when the read completed.
     pub clock_ms: u64,
 }
 
 impl Expiring {
-    /// The latest time of the log that any client heard of.
+    /// Returns the highest log clock value that any client has seen.
     pub fn clock_heard_ms(&self) -> u64 {
         self.clock_heard_ms
     }
 
-    /// The reply to SET PX and AK.CLOCK.
+    /// Records the reply to the transaction of SET PX and AK.CLOCK.
     pub fn take_set(
         &mut self,
         op: usize,

@@ -1,23 +1,24 @@
-//! Strict serializability as the absence of cycles: which operation must come before which, by the
-//! versions they saw and made and by real time.
+//! Checks strict serializability by searching for a cycle in the dependency graph of the
+//! operations.
 //!
-//! Per object: the maker of a version comes before its readers and the maker of the next; a reader
-//! comes before the maker of the next. By time: what was answered before another was asked comes
-//! before it. Real time goes through a chain of moments, so that there are few edges.
+//! For each object, the writer of a version precedes its readers, and both precede the writer of
+//! the next version. In real time, an operation precedes every operation that was invoked after it
+//! completed. Real-time edges go through a chain of auxiliary nodes, which keeps their number
+//! linear.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Checked, Violation};
 
-/// Something with versions: its kind and its number.
+/// A versioned object: a letter for its kind, and its number.
 pub type Object = (char, u32);
 
-/// What an operation did to an object.
+/// An operation's access to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// It saw this version.
+    /// The operation read this version.
     Read(u64),
-    /// It made this version.
+    /// The operation wrote this version.
     Write(u64),
 }
 
@@ -27,14 +28,14 @@ struct Versions {
     readers: Vec<(u64, usize)>,
 }
 
-/// All that is known of a history's order.
+/// The known ordering constraints of a history.
 #[derive(Default)]
 pub struct Graph {
     objects: BTreeMap<Object, Versions>,
     made: BTreeMap<(usize, Object), u64>,
-    /// Asked, and answered if that is known.
+    /// Each operation's invocation time and, if known, its completion time.
     times: BTreeMap<usize, (u64, Option<u64>)>,
-    /// What is known to come before what for another reason.
+    /// Additional edges, as pairs of an earlier and a later operation.
     orders: Vec<(usize, usize)>,
 }
 
@@ -62,8 +63,8 @@ impl Graph {
         self.made.contains_key(&(op, object))
     }
 
-    /// How many versions of an object, up to the latest that anyone saw or made, nobody is known to
-    /// have made.
+    /// Returns how many versions of an object have no known writer, up to the latest version that
+    /// was read or written.
     pub fn unaccounted(&self, object: Object) -> u64 {
         let Some(Versions { makers, readers }) = self.objects.get(&object) else { return 0 };
         let seen = readers.iter().map(|(version, _)| *version).max().unwrap_or(0);
@@ -71,22 +72,23 @@ impl Graph {
         latest.saturating_sub(makers.len() as u64)
     }
 
-    /// Whether it is among those that are ordered.
+    /// Returns whether the operation is part of the graph.
     pub fn knows(&self, op: usize) -> bool {
         self.times.contains_key(&op)
     }
 
-    /// When it was asked and answered. The first answer told counts.
+    /// Adds an operation with its invocation and completion times. Only the first call for an
+    /// operation counts.
     pub fn time(&mut self, op: usize, asked_us: u64, heard_us: Option<u64>) {
         self.times.entry(op).or_insert((asked_us, heard_us));
     }
 
-    /// One operation comes before another, whatever their times say.
+    /// Requires one operation to precede another, regardless of their times.
     pub fn order(&mut self, before: usize, after: usize) {
         self.orders.push((before, after));
     }
 
-    /// Whether there is an order of all operations that fits.
+    /// Checks that some serial order of the operations satisfies all constraints.
     pub fn check(&self, describe: impl Fn(usize) -> String) -> Checked<()> {
         let ops: Vec<usize> = self.times.keys().copied().collect();
         let place: BTreeMap<usize, usize> =
@@ -95,8 +97,9 @@ impl Graph {
         for (object, Versions { makers, readers }) in &self.objects {
             let known = |(version, maker): (&u64, &usize)| (*version, place[maker]);
             let mut makers: BTreeMap<u64, usize> = makers.iter().map(known).collect();
-            // Somebody made what was read. Who was not answered is not known, nor when; but it comes
-            // before its readers and behind those of what was there before.
+            // A version that was read has a writer, even if that write was never acknowledged. A
+            // placeholder node for it precedes its readers and follows the readers of the previous
+            // version.
             for (version, _) in readers {
                 if *version > 0 && !makers.contains_key(version) {
                     makers.insert(*version, after.len());
@@ -140,7 +143,8 @@ impl Graph {
         let mut moments: Vec<(u64, bool, usize)> = Vec::new();
         for (place, op) in ops.iter().enumerate() {
             let (asked_us, heard_us) = self.times[op];
-            // Asked before answered at one time: they overlap.
+            // At equal times, invocations sort before completions, so the operations count as
+            // concurrent.
             moments.push((asked_us, false, place));
             moments.extend(heard_us.map(|us| (us, true, place)));
         }
@@ -162,7 +166,8 @@ impl Graph {
     }
 }
 
-/// A cycle, if there is one; found by taking away all that has nothing before it.
+/// Returns a cycle, if the graph has one. It first removes nodes without predecessors, as in a
+/// topological sort.
 fn unordered(after: &[Vec<usize>]) -> Option<Vec<usize>> {
     let mut before = vec![0u32; after.len()];
     after.iter().flatten().for_each(|next| before[*next] += 1);
@@ -180,7 +185,7 @@ fn unordered(after: &[Vec<usize>]) -> Option<Vec<usize>> {
     if taken == after.len() {
         return None;
     }
-    // What is left has something before it that is left too: going back from anywhere ends in a
+    // Every remaining node has a remaining predecessor, so following predecessors leads into a
     // cycle.
     let mut previous = vec![usize::MAX; after.len()];
     for (node, nexts) in after.iter().enumerate() {
@@ -218,7 +223,7 @@ fn an_old_value_after_a_newer_one_was_acknowledged_is_a_cycle() {
     };
     assert_eq!(check(Access::Read(2), 4), Ok(()));
     assert_eq!(check(Access::Read(1), 4), Err("strict serializability"));
-    // Asked before the newer one was answered, it may stand before it.
+    // A read that was invoked before the newer write completed may be ordered before it.
     assert_eq!(check(Access::Read(1), 3), Ok(()));
 }
 

@@ -1,9 +1,10 @@
-//! What clients did and heard, and whether that can have come from one order of all operations.
+//! Records the clients' operations and outcomes, and checks that one serial order explains them.
 //!
-//! Most objects have versions that count up: a list its length, a counter its value, a guarded key
-//! the number of its swaps, a key that is set once 0 or 1. So what an operation saw or made says
-//! where it stands among the others; `graph.rs` checks all of it together with real time. What is
-//! overwritten has no such version and is searched for an order key by key (`registers.rs`).
+//! Most objects have increasing versions: the length of a list, the value of a counter, the number
+//! of swaps of a watched key, and 0 or 1 for a key that is set once. The versions that an operation
+//! read and wrote order it relative to the others, and `graph.rs` checks that order together with
+//! real time. Overwritten keys have no such version, so `registers.rs` searches for an order for
+//! each of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,17 +19,17 @@ use super::registers::{self, Registers};
 use super::scans::Scans;
 use super::{Checked, violation};
 
-/// What came of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Debug)]
 pub enum Outcome {
-    /// Still waited for, UNCERTAIN, or the connection broke.
+    /// The operation is still pending, got UNCERTAIN, or lost its connection.
     Unknown,
-    /// It certainly did nothing.
+    /// The operation definitely had no effect.
     Refused,
     Reply(Reply),
 }
 
-/// One operation.
+/// One operation in the history.
 #[derive(Clone, Debug)]
 pub struct Op {
     pub client: usize,
@@ -36,7 +37,7 @@ pub struct Op {
     pub asked_us: u64,
     pub heard_us: u64,
     pub outcome: Outcome,
-    /// The latest time of the log that anyone had heard of when it was asked, in ms.
+    /// The highest log clock value that any client had seen when the operation was invoked.
     pub clock_asked_ms: u64,
 }
 
@@ -44,10 +45,10 @@ pub struct Op {
 #[derive(Default)]
 pub struct History {
     pub ops: Vec<Op>,
-    /// Operations that set a key with a lifetime.
+    /// The operations that set a key with a TTL.
     pub expiring: Vec<usize>,
     pub scans: Scans,
-    /// The longest list that anyone saw.
+    /// The longest observed value of each list.
     lists: BTreeMap<u32, Vec<usize>>,
     once: BTreeMap<u32, usize>,
     brief: Expiring,
@@ -55,13 +56,13 @@ pub struct History {
     pub queues: Queues,
     pub consumers: Consumers,
     graph: Graph,
-    /// The last operation that was answered on each connection: the next one comes behind it, also
-    /// when both were sent together.
+    /// The last completed operation on each connection. The next one must be ordered after it, even
+    /// if both were in one pipeline.
     before: BTreeMap<u64, usize>,
 }
 
 impl History {
-    /// A client asks for something; returns the operation's number.
+    /// Records the invocation of an operation and returns its number.
     pub fn ask(&mut self, client: usize, kind: Kind, now_us: u64) -> usize {
         let op = self.ops.len();
         match kind {
@@ -88,8 +89,8 @@ impl History {
         op
     }
 
-    /// A client hears what came of an operation. `clock_ms`: the furthest that the log's clock may
-    /// be. `connection`: a number that no other connection has.
+    /// Records and checks the outcome of an operation. `clock_ms` is an upper bound on the log
+    /// clock, and `connection` is a unique number for the client's connection.
     pub fn hear(
         &mut self,
         op: usize,
@@ -156,7 +157,7 @@ impl History {
                 self.registers.add(register, op, action, asked_us, Some(heard_us));
                 return Ok(());
             }
-            // No real time: it may be as old as the cluster.
+            // A stale read may be arbitrarily old, so it is only checked for being torn.
             (Kind::StaleRange { key }, Outcome::Reply(reply)) => {
                 return match operation::range_value(*key, false, reply) {
                     Some(_) => Ok(()),
@@ -179,8 +180,8 @@ impl History {
         for (object, access) in accesses {
             self.graph.access(op, object, access)?;
         }
-        // Real time says nothing of a stale read: what it sees may be as old as the cluster, and may
-        // be chosen and not yet known to the master.
+        // Real time does not constrain a stale read. It may be arbitrarily old, and it may see an
+        // entry that is chosen but not yet known to the master.
         match kind {
             Kind::Stale { .. } => self.graph.time(op, 0, None),
             _ => self.graph.time(op, asked_us, Some(heard_us)),
@@ -192,7 +193,7 @@ impl History {
         violation("replies", format!("operation {op}: {:?}", self.ops[op]))
     }
 
-    /// What an operation saw and made; `None` when the reply makes no sense.
+    /// Returns the versions that an operation read and wrote, or `None` if the reply is malformed.
     fn accesses(
         &mut self,
         op: usize,
@@ -215,7 +216,7 @@ impl History {
                     }
                 }
             }
-            // It was no longer kept.
+            // The cached value had been invalidated, so nothing was read.
             (Kind::LookAtKept { .. }, Reply::NullArray) => Some(Vec::new()),
             (Kind::Get { key } | Kind::LookAtKept { key }, reply) => {
                 let list = list_of(reply);
@@ -276,7 +277,7 @@ impl History {
         }
     }
 
-    /// All that anyone sees of a list are beginnings of one list.
+    /// Records a read of a list, and checks that all observed values are prefixes of one list.
     fn see_list(&mut self, op: usize, key: u32, list: Vec<usize>) -> Checked<(Object, Access)> {
         let longest = self.lists.entry(key).or_default();
         let common = longest.len().min(list.len());
@@ -295,7 +296,7 @@ impl History {
         Ok((('l', key), Access::Read(length)))
     }
 
-    /// Lists that anyone may have changed.
+    /// Returns the lists that any operation may have changed.
     pub fn list_keys(&self) -> Vec<u32> {
         let mut keys = BTreeSet::new();
         for op in &self.ops {
@@ -312,7 +313,7 @@ impl History {
         keys.into_iter().collect()
     }
 
-    /// A list as it is in the end.
+    /// Records and checks the final value of a list.
     pub fn final_list(&mut self, key: u32, list: Vec<usize>) -> Checked<()> {
         let seen = self.lists.get(&key).map_or(0, Vec::len);
         if list.len() < seen {
@@ -334,15 +335,15 @@ impl History {
                 let what = format!("{op} was refused, but is in list {key}");
                 return violation("refused is not applied", what);
             }
-            // Acknowledged ones are known to the graph: this checks that they stand where they
-            // were said to be. Others are made known.
+            // For an acknowledged append, this checks that its position matches its reply. Any
+            // other append is added to the graph here.
             self.graph.access(*op, ('l', key), Access::Write(place as u64 + 1))?;
             self.graph.time(*op, self.ops[*op].asked_us, None);
         }
         Ok(())
     }
 
-    /// All operations together. The final lists, queues and stream must have been given.
+    /// Checks the whole history. The final lists, queues and stream must have been recorded first.
     pub fn check(&mut self) -> Checked<()> {
         for (op, Op { kind, outcome, asked_us, .. }) in self.ops.iter().enumerate() {
             let unknown = matches!(outcome, Outcome::Unknown);
@@ -375,7 +376,8 @@ impl History {
         self.graph.check(describe)
     }
 
-    /// What was seen before its refusal was heard.
+    /// Checks that no refused write was observed, including reads that completed before the refusal
+    /// arrived.
     fn check_late_refusals(&self) -> Checked<()> {
         for (key, winner) in &self.once {
             if let Outcome::Refused = self.ops[*winner].outcome {
@@ -386,8 +388,8 @@ impl History {
         self.scans.check_refused()
     }
 
-    /// Counters and guards: a version that nobody acknowledged was made by an update that was not
-    /// answered, and each of those makes one at most.
+    /// Checks counters and watched keys: each version without an acknowledged writer needs its own
+    /// write with an unknown outcome.
     fn check_unaccounted(&self) -> Checked<()> {
         let mut unanswered: BTreeMap<Object, u64> = BTreeMap::new();
         for Op { kind, outcome, .. } in &self.ops {
@@ -413,7 +415,7 @@ impl History {
     }
 }
 
-/// The lists that an operation appends to.
+/// Returns the lists that an operation appends to.
 fn appends_to(kind: &Kind) -> Vec<u32> {
     match kind {
         Kind::Append { key } => vec![*key],
@@ -423,8 +425,8 @@ fn appends_to(kind: &Kind) -> Vec<u32> {
     }
 }
 
-/// Which keys of a group were there, and which not; `None` when another key is among them, or one
-/// comes twice or out of order.
+/// Converts a listing of a group of set-once keys into a read of every key in the group. Returns
+/// `None` if a key is foreign, repeated or out of order.
 fn once_seen(group: u32, keys: &[Reply]) -> Option<Vec<(Object, Access)>> {
     let first = group * ONCE_MEMBERS;
     let mut there = BTreeSet::new();

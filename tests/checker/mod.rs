@@ -1,6 +1,7 @@
-//! What clients may see, and whether they did: operations, what they mean, and the checks of whole
-//! histories. Used by the simulator and by the runner of real processes, so it knows neither: times
-//! are microseconds of one clock that is right for both ends of every operation.
+//! The client workload and the consistency checks for its histories.
+//!
+//! Both the simulator and the chaos runner use this module, and it depends on neither. Times are
+//! microseconds on a single clock that all clients share.
 
 pub mod cache;
 pub mod consumers;
@@ -18,15 +19,15 @@ pub use history::History;
 pub use operation::{Heard, Kind};
 pub use workload::{Conversation, Role, Workload};
 
-/// Something that must not happen.
+/// A failed check.
 #[derive(Clone, Debug)]
 pub struct Violation {
-    /// Which check found it.
+    /// The name of the check.
     pub check: &'static str,
     pub what: String,
 }
 
-/// Of a check.
+/// The result of a check.
 pub type Checked<T> = std::result::Result<T, Violation>;
 
 pub fn violation<T>(check: &'static str, what: String) -> Checked<T> {

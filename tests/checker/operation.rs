@@ -1,4 +1,5 @@
-//! The operations of clients: what is sent for each, and what its replies say.
+//! The operations of the workload: the requests that each one sends, and how its replies are
+//! interpreted.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -6,11 +7,11 @@ use resp::Reply;
 use super::consumers::{self, Job};
 use super::scripts;
 
-/// Keys in one group of keys that are set once.
+/// The number of keys in a group of set-once keys.
 pub const ONCE_MEMBERS: u32 = 8;
 
-/// What a client asks for. Keys that a run uses for long would grow; so most carry a number that
-/// changes over time.
+/// The kind and arguments of an operation. Most key numbers change over time, so that values do not
+/// keep growing.
 #[derive(Clone, Debug)]
 pub enum Kind {
     /// APPEND of the operation's number.
@@ -28,7 +29,7 @@ pub enum Kind {
     Get {
         key: u32,
     },
-    /// What the client keeps of a list, without asking for it.
+    /// A read of a list from the client-side cache.
     LookAtKept {
         key: u32,
     },
@@ -40,11 +41,11 @@ pub enum Kind {
     GetBothInTransaction {
         keys: (u32, u32),
     },
-    /// MGET of two lists in READONLY mode: may be old, never torn.
+    /// MGET of two lists in READONLY mode. The result may be stale, but never torn.
     Stale {
         keys: (u32, u32),
     },
-    /// Adds one to a string, a field of a hash or a score.
+    /// An increment of a string, a hash field or a score.
     Increment {
         key: u32,
     },
@@ -55,9 +56,10 @@ pub enum Kind {
     Push {
         queue: u32,
     },
-    /// Of a consumer of a stream.
+    /// An operation on the stream or its consumer group.
     Job(Job),
-    /// Takes the first element of a queue, or waits for one.
+    /// A pop of the first element of a queue. With `waits_ms`, it is a blocking pop with that
+    /// timeout.
     Pop {
         queue: u32,
         waits_ms: Option<u32>,
@@ -66,7 +68,7 @@ pub enum Kind {
     Watch {
         key: u32,
     },
-    /// MULTI, SET, EXEC behind a WATCH that saw this.
+    /// MULTI, SET and EXEC, after a `Watch` that read the value `seen`.
     Swap {
         key: u32,
         seen: u64,
@@ -78,11 +80,11 @@ pub enum Kind {
     GetOnce {
         key: u32,
     },
-    /// KEYS over a group of keys that are set once.
+    /// KEYS over a group of set-once keys.
     Keys {
         group: u32,
     },
-    /// AK.RANGE over the same.
+    /// AK.RANGE over a group of set-once keys.
     Range {
         group: u32,
     },
@@ -102,48 +104,49 @@ pub enum Kind {
     Delete {
         key: u32,
     },
-    /// MSET of all keys of a range to the operation's number: a register of many keys.
+    /// MSET of all keys in a range to the operation's number. The range acts as one register.
     FillRange {
         key: u32,
     },
-    /// MGET of some keys of it, or all of them by AK.PREFIX.
+    /// MGET of a sample of a range's keys or, with `whole`, AK.PREFIX of all of them.
     LookAtRange {
         key: u32,
         whole: bool,
     },
-    /// The same in READONLY mode: may be old, never torn.
+    /// MGET of a sample of a range's keys in READONLY mode. The result may be stale, but never
+    /// torn.
     StaleRange {
         key: u32,
     },
-    /// AK.DELPREFIX or AK.DELRANGE of it.
+    /// AK.DELPREFIX or AK.DELRANGE of a range.
     ClearRange {
         key: u32,
         by_prefix: bool,
     },
-    /// SET PX, and the deadline that came of it, in one transaction.
+    /// SET PX and AK.CLOCK in one transaction, which reveals the key's expiry time.
     SetExpiring {
         ttl_ms: u64,
     },
     GetExpiring {
         set: usize,
     },
-    /// SET of a key that only this operation sets, to be scanned.
+    /// SET of a new key in a group that is scanned.
     SetScanned {
         group: u32,
         member: u32,
     },
-    /// SET of such a key that is there, and stays.
+    /// SET of an existing key in a scanned group. The key is never deleted afterwards.
     OverwriteScanned {
         group: u32,
         member: u32,
     },
-    /// RENAME of such a key, by a reader who scans it; nobody else deletes it.
+    /// RENAME of a key by the client whose scan returned it. No other operation deletes the key.
     RenameScanned {
         group: u32,
         member: u32,
         to: u32,
     },
-    /// DEL of such a key; nobody else deletes it.
+    /// DEL of a key in a scanned group. No other operation deletes the key.
     DeleteScanned {
         group: u32,
         member: u32,
@@ -157,19 +160,19 @@ pub enum Kind {
     },
 }
 
-/// What a client heard.
+/// The response that a client got for an operation.
 #[derive(Clone, Debug)]
 pub enum Heard {
-    /// UNCERTAIN, or the connection ended behind the request.
+    /// The reply was UNCERTAIN, or the connection ended after the request was sent.
     Unknown,
-    /// It certainly did nothing; where the master is, if that was said.
+    /// The operation definitely had no effect. `master` is the address in a MOVED reply.
     Refused {
         master: Option<String>,
     },
     Reply(Reply),
 }
 
-/// First words of errors which promise that nothing was applied.
+/// The error codes which guarantee that nothing was applied.
 const REFUSALS: [&str; 8] =
     ["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "NOREPLICAS", "UNBLOCKED", "BUSY"];
 
@@ -177,7 +180,7 @@ fn text(value: impl ToString) -> Bytes {
     Bytes::from(value.to_string())
 }
 
-/// A list's element is its operation's number in eight digits.
+/// Returns the list element for an operation, which is its number in eight digits.
 fn element(op: usize) -> Bytes {
     Bytes::from(format!("{op:08}"))
 }
@@ -189,7 +192,7 @@ pub fn elements(value: &[u8]) -> Option<Vec<usize>> {
     value.chunks(8).map(|chunk| std::str::from_utf8(chunk).ok()?.parse().ok()).collect()
 }
 
-/// The elements in a reply to GET; none for a key that is not there.
+/// Parses the list in a GET reply. A missing key is an empty list.
 pub fn list_of(reply: &Reply) -> Option<Vec<usize>> {
     match reply {
         Reply::Null => Some(Vec::new()),
@@ -198,7 +201,7 @@ pub fn list_of(reply: &Reply) -> Option<Vec<usize>> {
     }
 }
 
-/// The number in a reply; 0 for a key that is not there.
+/// Parses the number in a reply. A missing key counts as 0.
 pub fn number(reply: &Reply) -> Option<u64> {
     match reply {
         Reply::Null => Some(0),
@@ -209,7 +212,7 @@ pub fn number(reply: &Reply) -> Option<u64> {
     }
 }
 
-/// What a queue is kept in.
+/// The data type that stores a queue.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum QueueShape {
     List,
@@ -220,18 +223,20 @@ pub fn queue_shape(queue: u32) -> QueueShape {
     if queue % 2 == 1 { QueueShape::SortedSet } else { QueueShape::List }
 }
 
-/// The key of a queue.
+/// Returns the key of a queue.
 pub fn queue_key(queue: u32) -> Bytes {
     text(format!("queue{queue}"))
 }
 
-/// An element of a queue begins as one of a list. Some are long, so that a few take more than one row.
+/// Returns the queue element for an operation: its number in eight digits, padded in some queues so
+/// that they span several rows.
 fn queued(op: usize, queue: u32) -> Bytes {
     let filler = if queue >= 2 { 200 + op % 3 * 300 } else { 0 };
     text(format!("{op:08}{}", ".".repeat(filler)))
 }
 
-/// Counters are strings, fields and scores. The names of the last two are so long that some take more than one row.
+/// Returns the collection that holds a counter, if any, and the counter's name. Hash fields and
+/// sorted set members have long names, so that their collections span several rows.
 fn counter(key: u32) -> (Option<&'static str>, Bytes) {
     match key % 3 {
         0 => (None, text(format!("count{key}"))),
@@ -244,13 +249,13 @@ fn register(key: u32) -> Bytes {
     text(format!("register{key}"))
 }
 
-/// What a register is kept in.
+/// The data type that stores a register.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     String,
-    /// A list of so many long elements that its rows go later than its key.
+    /// A list that is so large that its rows are deleted later than its key.
     List,
-    /// One of many fields of a hash, which have values of all lengths.
+    /// A field in a shared hash whose values vary in length.
     Field,
 }
 
@@ -290,7 +295,7 @@ pub fn list_key(key: u32) -> Bytes {
     Bytes::from(format!("list{key}"))
 }
 
-/// The number of a list.
+/// Parses the number of a list from its key.
 pub fn list_number(key: &[u8]) -> Option<u32> {
     std::str::from_utf8(key).ok()?.strip_prefix("list")?.parse().ok()
 }
@@ -299,14 +304,14 @@ fn once_key(key: u32) -> Bytes {
     text(format!("once{}:{}", key / ONCE_MEMBERS, key % ONCE_MEMBERS))
 }
 
-/// The number of a key that is set once.
+/// Parses the number of a set-once key.
 pub fn once_number(key: &[u8]) -> Option<u32> {
     let (group, member) = std::str::from_utf8(key).ok()?.strip_prefix("once")?.split_once(':')?;
     Some(group.parse::<u32>().ok()? * ONCE_MEMBERS + member.parse::<u32>().ok()?)
 }
 
-/// How many keys a range has: few are deleted within one entry, many by a removal whose rows go in
-/// later ones.
+/// Returns the number of keys in a range. A small range is deleted within one entry, and the rows
+/// of a large one are removed by later entries.
 pub fn range_keys(key: u32) -> u32 {
     if key.is_multiple_of(4) { 1100 } else { 40 }
 }
@@ -315,7 +320,8 @@ fn range_key(key: u32, member: u32) -> Bytes {
     text(format!("range{key}:{member:04}"))
 }
 
-/// Members of a range that stand for all: its ends, and those around what one entry removes.
+/// Returns a sample of a range's keys: both ends, and the keys around the boundaries of the removal
+/// batches.
 fn range_sample(key: u32) -> impl Iterator<Item = u32> {
     let last = range_keys(key) - 1;
     [0, 1, 249, 250, 251, 499, 500, 750, 999, 1000, 1001]
@@ -324,8 +330,8 @@ fn range_sample(key: u32) -> impl Iterator<Item = u32> {
         .chain([last])
 }
 
-/// What a range is according to a reply: empty, or all of it the number of its setter. `None`: it is
-/// torn, or the reply makes no sense.
+/// Returns the value of a range in a reply: the operation that filled it, or `Some(None)` if it is
+/// empty. Returns `None` if the read is torn or the reply is malformed.
 pub fn range_value(key: u32, whole: bool, reply: &Reply) -> Option<Option<u64>> {
     let Reply::Array(parts) = reply else { return None };
     let values: Vec<&Reply> = match whole {
@@ -357,7 +363,7 @@ fn scanned_key(group: u32, member: u32) -> Bytes {
     text(format!("scan{group}:{member}"))
 }
 
-/// The member of a group that a scanned key is.
+/// Parses a scanned key's number within its group. Returns `None` for a key outside the group.
 pub fn scanned_member(group: u32, key: &[u8]) -> Option<u32> {
     let (of, member) = std::str::from_utf8(key).ok()?.strip_prefix("scan")?.split_once(':')?;
     if of.parse() == Ok(group) { member.parse().ok() } else { None }
@@ -367,7 +373,8 @@ fn call(name: &'static str, arguments: impl IntoIterator<Item = Bytes>) -> Vec<B
     std::iter::once(Bytes::from_static(name.as_bytes())).chain(arguments).collect()
 }
 
-/// A transaction around commands. UNWATCH first: what an earlier WATCH saw is not meant here.
+/// Wraps commands in a transaction. It starts with UNWATCH, so that an earlier WATCH cannot abort
+/// it.
 fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     let mut all = vec![call("UNWATCH", [])];
     all.extend(guarded(calls));
@@ -393,7 +400,7 @@ fn guarded(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     all
 }
 
-/// The requests of an operation, to be sent together on one connection; each has one reply.
+/// Returns the requests of an operation, to be pipelined on one connection. Each gets one reply.
 pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
     let get = |key: u32| call("GET", [list_key(key)]);
     let append = |key: u32| call("APPEND", [list_key(key), element(op)]);
@@ -413,7 +420,7 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
         }
         Kind::ReadAppend { keys } => transaction([get(keys.0), append(keys.1)]),
         Kind::Get { key } => one(get(*key)),
-        // Only a master answers it.
+        // The reply proves that the node is still the master. Its value is not used.
         Kind::LookAtKept { .. } => one(call("GET", [text("nothing")])),
         Kind::GetBoth { keys } | Kind::Stale { keys } => {
             one(call("MGET", [list_key(keys.0), list_key(keys.1)]))
@@ -499,9 +506,10 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
     }
 }
 
-/// What the replies to an operation's requests say together.
+/// Combines the replies to an operation's requests into one response.
 pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
-    // A pipeline is not atomic: where making the group was refused or is uncertain, the read may find none.
+    // A pipeline is not atomic. If XGROUP CREATE was refused or is uncertain, the read may find no
+    // group.
     if let (Kind::Job(Job::Take { .. }), [made, read]) = (kind, &replies[..])
         && consumers::is_without_group(read)
         && !matches!(heard(kind, vec![made.clone()]), Heard::Reply(_))
@@ -512,8 +520,8 @@ pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
     let mut last = Reply::Null;
     for reply in replies {
         last = reply;
-        // Both halves of a WATCH count. In a transaction only EXEC's reply does: it refuses when a
-        // command could not be queued.
+        // A `Watch` fails if either WATCH or GET fails. For a transaction only the reply to EXEC
+        // matters, because EXEC fails if a command could not be queued.
         if read && matches!(last, Reply::Error(_)) {
             break;
         }

@@ -1,5 +1,5 @@
-//! Queues: lists and sorted sets that clients push to and pop from, also waiting for elements. Every element that was
-//! acknowledged is popped exactly once, or is there in the end.
+//! Checks lists and sorted sets that are used as queues, with blocking and non-blocking pops. Every
+//! acknowledged element must be popped exactly once or remain in its queue.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +8,23 @@ use resp::Reply;
 use super::operation::Kind;
 use super::{Checked, violation};
 
-/// A pop that was not answered takes at most one element, and none that was pushed so long after its client had given
-/// it up: what was proposed for it is chosen or forgotten by then.
+/// A pop with an unknown outcome takes at most one element, and none that was pushed more than this
+/// long after the client gave up. By then its proposal has been chosen or discarded.
 const LATE_US: u64 = 2_000_000;
 
 #[derive(Clone, Debug, Default)]
 struct Element {
     queue: u32,
     asked_us: u64,
-    /// It was acknowledged.
+    /// The time at which the push was acknowledged.
     pushed_us: Option<u64>,
     refused: bool,
-    /// By whom, when that was asked, and heard.
+    /// The operation that popped the element, with its invocation and completion times.
     popped: Option<(usize, u64, u64)>,
     left: bool,
 }
 
-/// A pop that found nothing.
+/// A pop that found its queue empty.
 #[derive(Clone, Copy, Debug)]
 struct Nothing {
     queue: u32,
@@ -33,16 +33,17 @@ struct Nothing {
     heard_us: u64,
 }
 
-/// All queues.
+/// The observed state of all queues.
 #[derive(Default)]
 pub struct Queues {
     elements: BTreeMap<usize, Element>,
     nothing: Vec<Nothing>,
-    /// When pops were given up that nobody knows the outcome of, by queue.
+    /// The times at which clients gave up on pops with an unknown outcome, by queue.
     unanswered: BTreeMap<u32, Vec<u64>>,
 }
 
-/// The element in a reply to a pop; `None` inside: there was nothing.
+/// Parses the element in the reply to a pop. Returns `Some(None)` for an empty queue and `None` for
+/// a malformed reply.
 fn popped(reply: &Reply) -> Option<Option<usize>> {
     let number = |reply: &Reply| match reply {
         Reply::Bulk(bytes) => std::str::from_utf8(bytes.get(..8)?).ok()?.parse().ok(),
@@ -51,19 +52,19 @@ fn popped(reply: &Reply) -> Option<Option<usize>> {
     match reply {
         Reply::Null | Reply::NullArray => Some(None),
         Reply::Array(parts) if parts.is_empty() => Some(None),
-        // The queue's name and a score are not eight digits.
+        // The queue's name and a score never parse as eight digits.
         Reply::Array(parts) => parts.iter().find_map(number).map(Some),
         reply => number(reply).map(Some),
     }
 }
 
 impl Queues {
-    /// An element is about to be pushed by this operation.
+    /// Records the invocation of a push.
     pub fn ask_push(&mut self, op: usize, queue: u32, asked_us: u64) {
         self.elements.insert(op, Element { queue, asked_us, ..Element::default() });
     }
 
-    /// It was pushed, or certainly not.
+    /// Records the outcome of a push. `reply` is `None` if it was refused.
     pub fn heard_push(&mut self, op: usize, reply: Option<&Reply>, heard_us: u64) -> Checked<()> {
         let element = self.elements.get_mut(&op).expect("it was asked for");
         match reply {
@@ -74,7 +75,7 @@ impl Queues {
         Ok(())
     }
 
-    /// A pop was answered.
+    /// Records and checks the reply to a pop.
     pub fn heard_pop(
         &mut self,
         op: usize,
@@ -103,14 +104,14 @@ impl Queues {
         Ok(())
     }
 
-    /// Nobody knows what a pop did.
+    /// Records a pop with an unknown outcome. Other operations are ignored.
     fn unanswered(&mut self, kind: &Kind, given_up_us: u64) {
         if let Kind::Pop { queue, .. } = kind {
             self.unanswered.entry(*queue).or_default().push(given_up_us);
         }
     }
 
-    /// What a queue has in the end, the first element first.
+    /// Records the final contents of a queue, from front to back.
     pub fn left(&mut self, queue: u32, elements: &[usize]) -> Checked<()> {
         for element in elements {
             let pushed = self.elements.get_mut(element).filter(|element| element.queue == queue);
@@ -125,8 +126,8 @@ impl Queues {
         Ok(())
     }
 
-    /// All together. The final queues must have been given. `unanswered`: operations whose outcome nobody knows, and when
-    /// they were given up.
+    /// Checks all operations against the final queues, which must have been recorded first.
+    /// `unanswered` yields the operations with an unknown outcome, and when their clients gave up.
     pub fn check<'a>(&mut self, unanswered: impl Iterator<Item = (&'a Kind, u64)>) -> Checked<()> {
         unanswered.for_each(|(kind, given_up_us)| self.unanswered(kind, given_up_us));
         let mut missing: BTreeMap<u32, Vec<(u64, usize)>> = BTreeMap::new();
@@ -147,7 +148,7 @@ impl Queues {
             let mut pops = self.unanswered.remove(&queue).unwrap_or_default();
             missing.sort_unstable();
             pops.sort_unstable();
-            // The latest element needs one of the latest pops.
+            // Match the latest missing element with the latest pop.
             while let Some((asked_us, op)) = missing.pop() {
                 if pops.pop().is_none_or(|pop_us| pop_us.saturating_add(LATE_US) < asked_us) {
                     let what =
@@ -159,7 +160,8 @@ impl Queues {
         self.check_nothing()
     }
 
-    /// Who found nothing has not overlooked what was there all the time.
+    /// Checks that no pop found a queue empty while an element was in it for the pop's whole
+    /// duration.
     fn check_nothing(&self) -> Checked<()> {
         for Nothing { queue, op, asked_us, heard_us } in &self.nothing {
             let overlooked = self.elements.iter().find(|(_, element)| {

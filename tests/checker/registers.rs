@@ -1,9 +1,11 @@
-//! Registers that are overwritten: whether each key's operations fit some order, searched as Wing
-//! and Gong do, with Lowe's memory of states that were tried ("Testing for linearizability", 2017).
+//! Checks that the operations on each overwritten key (a register) are linearizable. The search is
+//! Wing and Gong's, with Lowe's memoization of visited states ("Testing for linearizability",
+//! 2017).
 //!
-//! A range of keys that are set and deleted together is a register as well.
+//! A range of keys that are set and deleted together also counts as one register.
 //!
-//! What was not answered may have taken effect at any time after it was asked, or never.
+//! An operation with an unknown outcome may have taken effect at any time after its invocation, or
+//! never.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -12,14 +14,14 @@ use resp::Reply;
 use super::operation::{Kind, Shape, number, range_keys, range_value, shape};
 use super::{Checked, Violation};
 
-/// A register: of one key, or of a range of keys.
+/// A register, which is one key or a range of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Register {
     Key(u32),
     Range(u32),
 }
 
-/// The register that an operation is about.
+/// Returns the register that an operation accesses, if any.
 pub fn register(kind: &Kind) -> Option<Register> {
     match kind {
         Kind::Put { key } | Kind::Look { key } | Kind::Exchange { key } | Kind::Delete { key } => {
@@ -32,20 +34,22 @@ pub fn register(kind: &Kind) -> Option<Register> {
     }
 }
 
-/// What an operation did to a register and saw of it. A value is the number of its setter.
+/// An operation's effect on a register, and what it observed. A value is the number of the
+/// operation that wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Set it.
+    /// A write of this value.
     Put(usize),
-    /// Saw it.
+    /// A read that returned this value.
     Look(Option<usize>),
-    /// Set it and saw what was there; `None` inside: not known what it saw.
+    /// A write of the first value that returned the second. The outer `None` means that the result
+    /// is unknown.
     Exchange(usize, Option<Option<usize>>),
-    /// Deleted it, and whether something was there, if that is known.
+    /// A deletion, with whether the register had a value, if that is known.
     Delete(Option<bool>),
 }
 
-/// What a reply says; `None` if it makes no sense.
+/// Returns the action that a reply reports, or `None` if the reply is malformed.
 pub fn action(kind: &Kind, op: usize, reply: &Reply) -> Option<Action> {
     let value = |reply: &Reply| match reply {
         Reply::Null => Some(None),
@@ -72,7 +76,7 @@ pub fn action(kind: &Kind, op: usize, reply: &Reply) -> Option<Action> {
             let seen = range_value(*key, *whole, reply)?;
             Some(Action::Look(seen.map(|op| op as usize)))
         }
-        // All of it or nothing was there.
+        // The range must have been either complete or empty.
         (Kind::ClearRange { key, .. }, Reply::Integer(count)) => match *count {
             0 => Some(Action::Delete(Some(false))),
             count if count == i64::from(range_keys(*key)) => Some(Action::Delete(Some(true))),
@@ -82,7 +86,7 @@ pub fn action(kind: &Kind, op: usize, reply: &Reply) -> Option<Action> {
     }
 }
 
-/// What an operation that was not answered may have done.
+/// Returns the write that an operation with an unknown outcome may have performed.
 pub fn unanswered(kind: &Kind, op: usize) -> Option<(Register, Action)> {
     let action = match kind {
         Kind::Put { .. } | Kind::FillRange { .. } => Action::Put(op),
@@ -94,7 +98,8 @@ pub fn unanswered(kind: &Kind, op: usize) -> Option<(Register, Action)> {
 }
 
 impl Action {
-    /// The register afterwards, if this fits what it was.
+    /// Returns the register's value after this action, or `None` if the action contradicts the
+    /// value `before`.
     fn apply(self, before: Option<usize>) -> Option<Option<usize>> {
         match self {
             Action::Put(value) => Some(Some(value)),
@@ -114,19 +119,19 @@ struct Done {
     op: usize,
     action: Action,
     asked_us: u64,
-    /// `None`: not answered.
+    /// The completion time, or `None` if the outcome is unknown.
     heard_us: Option<u64>,
 }
 
-/// States that a search looks at before it gives up on a key: what takes long has many unanswered
-/// operations. A key that was given up is counted, not taken for right.
+/// The number of states after which the search gives up on a register, which happens when many
+/// outcomes are unknown. Such a register is reported as undecided.
 const STATES_MAX: usize = 300_000;
 
-/// All registers.
+/// The operations on all registers.
 #[derive(Default)]
 pub struct Registers {
     keys: BTreeMap<Register, Vec<Done>>,
-    /// Keys whose search was given up.
+    /// The number of registers for which the search gave up.
     pub undecided: usize,
 }
 
@@ -168,11 +173,12 @@ impl Registers {
 enum Search {
     Found,
     GivenUp,
-    /// So many operations fit at most.
+    /// No linearization exists. The longest valid prefix has this many completed operations.
     Impossible(usize),
 }
 
-/// Which operations have been given a place; those before `done_below` all have.
+/// A search state: the operations linearized so far and the resulting value. These are all
+/// operations below `done_below`, and those in `beyond`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Placed {
     done_below: usize,
@@ -198,7 +204,7 @@ impl Placed {
     }
 }
 
-/// Depth first. `done` is sorted by when each was asked.
+/// Searches depth-first for a linearization. The operations must be sorted by invocation time.
 fn search(done: &[Done]) -> Search {
     let answered = done.iter().filter(|done| done.heard_us.is_some()).count();
     let start = Placed { done_below: 0, beyond: Vec::new(), register: None };
@@ -213,7 +219,7 @@ fn search(done: &[Done]) -> Search {
         if seen.len() > STATES_MAX {
             return Search::GivenUp;
         }
-        // An operation may come next if none that is left was answered before it was asked.
+        // An operation may come next if no remaining operation completed before it was invoked.
         let left = || (placed.done_below..done.len()).filter(|place| !placed.has(*place));
         let first_heard_us =
             left().filter_map(|place| done[place].heard_us).min().unwrap_or(u64::MAX);
@@ -247,7 +253,7 @@ fn the_search_accepts_what_fits_and_refuses_what_does_not() {
     use Action::{Delete, Exchange, Look, Put};
     let no = Err("linearizable register");
     assert_eq!(check(&[(Put(0), 0, Some(1)), (Look(Some(0)), 2, Some(3))]), Ok(()));
-    // An old value after a newer one was acknowledged.
+    // A read of an old value after a newer write was acknowledged is rejected.
     let old = [(Put(0), 0, Some(1)), (Put(1), 2, Some(3)), (Look(Some(0)), 4, Some(5))];
     assert_eq!(check(&old), no);
     // Overlapping writes may take effect in either order, but only in one.
@@ -261,7 +267,7 @@ fn the_search_accepts_what_fits_and_refuses_what_does_not() {
     };
     assert_eq!((either(0, 0), either(1, 1)), (Ok(()), Ok(())));
     assert_eq!((either(0, 1), either(1, 0)), (no, no));
-    // What was not answered may take effect late, once.
+    // A write with an unknown outcome may take effect late, but only once.
     let late = [
         (Put(0), 0, None),
         (Put(1), 1, Some(2)),

@@ -1,7 +1,9 @@
-//! SCAN while keys come and go: each key that is there during the whole scan comes exactly once, also when it
-//! is overwritten; no key comes twice, and none that was never there or gone before. Nor does one that came
-//! into being after the scan began, once the cluster is upgraded: so readers that rename what they get come to
-//! an end.
+//! Checks SCAN while keys are created and deleted.
+//!
+//! A key that exists during the whole scan must be returned exactly once, even if it is
+//! overwritten. No key may be returned twice, or if it never existed or was deleted before the
+//! scan. From cluster version 1, a key created after the scan began must not be returned either, so
+//! a client that renames the keys it gets still finishes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +16,14 @@ use super::{Checked, violation};
 #[derive(Clone, Copy, Debug)]
 struct Life {
     asked_set_us: u64,
-    /// Acknowledged.
+    /// The time at which the SET was acknowledged.
     set_us: Option<u64>,
     refused: bool,
-    /// Somebody sets it again, perhaps late: a DEL would not be the last word.
+    /// Whether an overwrite was invoked. It may take effect late and undo a DEL, so the key is
+    /// never deleted.
     overwritten: bool,
     asked_delete_us: Option<u64>,
-    /// Acknowledged.
+    /// The time at which the DEL was acknowledged.
     deleted_us: Option<u64>,
 }
 
@@ -33,32 +36,32 @@ impl Life {
 struct Scan {
     group: u32,
     asked_us: u64,
-    /// When it had surely begun.
+    /// The completion time of the first step, by which the scan had definitely begun.
     began_us: Option<u64>,
-    /// Keys say since when they have been there.
+    /// Whether keys recorded their creation when the scan began (cluster version 1 or later).
     upgraded: bool,
     seen: BTreeSet<u32>,
-    /// What the next step sends; `None`: it is over.
+    /// The cursor for the next step, or `None` once the scan has ended.
     cursor: Option<String>,
-    /// The connection that gave the cursor: its node must know it.
+    /// The connection that returned the cursor. On that connection the node must accept it.
     given_on: Option<u64>,
 }
 
-/// All keys that are there to be scanned, and all scans.
+/// The keys of all scanned groups, and all scans.
 #[derive(Default)]
 pub struct Scans {
     lives: BTreeMap<(u32, u32), Life>,
     scans: Vec<Scan>,
-    /// All nodes that run have applied the entry that upgraded the cluster, if that is known.
+    /// Whether all running nodes are known to have applied cluster version 1.
     pub upgraded: bool,
-    /// Scans that came to their end.
+    /// The number of scans that ran to completion.
     pub completed: usize,
-    /// Scans that ended because the node did not know the cursor any more.
+    /// The number of scans that ended because the node did not recognize the cursor.
     pub abandoned: usize,
 }
 
 impl Scans {
-    /// Begins a scan; returns its number.
+    /// Begins a scan and returns its number.
     pub fn begin(&mut self, group: u32, now_us: u64) -> usize {
         self.scans.push(Scan {
             group,
@@ -72,7 +75,8 @@ impl Scans {
         self.scans.len() - 1
     }
 
-    /// A key that a scan under way has met, with its group: the reader may rename it.
+    /// Chooses a key that a running scan has returned and that may be renamed. Returns its group
+    /// and number.
     pub fn renamable(
         &self,
         scan: usize,
@@ -86,18 +90,18 @@ impl Scans {
         if free.is_empty() { None } else { Some((*group, free[choose(free.len())])) }
     }
 
-    /// What the next step of a scan sends; `None`: it is over.
+    /// Returns the group and cursor for a scan's next step, or `None` if the scan has ended.
     pub fn next_step(&self, scan: usize) -> Option<(u32, String)> {
         let Scan { group, cursor, .. } = &self.scans[scan];
         Some((*group, cursor.clone()?))
     }
 
-    /// The next key of a group.
+    /// Returns the next unused key number in a group.
     pub fn new_member(&self, group: u32) -> u32 {
         self.lives.range((group, 0)..=(group, u32::MAX)).next_back().map_or(0, |(key, _)| key.1 + 1)
     }
 
-    /// A key that somebody may delete.
+    /// Chooses a key in the group that may be deleted.
     pub fn deletable(&self, group: u32, choose: impl FnOnce(usize) -> usize) -> Option<u32> {
         let mut members = self.lives.range((group, 0)..=(group, u32::MAX));
         let free: Vec<u32> = members
@@ -159,7 +163,7 @@ impl Scans {
         let Some(life) = self.lives.get_mut(&(group, member)) else { return Ok(()) };
         match outcome {
             Outcome::Unknown => {}
-            // Still there, and nobody tries again.
+            // The key still exists, and the DEL is never retried.
             Outcome::Refused => life.asked_delete_us = Some(u64::MAX),
             Outcome::Reply(Reply::Integer(1)) => life.deleted_us = Some(heard_us),
             Outcome::Reply(reply) => {
@@ -170,8 +174,8 @@ impl Scans {
         Ok(())
     }
 
-    /// A step that was not answered is sent again with the same cursor: a repeated cursor goes on
-    /// from the same place.
+    /// Records and checks the outcome of a SCAN step. A step without a reply is retried with the
+    /// same cursor, which must resume at the same position.
     pub fn heard_step(
         &mut self,
         scan: usize,
@@ -226,7 +230,7 @@ impl Scans {
         self.check(scan, heard_us)
     }
 
-    /// A key whose setter was refused was not seen by any scan.
+    /// Checks that no scan returned a key whose SET was refused.
     pub fn check_refused(&self) -> Checked<()> {
         for (number, Scan { group, seen, .. }) in self.scans.iter().enumerate() {
             let refused = |member: &&u32| {
@@ -275,7 +279,7 @@ fn what_was_there_comes_once_and_what_was_not_never() {
         let keys = members.iter().map(|member| Reply::bulk(format!("scan0:{member}"))).collect();
         Outcome::Reply(Reply::Array(vec![Reply::bulk(cursor.to_owned()), Reply::Array(keys)]))
     };
-    // Keys 0 and 1 are there all the time, 2 was deleted before, 3 while the scan runs.
+    // Keys 0 and 1 exist throughout. Key 2 is deleted before the scan, and key 3 during it.
     let scan = |steps: &[(&str, &[u32])]| {
         let mut scans = Scans::default();
         for member in 0..4 {

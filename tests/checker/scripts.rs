@@ -1,10 +1,11 @@
-//! Operations on lists, done by scripts. Their replies are those of the commands that they stand for, so the same
-//! checks apply.
+//! Lua versions of the list operations. They return the same replies as the plain commands, so the
+//! same checks apply.
 
 use arakoon::lua::name_of;
 use bytes::Bytes;
 
-/// Also folds all that could differ between nodes into one key, where a difference stays until stores are compared.
+/// Appends to two lists. It also hashes every possible source of nondeterminism into one key, so
+/// that a difference between nodes persists until the stores are compared.
 const APPEND_BOTH: &str = "
     local time = redis.call('time')
     local seen = { redis.call('get', 'digest') or '', time[1], time[2], math.random(1e9) }
@@ -16,14 +17,14 @@ const APPEND_BOTH: &str = "
 
 const GET_BOTH: &str = "return { redis.call('get', KEYS[1]), redis.call('get', KEYS[2]) }";
 
-/// Of the operations that a script can do, it does one in so many: scripts take longer to simulate.
+/// Only one in this many eligible operations uses a script, because scripts are slow to simulate.
 const ONE_IN: usize = 5;
 
 pub fn does(op: usize) -> bool {
     op.is_multiple_of(ONE_IN)
 }
 
-/// Whether an error says that nothing was run, since loading it had failed.
+/// Returns whether an error means that the script did not run because it had not been loaded.
 pub fn was_not_loaded(error: &str) -> bool {
     error.starts_with("NOSCRIPT ") || error == "ERR Function not found"
 }
@@ -32,7 +33,7 @@ fn request(words: &[&str], more: &[Bytes]) -> Vec<Bytes> {
     words.iter().map(|word| Bytes::from(word.to_string())).chain(more.iter().cloned()).collect()
 }
 
-/// Appends an element to two lists: by a script's text, by its name, or by a function.
+/// Returns the requests that append an element to two lists with EVAL, EVALSHA or FCALL.
 pub fn append_both(op: usize, keys_and_element: &[Bytes; 3]) -> Vec<Vec<Bytes>> {
     let run = |command, script| request(&[command, script, "2"], keys_and_element);
     match op / ONE_IN % 8 {

@@ -1,4 +1,4 @@
-//! What clients ask for, one operation after the other.
+//! Chooses each client's next operation at random.
 
 use fastrand::Rng;
 
@@ -7,35 +7,37 @@ use super::consumers::Consumer;
 use super::history::{History, Outcome};
 use super::operation::{Kind, ONCE_MEMBERS, Shape, number, shape};
 
-/// Keys of lists and registers change this often, so that values stay small and searches short.
+/// The interval after which lists and registers move to new keys, so that values stay small and
+/// searches short.
 const EPOCH_US: u64 = 5_000_000;
-/// Groups of keys that are set once, and of keys that are scanned, change this often.
+/// The interval after which set-once keys and scanned keys move to a new group.
 const GROUP_US: u64 = 3_000_000;
 
-/// Counters, a third of them of each kind.
+/// The number of counters. Strings, hash fields and scores each make up a third.
 const COUNTERS: u32 = 24;
-/// Queues that are pushed to and popped from.
+/// The number of queues.
 pub const QUEUES: u32 = 4;
 
-/// What a client is for.
+/// The kind of workload that a client runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Talks to the master.
+    /// Reads and writes on the master.
     Main,
-    /// The same, and keeps what it has read.
+    /// Reads and writes lists on the master, and caches them with CLIENT TRACKING.
     Keeping,
-    /// Stays with one node in READONLY mode and reads its state.
+    /// Reads from one node in READONLY mode.
     Stale,
 }
 
-/// What one client's next operation depends on.
+/// The per-client state on which the choice of the next operation depends.
 #[derive(Clone, Debug)]
 pub struct Conversation {
     pub role: Role,
-    /// What a WATCH on the present connection saw, to be followed by its EXEC.
+    /// The key that is watched on the current connection and the value read. The next operation
+    /// swaps it.
     watched: Option<(u32, u64)>,
     scan: Option<usize>,
-    /// Of the stream.
+    /// The client's identity in the stream's consumer group.
     consumer: Option<Consumer>,
     pub cache: Cache,
 }
@@ -46,15 +48,14 @@ impl Conversation {
         Conversation { role, watched, scan, consumer, cache: Cache::default() }
     }
 
-    /// The connection is another one now: it watches nothing, and whoever consumed on the old one is never heard of
-    /// again; nor is anything told of what was kept.
+    /// Resets the state that belongs to a connection: the watched key, the consumer and the cache.
     pub fn reconnected(&mut self) {
         self.watched = None;
         self.consumer = None;
         self.cache = Cache::default();
     }
 
-    /// Takes note of what came of an operation.
+    /// Updates the state with the outcome of an operation.
     pub fn heard(&mut self, history: &History, op: usize, rng: &mut Rng) {
         let op = &history.ops[op];
         if self.role == Role::Keeping {
@@ -71,12 +72,12 @@ impl Conversation {
     }
 }
 
-/// How operations are chosen.
+/// The parameters for choosing operations.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
-    /// Lists, and registers, at a time.
+    /// The number of lists, and of registers, in use at one time.
     pub lists: u32,
-    /// Whether ranges of keys are filled and deleted as well. They are large.
+    /// Whether the workload also fills and deletes key ranges, which is expensive.
     pub ranges: bool,
 }
 
@@ -142,7 +143,7 @@ impl Workload {
             },
             24 => Kind::Put { key },
             25 => Kind::Look { key },
-            // Only strings can be exchanged.
+            // GETSET only works on strings.
             26 if shape(key) != Shape::String => Kind::Look { key },
             26 => Kind::Exchange { key },
             27 => Kind::Delete { key },
@@ -158,7 +159,7 @@ impl Workload {
             34..37 => Kind::Push { queue: self.queue(rng) },
             37..40 => {
                 let waits_ms = rng.bool().then(|| rng.u32(1..300));
-                // Fewer than are pushed, so that queues grow.
+                // Pops are rarer than pushes, so that queues grow.
                 match rng.u8(..5) {
                     0 => Kind::Push { queue: self.queue(rng) },
                     _ => Kind::Pop { queue: rng.u32(..QUEUES), waits_ms },
@@ -168,7 +169,8 @@ impl Workload {
         }
     }
 
-    /// To push to. Two are mostly empty, so that clients wait there, and two grow.
+    /// Chooses a queue to push to. Two queues are usually empty, so that pops block, and the other
+    /// two grow.
     fn queue(&self, rng: &mut Rng) -> u32 {
         match rng.u8(..200) {
             0 => 0,
@@ -177,7 +179,7 @@ impl Workload {
         }
     }
 
-    /// A range of the present: some are large.
+    /// Chooses one of the two ranges currently in use. One is large and one is small.
     fn range(&self, now_us: u64, rng: &mut Rng) -> u32 {
         (now_us / EPOCH_US) as u32 * 4 + rng.u32(..2)
     }
@@ -190,7 +192,7 @@ impl Workload {
         history: &mut History,
         rng: &mut Rng,
     ) -> Kind {
-        // Readers also rename what they got.
+        // A client sometimes renames a key that its scan has returned.
         let met = conversation.scan.filter(|_| rng.u8(..4) == 0);
         let met = met.and_then(|scan| history.scans.renamable(scan, |count| rng.usize(..count)));
         if let Some((group, member)) = met {
