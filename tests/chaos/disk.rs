@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
-use crate::enclosure::run;
+use crate::namespaces::run;
 
 const DISK_MIB: u64 = 512;
 

@@ -6,19 +6,19 @@ mod arguments;
 mod checker;
 mod clocks;
 mod cluster;
-mod conductor;
 mod connection;
 mod disk;
-mod enclosure;
 mod faults;
 mod final_state;
 mod html;
-mod keep;
+mod injector;
 mod load;
 mod monitor;
+mod namespaces;
 mod network;
 mod node;
 mod report;
+mod run_directory;
 mod timeline;
 
 use std::process::ExitCode;
@@ -32,10 +32,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use arguments::{Arguments, Task};
 use cluster::Cluster;
-use conductor::{Conductor, Stop};
-use keep::RunDirectory;
+use injector::{Conductor, Stop};
 use load::Load;
 use report::Report;
+use run_directory::RunDirectory;
 use timeline::{Clock, Timeline};
 
 const EXIT_INTERRUPTED: u8 = 130;
@@ -49,11 +49,11 @@ fn main() -> ExitCode {
         }
         Task::NotMeant => return ExitCode::SUCCESS,
     };
-    if let Some(reason) = enclosure::reason_to_skip() {
+    if let Some(reason) = namespaces::reason_to_skip() {
         println!("SKIPPED: the chaos run: {reason}");
         return ExitCode::SUCCESS;
     }
-    match enclosure::enter().and_then(|()| run(&arguments)) {
+    match namespaces::enter().and_then(|()| run(&arguments)) {
         Ok(exit) => exit,
         Err(error) => {
             eprintln!("the chaos run failed by itself: {error:#}");
@@ -79,10 +79,10 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let mut load = Load::start(&runtime, clock, arguments);
     let shared = load.shared.clone();
     let kinds = arguments.kinds();
-    let mut conductor =
+    let mut injector =
         Conductor::new(cluster, Timeline::new(clock), shared.clone(), kinds, rng, interrupted);
 
-    let mut end = conductor.conduct(arguments.duration());
+    let mut end = injector.conduct(arguments.duration());
     load.stop(&runtime);
     let mut record = shared.record();
     if end.is_ok() {
@@ -91,12 +91,12 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             Ok(Err(violation)) => Err(Stop::Violation(violation)),
             Err(error) => Err(Stop::Broken(error)),
         };
-        let logs = conductor.cluster.read_logs();
+        let logs = injector.cluster.read_logs();
         if let (Ok(()), Err(what)) = (&end, logs) {
             end = Err(Stop::Violation(checker::Violation { check: "process", what }));
         }
     }
-    let report = Report::new(&conductor.timeline, &record);
+    let report = Report::new(&injector.timeline, &record);
     report.print();
     let (verdict, exit) = match &end {
         Ok(()) => {
@@ -115,15 +115,15 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Err(Stop::Broken(error)) => (format!("the runner failed: {error:#}"), ExitCode::FAILURE),
     };
     println!("\n{verdict}");
-    let page = || html::page(arguments, &conductor.timeline, &record, &report, &verdict);
+    let page = || html::page(arguments, &injector.timeline, &record, &report, &verdict);
     if let Some(file) = &arguments.html {
         std::fs::write(file, page()).with_context(|| format!("cannot write {}", file.display()))?;
         println!("the page: {}", file.display());
     }
     let failed = matches!(end, Err(Stop::Violation(_) | Stop::Broken(_)));
     if failed || arguments.keep {
-        conductor.cluster.nodes.iter_mut().for_each(node::Node::kill);
-        let kept = directory.keep(arguments.seed(), &conductor.timeline, &record, &page())?;
+        injector.cluster.nodes.iter_mut().for_each(node::Node::kill);
+        let kept = directory.keep(arguments.seed(), &injector.timeline, &record, &page())?;
         println!("kept: {}\nagain: {}", kept.display(), arguments.command());
     }
     Ok(exit)

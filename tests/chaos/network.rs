@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, bail};
 
-use crate::enclosure::run;
+use crate::namespaces::run;
 
 /// The host part of the clients' IP address. The nodes are numbered from 1.
 const CLIENTS_HOST: usize = 254;

@@ -8,12 +8,12 @@ use arakoon::node::Outcome;
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
-use crate::answers::Ticket;
 use crate::checker::cache::Cache;
 use crate::checker::history::Op;
 use crate::checker::operation::{heard, requests};
 use crate::checker::{Conversation, Heard, Kind, Role};
 use crate::machine::node_of_address;
+use crate::outcomes::Ticket;
 use crate::world::{Event, World};
 
 /// A client closes its connection if a round takes longer than this.
@@ -254,7 +254,7 @@ impl World {
     /// Processes the outcomes that drivers and appliers have reported.
     pub fn settle_answers(&mut self, node: usize) {
         self.propose_for_waiting(node);
-        for (ticket, outcome) in self.answers.take() {
+        for (ticket, outcome) in self.outcomes.take() {
             self.take_answer(node, ticket, outcome);
         }
     }

@@ -25,10 +25,10 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
 
-use crate::answers::Ticket;
 use crate::blocked_clients::is_for_idle_client;
 use crate::checker::Role;
 use crate::machine::client_address;
+use crate::outcomes::Ticket;
 use crate::world::{Event, World};
 
 /// The client side and the network state of one connection.
@@ -510,7 +510,7 @@ impl World {
     ) {
         let read_at_us = self.machines[node].clock.now_us(self.now_us);
         let ticket = Ticket { connection, read_at_us, asked_at_us: self.now_us };
-        let respond = self.answers.respond(ticket);
+        let respond = self.outcomes.respond(ticket);
         let respond = Box::new(move |outcome| {
             respond(outcome);
             drop(permit);

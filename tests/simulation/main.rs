@@ -1,7 +1,6 @@
 //! The deterministic simulator. It runs a whole cluster of the real node code in one thread, driven
 //! by one seed; see `docs/testing.md`.
 
-mod answers;
 mod blocked_clients;
 #[path = "../checker/mod.rs"]
 mod checker;
@@ -12,6 +11,7 @@ mod faults;
 mod final_state;
 mod machine;
 mod node_work;
+mod outcomes;
 mod panics;
 mod plan;
 #[cfg(feature = "planted-bugs")]

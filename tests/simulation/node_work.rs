@@ -290,7 +290,7 @@ impl World {
     /// Delivers the outcomes of an applied entry, after checking that an acknowledged entry is
     /// durable on an accept quorum.
     fn acknowledge(&mut self, node: usize, entry: &Entry) {
-        let answered = self.answers.take();
+        let answered = self.outcomes.take();
         if answered.iter().any(|(_, outcome)| matches!(outcome, Some(Ok(_)))) {
             let holds = |seat: &u8| {
                 self.durable[usize::from(*seat)].get(&entry.index.0) == Some(&entry.ballot)

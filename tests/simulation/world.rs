@@ -14,11 +14,11 @@ use arakoon::paxos::{Ballot, Incarnation};
 use bytes::Bytes;
 use fastrand::Rng;
 
-use crate::answers::Answers;
 use crate::checker::{History, Role, Violation};
 use crate::clients::Client;
 use crate::connections::{Connection, EarlierView};
 use crate::machine::{Collector, Effect, Machine, Process};
+use crate::outcomes::Answers;
 use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
 use crate::upgrade::Upgrade;
@@ -161,7 +161,7 @@ pub struct World {
     pub clients: Vec<Client>,
     pub connections: Vec<Connection>,
     pub history: History,
-    pub answers: Answers,
+    pub outcomes: Answers,
     /// The number of driver steps in which a simulated write stall kept writes waiting.
     pub held: u64,
     /// Whether a process is being ended, in which case it may drop callbacks without calling them.
@@ -230,7 +230,7 @@ impl World {
             clients,
             connections: Vec::new(),
             history: History::default(),
-            answers: Answers::default(),
+            outcomes: Answers::default(),
             held: 0,
             ending: false,
             healed: false,

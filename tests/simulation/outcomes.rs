@@ -27,14 +27,14 @@ pub struct Answers {
 
 struct Responder {
     ticket: Ticket,
-    answers: Answers,
+    outcomes: Answers,
     answered: bool,
 }
 
 impl Drop for Responder {
     fn drop(&mut self) {
         if !self.answered {
-            self.answers.push(self.ticket, None);
+            self.outcomes.push(self.ticket, None);
         }
     }
 }
@@ -49,10 +49,10 @@ impl Answers {
     }
 
     pub fn respond(&self, ticket: Ticket) -> Respond {
-        let mut responder = Responder { ticket, answers: self.clone(), answered: false };
+        let mut responder = Responder { ticket, outcomes: self.clone(), answered: false };
         Box::new(move |outcome| {
             responder.answered = true;
-            responder.answers.push(responder.ticket, Some(outcome));
+            responder.outcomes.push(responder.ticket, Some(outcome));
         })
     }
 }

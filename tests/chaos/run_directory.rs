@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-use crate::enclosure::run;
 use crate::load::Record;
+use crate::namespaces::run;
 use crate::timeline::Timeline;
 
 /// The prefix of a run directory's name. The runner's process id follows it.
