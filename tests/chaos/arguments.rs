@@ -15,17 +15,20 @@ const SMOKE_SECONDS: u64 = 20;
 const EXAMPLES: &str = "\
 Examples:
   cargo test --test chaos                                    a smoke run of 20 seconds
-  cargo test --test chaos -- --seconds 600 --html chaos.html ten minutes, with a page to look at
-  cargo test --test chaos -- --seed 7                        the faults of seed 7 again
+  cargo test --test chaos -- --seconds 600 --html chaos.html ten minutes, with an HTML report
+  cargo test --test chaos -- --seed 7                        repeat the faults of seed 7
   cargo test --test chaos -- --only kill-master,bridge       two kinds of fault
   ARAKOON_PROGRAM=target/release/arakoon cargo test --test chaos -- --seconds 600
 
-A seed gives the same faults in the same order. It does not give the same run: processes, kernel
-and clients take their own time.
+A seed gives the same faults in the same order, but not the same run, because the timing of
+processes, the kernel and clients varies.
 
-Needs root, and from Debian: iproute2, nftables, faketime, util-linux. Everything happens in a
-network and a mount namespace of the run's own, which are gone with its last process, however it
-ends. Where root may not make those, ARAKOON_NO_MOUNT=1 skips the run. Exit code 0: no violation, or SKIPPED; 1: a violation; 2: wrong arguments; 130: interrupted.";
+The runner needs root and the Debian packages iproute2, nftables, faketime and util-linux. It works
+in its own network and mount namespaces, which disappear when its last process exits. If root is
+not allowed to create namespaces, set ARAKOON_NO_MOUNT=1 to skip the run.
+
+Exit codes: 0: no violation, or SKIPPED; 1: a violation or runner error; 2: invalid arguments;
+130: interrupted.";
 
 /// Runs real nodes under faults (kills, pauses, partitions, full disks, clock jumps and lost disks)
 /// while clients read and write, and checks every reply.
@@ -41,7 +44,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
     /// The number of nodes: 3 or 5.
-    #[arg(long, default_value_t = 3, value_parser = odd)]
+    #[arg(long, default_value_t = 3, value_parser = parse_node_count)]
     pub nodes: usize,
     /// The number of clients that read and write on the master. A quarter as many are added that
     /// read in READONLY mode, and another quarter that use client-side caching.
@@ -62,11 +65,11 @@ pub struct Arguments {
 #[derive(Clone, Debug)]
 pub struct Kinds(pub Vec<Kind>);
 
-fn odd(text: &str) -> Result<usize, String> {
+fn parse_node_count(text: &str) -> Result<usize, String> {
     match text {
         "3" => Ok(3),
         "5" => Ok(5),
-        _ => Err("write 3 or 5".to_string()),
+        _ => Err("expected 3 or 5".to_string()),
     }
 }
 
@@ -77,7 +80,7 @@ fn kinds(text: &str) -> Result<Kinds, String> {
     let find = |name: &str| {
         Kind::ALL.into_iter().find(|kind| kind.option() == name).ok_or_else(|| {
             let all: Vec<String> = Kind::ALL.iter().map(|kind| kind.option()).collect();
-            format!("no fault \"{name}\"; there are {}", all.join(", "))
+            format!("unknown fault \"{name}\"; choose from {}", all.join(", "))
         })
     };
     text.split(',').map(find).collect::<Result<Vec<_>, _>>().map(Kinds)
@@ -89,7 +92,7 @@ pub enum Task {
     /// `cargo test -- --list` asks for the test names.
     List,
     /// The test filter excludes this test.
-    NotMeant,
+    FilteredOut,
 }
 
 impl Arguments {
@@ -97,7 +100,7 @@ impl Arguments {
     pub fn read() -> Task {
         let given: Vec<OsString> = std::env::args_os().skip(1).collect();
         let texts: Vec<String> = given.iter().map(|word| word.to_string_lossy().into()).collect();
-        if !texts.iter().any(|word| is_ours(word)) {
+        if !texts.iter().any(|word| is_runner_option(word)) {
             return smoke(&texts);
         }
         let program = OsString::from("chaos");
@@ -138,11 +141,11 @@ impl Arguments {
 }
 
 /// Returns whether a word is an option of this runner, rather than of the standard test harness.
-fn is_ours(word: &str) -> bool {
-    const OURS: [&str; 7] =
+fn is_runner_option(word: &str) -> bool {
+    const OPTIONS: [&str; 7] =
         ["--seconds", "--seed", "--nodes", "--clients", "--html", "--only", "--keep"];
     let name = word.split('=').next().unwrap_or_default();
-    OURS.contains(&name) || matches!(word, "--help" | "-h")
+    OPTIONS.contains(&name) || matches!(word, "--help" | "-h")
 }
 
 /// Interprets the options and name filters of the standard test harness. If they select this test,
@@ -156,15 +159,15 @@ fn smoke(words: &[String]) -> Task {
     while let Some(word) = rest.next() {
         match word.as_str() {
             "--list" => return Task::List,
-            "--ignored" => return Task::NotMeant,
-            "--skip" if rest.next().is_some_and(named) => return Task::NotMeant,
+            "--ignored" => return Task::FilteredOut,
+            "--skip" if rest.next().is_some_and(named) => return Task::FilteredOut,
             option if WITH_VALUE.contains(&option) => drop(rest.next()),
             option if option.starts_with('-') => {}
             _ => names.push(word),
         }
     }
     if !names.is_empty() && !names.into_iter().any(named) {
-        return Task::NotMeant;
+        return Task::FilteredOut;
     }
     let mut arguments = Arguments::parse_from(["chaos"]);
     arguments.seconds = SMOKE_SECONDS;

@@ -43,9 +43,9 @@ impl Clocks {
         let rate = 1.0 + self.drift_ppm as f64 / 1e6;
         // Replace the file atomically, because libfaketime ends a process that reads a partial
         // line.
-        let aside = self.offset_file.with_extension("new");
-        std::fs::write(&aside, format!("{:+.3} x{rate:.6}\n", offset_ms as f64 / 1e3))?;
-        std::fs::rename(&aside, &self.offset_file)?;
+        let temporary = self.offset_file.with_extension("new");
+        std::fs::write(&temporary, format!("{:+.3} x{rate:.6}\n", offset_ms as f64 / 1e3))?;
+        std::fs::rename(&temporary, &self.offset_file)?;
         Ok(())
     }
 
@@ -82,10 +82,10 @@ impl Clocks {
 
 /// Finds the multi-threaded build of libfaketime, whose directory depends on the architecture.
 fn library() -> anyhow::Result<PathBuf> {
-    let place = |library: &Path| library.join("faketime/libfaketimeMT.so.1");
+    let library_in = |library: &Path| library.join("faketime/libfaketimeMT.so.1");
     std::fs::read_dir("/usr/lib")
-        .context("cannot look for libfaketime")?
-        .filter_map(|entry| Some(place(&entry.ok()?.path())))
+        .context("cannot search /usr/lib for libfaketime")?
+        .filter_map(|entry| Some(library_in(&entry.ok()?.path())))
         .find(|path| path.is_file())
-        .context("no libfaketimeMT.so.1 below /usr/lib; install Debian's package libfaketime")
+        .context("libfaketimeMT.so.1 is not in /usr/lib; install the Debian package libfaketime")
 }

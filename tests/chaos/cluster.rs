@@ -33,12 +33,12 @@ pub struct Cluster {
 
 impl Cluster {
     /// Creates the network, the disks and the config file, without starting any node.
-    pub fn make(
+    pub fn create(
         count: usize,
         directory: &Path,
         rng: &mut fastrand::Rng,
     ) -> anyhow::Result<Cluster> {
-        let network = Network::make(count).context("the network")?;
+        let network = Network::create(count).context("cannot create the network")?;
         let file = directory.join("cluster.toml");
         let nodes = (0..count).map(|seat| Node::new(seat, directory, &file, rng));
         let nodes = nodes.collect::<anyhow::Result<Vec<Node>>>()?;
@@ -67,7 +67,7 @@ impl Cluster {
         for node in &mut self.nodes {
             node.poll()?;
         }
-        self.monitor.complaint().map_or(Ok(()), Err)
+        self.monitor.mismatch().map_or(Ok(()), Err)
     }
 
     /// Returns an error if a node has logged a line that indicates a bug.

@@ -31,7 +31,7 @@ impl Connection {
 
     /// Sends requests as one pipeline and waits for all replies. The connection must not be used
     /// after an error or cancellation.
-    pub async fn talk(&mut self, requests: &[Vec<Bytes>]) -> io::Result<Vec<Reply>> {
+    pub async fn pipeline(&mut self, requests: &[Vec<Bytes>]) -> io::Result<Vec<Reply>> {
         let mut bytes = BytesMut::new();
         requests.iter().for_each(|request| encode_request(request, &mut bytes));
         self.stream.write_all(&bytes).await?;

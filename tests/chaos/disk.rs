@@ -22,8 +22,8 @@ impl SmallDisk {
     pub fn mount(mount_point: PathBuf) -> anyhow::Result<SmallDisk> {
         std::fs::create_dir_all(&mount_point)?;
         let size = format!("size={DISK_MIB}m");
-        let place = mount_point.to_str().context("a path in UTF-8")?;
-        run(&["mount", "-t", "tmpfs", "-o", &size, "tmpfs", place])?;
+        let target = mount_point.to_str().context("the mount point is not valid UTF-8")?;
+        run(&["mount", "-t", "tmpfs", "-o", &size, "tmpfs", target])?;
         Ok(SmallDisk { mount_point })
     }
 
@@ -55,8 +55,8 @@ impl SmallDisk {
 impl Drop for SmallDisk {
     fn drop(&mut self) {
         // Unmount lazily, because the kernel may still hold files of the killed node.
-        if let Some(place) = self.mount_point.to_str()
-            && let Err(error) = run(&["umount", "--lazy", place])
+        if let Some(target) = self.mount_point.to_str()
+            && let Err(error) = run(&["umount", "--lazy", target])
         {
             eprintln!("{error:#}");
         }

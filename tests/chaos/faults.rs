@@ -9,7 +9,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use crate::cluster::{DISK_RESERVE_BYTES, LEASE_MS};
-use crate::network::{End, Link, both_ways};
+use crate::network::{Endpoint, Link, both_ways};
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,7 +83,7 @@ impl Kind {
 
     /// Returns whether the fault acts on processes or disks. Two such faults must not affect the
     /// same node at once.
-    fn takes_nodes(self) -> bool {
+    fn reserves_nodes(self) -> bool {
         !matches!(
             self,
             Kind::Isolate
@@ -107,7 +107,7 @@ pub enum Step {
     Pause(usize),
     Resume(usize),
     Cut(Vec<Link>),
-    Mend(Vec<Link>),
+    Restore(Vec<Link>),
     /// Fills a node's disk until this many bytes are free.
     Fill(usize, u64),
     Free(usize),
@@ -134,11 +134,11 @@ pub struct Script {
     /// The description for the timeline.
     pub text: String,
     /// The nodes that this fault reserves. No other process or disk fault may target them.
-    pub taken: Vec<usize>,
+    pub reserved: Vec<usize>,
     /// The nodes that the fault impairs. They are a minority, unless the fault affects all nodes.
     pub disturbed: Vec<usize>,
     /// The nodes on which the HTML page shows the fault.
-    pub about: Vec<usize>,
+    pub shown_on: Vec<usize>,
     pub steps: VecDeque<Step>,
 }
 
@@ -147,7 +147,7 @@ pub struct Situation {
     pub nodes: usize,
     pub master: usize,
     /// The nodes that active faults have reserved.
-    pub taken: Vec<usize>,
+    pub reserved: Vec<usize>,
     pub disturbed: Vec<usize>,
     /// The nodes that were wiped and are not yet known to be voting again.
     pub wiped: Vec<usize>,
@@ -183,8 +183,8 @@ pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
         }
     };
     let mut script = script_for(kind, &victims, now, rng);
-    script.taken = if kind.takes_nodes() { victims } else { Vec::new() };
-    if script.taken.iter().any(|seat| now.taken.contains(seat)) {
+    script.reserved = if kind.reserves_nodes() { victims } else { Vec::new() };
+    if script.reserved.iter().any(|seat| now.reserved.contains(seat)) {
         return None;
     }
     let minority = (now.nodes - 1) / 2;
@@ -194,7 +194,7 @@ pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
         all.dedup();
         all.len()
     };
-    if kind == Kind::Wipe && together(&script.taken, &now.wiped) > minority {
+    if kind == Kind::Wipe && together(&script.reserved, &now.wiped) > minority {
         return None;
     }
     let disturbed = together(&script.disturbed, &now.disturbed);
@@ -204,15 +204,15 @@ pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
 
 fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> Script {
     let victim = victims[0];
-    let who = name(victim);
+    let target = name(victim);
     let longer_than_a_lease = (LEASE_MS as f64 / 1000.0 * 1.3, 4.0);
     let mut disturbed = vec![victim];
-    let mut about = victims.to_vec();
+    let mut shown_on = victims.to_vec();
     let (text, steps): (String, Vec<Step>) = match kind {
         Kind::Kill | Kind::KillMaster => {
             let down = seconds(rng, 0.1, 5.0);
             let steps = vec![Step::Kill(victim), Step::Wait(down), Step::Start(victim)];
-            (format!("kill -9 of {who}, down for {:.1} s", down.as_secs_f64()), steps)
+            (format!("kill -9 of {target}, down for {:.1} s", down.as_secs_f64()), steps)
         }
         Kind::KillAll => {
             let mut steps: Vec<Step> = victims.iter().map(|seat| Step::Kill(*seat)).collect();
@@ -223,35 +223,41 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
                 steps.push(Step::Start(*seat));
             }
             disturbed = victims.to_vec();
-            ("kill -9 of all".to_string(), steps)
+            ("kill -9 of all nodes".to_string(), steps)
         }
         Kind::Pause | Kind::PauseMaster => {
             let stopped = seconds(rng, longer_than_a_lease.0, longer_than_a_lease.1);
             let steps = vec![Step::Pause(victim), Step::Wait(stopped), Step::Resume(victim)];
-            (format!("SIGSTOP of {who} for {:.1} s", stopped.as_secs_f64()), steps)
+            (format!("SIGSTOP of {target} for {:.1} s", stopped.as_secs_f64()), steps)
         }
         Kind::Isolate | Kind::IsolateMaster => {
             let with_clients = rng.bool();
             let mut links: Vec<Link> = (0..now.nodes)
                 .filter(|seat| *seat != victim)
-                .flat_map(|seat| both_ways(End::Node(victim), End::Node(seat)))
+                .flat_map(|seat| both_ways(Endpoint::Node(victim), Endpoint::Node(seat)))
                 .collect();
             if with_clients {
-                links.extend(both_ways(End::Node(victim), End::Clients));
+                links.extend(both_ways(Endpoint::Node(victim), Endpoint::Clients));
             }
-            let heard = if with_clients { "nobody" } else { "only clients" };
-            cut(format!("{who} sees {heard}"), links, seconds(rng, 1.0, 6.0))
+            let others = if with_clients { "peers and clients" } else { "peers" };
+            cut(format!("{target} is isolated from {others}"), links, seconds(rng, 1.0, 6.0))
         }
         Kind::OneWay => {
-            let others = (0..now.nodes).filter(|seat| *seat != victim).map(End::Node);
-            let me = End::Node(victim);
+            let others = (0..now.nodes).filter(|seat| *seat != victim).map(Endpoint::Node);
+            let me = Endpoint::Node(victim);
             let (text, links): (String, Vec<Link>) = match rng.u8(..3) {
-                0 => (format!("{who} hears no node"), others.map(|end| (end, me)).collect()),
-                1 => (format!("no node hears {who}"), others.map(|end| (me, end)).collect()),
+                0 => (
+                    format!("all peer traffic to {target} is dropped"),
+                    others.map(|end| (end, me)).collect(),
+                ),
+                1 => (
+                    format!("all peer traffic from {target} is dropped"),
+                    others.map(|end| (me, end)).collect(),
+                ),
                 _ => {
                     let other = (victim + rng.usize(1..now.nodes)) % now.nodes;
-                    let link = (me, End::Node(other));
-                    (format!("{} does not hear {who}", name(other)), vec![link])
+                    let link = (me, Endpoint::Node(other));
+                    (format!("traffic from {target} to {} is dropped", name(other)), vec![link])
                 }
             };
             cut(text, links, seconds(rng, 1.0, 6.0))
@@ -259,14 +265,14 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
         Kind::Bridge => {
             // The master may be the other end of the cut link, or the bridge node.
             let other = (victim + rng.usize(1..now.nodes)) % now.nodes;
-            about.push(other);
-            let links = both_ways(End::Node(victim), End::Node(other)).to_vec();
-            let text = format!("{who} and {} do not see each other", name(other));
+            shown_on.push(other);
+            let links = both_ways(Endpoint::Node(victim), Endpoint::Node(other)).to_vec();
+            let text = format!("{target} and {} cannot reach each other", name(other));
             cut(text, links, seconds(rng, 1.0, 6.0))
         }
         Kind::CutClients => {
-            let links = both_ways(End::Node(victim), End::Clients).to_vec();
-            cut(format!("no client reaches {who}"), links, seconds(rng, 0.5, 3.0))
+            let links = both_ways(Endpoint::Node(victim), Endpoint::Clients).to_vec();
+            cut(format!("clients cannot reach {target}"), links, seconds(rng, 0.5, 3.0))
         }
         Kind::FullDisk | Kind::FullDiskMaster => {
             let left_bytes = if rng.bool() { 0 } else { rng.u64(..DISK_RESERVE_BYTES) };
@@ -281,15 +287,15 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             ];
             let left = left_bytes >> 20;
             let text =
-                format!("{who} has {left} MiB of disk left, for {:.1} s", time.as_secs_f64());
+                format!("{target} has {left} MiB of disk left, for {:.1} s", time.as_secs_f64());
             (text, steps)
         }
         Kind::WallClock => {
             let scale_ms = [300, 5_000, 60_000, 3_600_000, 86_400_000][rng.usize(..5)];
             let offset_ms = if rng.u8(..4) == 0 { 0 } else { rng.i64(-scale_ms..=scale_ms) };
             let text = match offset_ms {
-                0 => format!("the wall clock of {who} is right"),
-                _ => format!("the wall clock of {who} is {:+.1} s off", offset_ms as f64 / 1e3),
+                0 => format!("the wall clock of {target} is correct"),
+                _ => format!("the wall clock of {target} is {:+.1} s off", offset_ms as f64 / 1e3),
             };
             disturbed = Vec::new();
             (text, vec![Step::SetWall(victim, offset_ms), Step::Wait(seconds(rng, 1.0, 3.0))])
@@ -308,7 +314,7 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             let names: Vec<String> = order.iter().map(|seat| name(*seat)).collect();
             disturbed = Vec::new();
             let steps = order.into_iter().flat_map(each).collect();
-            (format!("SIGTERM and start of {}", names.join(", then ")), steps)
+            (format!("SIGTERM and restart of {}", names.join(", then ")), steps)
         }
         Kind::Wipe => {
             let down = seconds(rng, 0.1, 3.0);
@@ -320,13 +326,13 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
                 Step::Release(victim),
                 Step::AwaitCurrent(victim),
             ];
-            (format!("{who} loses its directory"), steps)
+            (format!("{target} loses its data directory"), steps)
         }
     };
-    Script { kind, text, taken: Vec::new(), disturbed, about, steps: steps.into() }
+    Script { kind, text, reserved: Vec::new(), disturbed, shown_on, steps: steps.into() }
 }
 
 fn cut(what: String, links: Vec<Link>, time: Duration) -> (String, Vec<Step>) {
     let text = format!("{what}, for {:.1} s", time.as_secs_f64());
-    (text, vec![Step::Cut(links.clone()), Step::Wait(time), Step::Mend(links)])
+    (text, vec![Step::Cut(links.clone()), Step::Wait(time), Step::Restore(links)])
 }

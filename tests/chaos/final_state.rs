@@ -6,7 +6,7 @@ use anyhow::{Context, bail};
 use arakoon::cli::client::Client;
 use resp::Reply;
 
-use crate::checker::consumers::{End, GROUP, STREAM, entries_of, id_of};
+use crate::checker::consumers::{FinalStream, GROUP, STREAM, entries_of, id_of};
 use crate::checker::operation::{QueueShape, queue_key, queue_shape};
 use crate::checker::workload::QUEUES;
 use crate::checker::{Checked, Violation, operation};
@@ -14,12 +14,12 @@ use crate::load::Record;
 use crate::network::client_address;
 
 /// The timeout for one read, which can be slow on a busy machine.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+const REPLY_WITHIN: Duration = Duration::from_secs(20);
 /// How long a read is retried while the master may be changing.
 const READ_WITHIN: Duration = Duration::from_secs(30);
 /// How long a node may take to catch up with the master.
 const EQUAL_WITHIN: Duration = Duration::from_secs(30);
-const TRIED_EVERY: Duration = Duration::from_millis(50);
+const RETRY_EVERY: Duration = Duration::from_millis(50);
 
 /// Reads the final state from the master, compares every node's lists with it, and checks the whole
 /// history. The clients must have stopped.
@@ -28,11 +28,11 @@ pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
     let mut request = vec!["MGET".into()];
     request.extend(keys.iter().map(|key| operation::list_key(*key)));
     if keys.is_empty() {
-        bail!("the clients did nothing");
+        bail!("the clients ran no list operations");
     }
     // Read all lists atomically, because an operation with an unknown outcome may still be applied.
     let Some(lists) = read_master(&request, nodes) else {
-        let what = "no master answers the final read".to_string();
+        let what = "no master replied to the final read".to_string();
         return Ok(Err(Violation { check: "liveness", what }));
     };
     for (key, reply) in keys.iter().zip(&lists) {
@@ -50,15 +50,15 @@ pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
             QueueShape::SortedSet => ("ZRANGE", "0", "-1"),
         };
         let request = [name.into(), queue_key(queue), first.into(), last.into()];
-        let left = read_master(&request, nodes).context("no master answers for the queues")?;
-        let numbers: Option<Vec<usize>> = left.iter().map(number).collect();
-        let numbers = numbers.with_context(|| format!("queue {queue} is {left:?}"))?;
-        if let Err(violation) = record.history.queues.left(queue, &numbers) {
+        let remaining = read_master(&request, nodes).context("cannot read the final queues")?;
+        let numbers: Option<Vec<usize>> = remaining.iter().map(number).collect();
+        let numbers = numbers.with_context(|| format!("queue {queue} is {remaining:?}"))?;
+        if let Err(violation) = record.history.queues.remaining(queue, &numbers) {
             return Ok(Err(violation));
         }
     }
     let read = ["EVAL_RO".into(), READ_STREAM.into(), "1".into(), STREAM.into(), GROUP.into()];
-    let stream = read_master(&read, nodes).context("no master answers for the stream")?;
+    let stream = read_master(&read, nodes).context("cannot read the final stream")?;
     record.history.consumers.end =
         Some(end_of(&stream).with_context(|| format!("the stream is {stream:?}"))?);
     for seat in 0..nodes {
@@ -92,7 +92,7 @@ fn parts(reply: &Reply) -> Option<&[Reply]> {
     }
 }
 
-fn end_of(reply: &[Reply]) -> Option<End> {
+fn end_of(reply: &[Reply]) -> Option<FinalStream> {
     let [entries, last, pending, counts] = reply else { return None };
     let pending = parts(pending)?.iter().map(|one| {
         let one = parts(one)?;
@@ -102,7 +102,7 @@ fn end_of(reply: &[Reply]) -> Option<End> {
         let one = parts(one)?;
         Some((text(one.first()?)?.to_owned(), text(one.get(1)?)?.parse().ok()?))
     });
-    Some(End {
+    Some(FinalStream {
         entries: entries_of(entries)?,
         last: id_of(last)?,
         pending: pending.collect::<Option<_>>()?,
@@ -121,7 +121,7 @@ fn number(reply: &Reply) -> Option<usize> {
 fn lists(reply: Reply) -> anyhow::Result<Vec<Reply>> {
     match reply {
         Reply::Array(lists) => Ok(lists),
-        other => bail!("MGET answered {other:?}"),
+        other => bail!("expected an array reply, got {other:?}"),
     }
 }
 
@@ -129,48 +129,48 @@ fn read_master(request: &[bytes::Bytes], nodes: usize) -> Option<Vec<Reply>> {
     let deadline = Instant::now() + READ_WITHIN;
     loop {
         for seat in 0..nodes {
-            let client = Client::connect(&client_address(seat), ANSWER_WITHIN);
-            let answer = client.and_then(|mut client| client.call(request));
-            if let Some(lists) = answer.ok().and_then(|reply| lists(reply).ok()) {
+            let client = Client::connect(&client_address(seat), REPLY_WITHIN);
+            let result = client.and_then(|mut client| client.call(request));
+            if let Some(lists) = result.ok().and_then(|reply| lists(reply).ok()) {
                 return Some(lists);
             }
         }
         if Instant::now() > deadline {
             return None;
         }
-        std::thread::sleep(TRIED_EVERY);
+        std::thread::sleep(RETRY_EVERY);
     }
 }
 
 fn read_stale(seat: usize, request: &[bytes::Bytes]) -> anyhow::Result<Vec<Reply>> {
-    let mut client = Client::connect(&client_address(seat), ANSWER_WITHIN)?;
+    let mut client = Client::connect(&client_address(seat), REPLY_WITHIN)?;
     client.call(&["READONLY"])?;
-    lists(client.call(request)?).context("a stale read")
+    lists(client.call(request)?).context("the READONLY read failed")
 }
 
 /// Waits until a node has the same lists as the master, and reports a violation on timeout.
 fn compare(seat: usize, request: &[bytes::Bytes], lists: &[Reply]) -> Checked<()> {
     let deadline = Instant::now() + EQUAL_WITHIN;
     loop {
-        let answer = read_stale(seat, request);
-        if answer.as_ref().is_ok_and(|own| own == lists) {
+        let result = read_stale(seat, request);
+        if result.as_ref().is_ok_and(|own| own == lists) {
             return Ok(());
         }
         if Instant::now() > deadline {
-            let differing = match answer {
+            let differing = match result {
                 Err(error) => format!("{error:#}"),
                 Ok(own) => {
-                    let differs = |place: &usize| own.get(*place) != lists.get(*place);
+                    let differs = |index: &usize| own.get(*index) != lists.get(*index);
                     let names: Vec<String> = (0..lists.len())
                         .filter(differs)
-                        .map(|place| String::from_utf8_lossy(&request[place + 1]).into())
+                        .map(|index| String::from_utf8_lossy(&request[index + 1]).into())
                         .collect();
-                    format!("these differ: {}", names.join(" "))
+                    format!("mismatched keys: {}", names.join(" "))
                 }
             };
-            let what = format!("n{} has not the master's lists: {differing}", seat + 1);
+            let what = format!("n{} differs from the master: {differing}", seat + 1);
             return Err(Violation { check: "equal stores", what });
         }
-        std::thread::sleep(TRIED_EVERY);
+        std::thread::sleep(RETRY_EVERY);
     }
 }

@@ -42,7 +42,7 @@ pub fn page(
     let rows: Vec<Value> = report
         .rows
         .iter()
-        .map(|row| json!([row.name, row.struck, row.alone.map(gap), gap(row.any)]))
+        .map(|row| json!([row.name, row.injected, row.alone.map(gap), gap(row.any)]))
         .collect();
     let (labels, lanes) = lanes(&record.history.ops, now_us);
     let data = json!({
@@ -98,14 +98,14 @@ fn lanes(ops: &[Op], now_us: u64) -> (Vec<String>, Vec<Vec<u64>>) {
             Outcome::Unknown => 2,
         };
         let (before_us, lane) = &mut lanes[op.client];
-        let until_us = op.heard_us.min(now_us);
+        let until_us = op.completed_us.min(now_us);
         lane.extend([
-            op.asked_us - *before_us,
-            until_us.saturating_sub(op.asked_us),
+            op.invoked_us - *before_us,
+            until_us.saturating_sub(op.invoked_us),
             number as u64,
             label as u64 * 3 + outcome,
         ]);
-        *before_us = op.asked_us;
+        *before_us = op.invoked_us;
     }
     (labels, lanes.into_iter().map(|(_, lane)| lane).collect())
 }

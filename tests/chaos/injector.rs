@@ -1,6 +1,6 @@
 //! Schedules and injects faults, watches the nodes, and periodically heals the cluster.
 //!
-//! Every [`PEACE_EVERY`], and at the end of the run, all faults end and the cluster must recover.
+//! Every [`HEAL_EVERY`], and at the end of the run, all faults end and the cluster must recover.
 //! It must acknowledge writes within [`SERVICE_BACK_WITHIN`], and all nodes must be voting and up
 //! to date within [`ALL_CURRENT_WITHIN`]. These limits are generous because the machine may be
 //! busy. The actual times are printed.
@@ -16,14 +16,14 @@ use crate::checker::Violation;
 use crate::cluster::Cluster;
 use crate::faults::{self, Kind, Situation, Step};
 use crate::load::Shared;
-use crate::node::Life;
+use crate::node::ProcessState;
 use crate::timeline::Timeline;
 
 pub const SERVICE_BACK_WITHIN: Duration = Duration::from_secs(30);
 pub const ALL_CURRENT_WITHIN: Duration = Duration::from_secs(60);
 /// The time within which a node must exit after SIGTERM.
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
-const PEACE_EVERY: Duration = Duration::from_secs(60);
+const HEAL_EVERY: Duration = Duration::from_secs(60);
 /// The fault-free time after healing, which provides a baseline for the report.
 const CALM: Duration = Duration::from_secs(3);
 /// The number of faults out of ten that the next fault overlaps. The others run alone.
@@ -35,28 +35,28 @@ const OVERLAPPING: (f64, f64) = (0.1, 1.5);
 const ALONE: (f64, f64) = (2.1, 4.0);
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 const LOGS_READ_EVERY: Duration = Duration::from_secs(1);
-const LOOKED_AFTER_EVERY: Duration = Duration::from_millis(10);
+const POLL_EVERY: Duration = Duration::from_millis(10);
 
 /// The reason why a run ended early.
 pub enum Stop {
     Violation(Violation),
     Interrupted,
     /// The runner itself failed.
-    Broken(anyhow::Error),
+    Failed(anyhow::Error),
 }
 
 impl From<anyhow::Error> for Stop {
     fn from(error: anyhow::Error) -> Stop {
-        Stop::Broken(error)
+        Stop::Failed(error)
     }
 }
 
-type Goes = Result<(), Stop>;
+type RunResult = Result<(), Stop>;
 
 /// A fault that is in progress.
 struct Active {
     fault: usize,
-    taken: Vec<usize>,
+    reserved: Vec<usize>,
     disturbed: Vec<usize>,
     steps: VecDeque<Step>,
     /// The time at which the current step began.
@@ -66,7 +66,7 @@ struct Active {
 }
 
 /// Runs the fault phase of a chaos run.
-pub struct Conductor {
+pub struct FaultInjector {
     pub cluster: Cluster,
     pub timeline: Timeline,
     shared: Arc<Shared>,
@@ -81,11 +81,11 @@ pub struct Conductor {
     interrupted: Arc<AtomicBool>,
     master: Option<usize>,
     progress_at: Instant,
-    writes_then: u64,
+    writes_at_progress: u64,
     logs_read_at: Instant,
 }
 
-impl Conductor {
+impl FaultInjector {
     pub fn new(
         cluster: Cluster,
         timeline: Timeline,
@@ -93,8 +93,8 @@ impl Conductor {
         kinds: Vec<Kind>,
         rng: Rng,
         interrupted: Arc<AtomicBool>,
-    ) -> Conductor {
-        Conductor {
+    ) -> FaultInjector {
+        FaultInjector {
             cluster,
             timeline,
             shared,
@@ -106,51 +106,51 @@ impl Conductor {
             interrupted,
             master: None,
             progress_at: Instant::now(),
-            writes_then: 0,
+            writes_at_progress: 0,
             logs_read_at: Instant::now(),
         }
     }
 
     /// Starts the nodes, injects faults for `duration`, and heals the cluster. Returns early on a
     /// violation.
-    pub fn conduct(&mut self, duration: Duration) -> Goes {
+    pub fn run(&mut self, duration: Duration) -> RunResult {
         for seat in 0..self.cluster.nodes.len() {
             self.start(seat)?;
         }
-        self.peace("started")?;
+        self.heal("started")?;
         let end = Instant::now() + duration;
-        let mut joins = false;
+        let mut overlaps = false;
         // `None` means that the next fault is scheduled once all active faults have ended.
-        let mut strike_at = Some(Instant::now() + CALM);
-        let mut peace_at = Instant::now() + PEACE_EVERY;
+        let mut inject_at = Some(Instant::now() + CALM);
+        let mut heal_at = Instant::now() + HEAL_EVERY;
         while Instant::now() < end {
-            self.look_after()?;
-            self.go_on(false)?;
-            if Instant::now() >= peace_at {
-                self.peace("peace")?;
-                joins = false;
-                strike_at = Some(Instant::now() + CALM);
-                peace_at = Instant::now() + PEACE_EVERY;
+            self.supervise()?;
+            self.advance_faults(false)?;
+            if Instant::now() >= heal_at {
+                self.heal("healed")?;
+                overlaps = false;
+                inject_at = Some(Instant::now() + CALM);
+                heal_at = Instant::now() + HEAL_EVERY;
             }
             let quiet = self.active.is_empty();
-            if quiet && (joins || strike_at.is_none()) {
-                joins = false;
-                strike_at = Some(Instant::now() + seconds(&mut self.rng, ALONE));
+            if quiet && (overlaps || inject_at.is_none()) {
+                overlaps = false;
+                inject_at = Some(Instant::now() + seconds(&mut self.rng, ALONE));
             }
-            if strike_at.is_some_and(|at| Instant::now() >= at) {
-                self.strike();
-                joins = self.rng.u8(..10) < OVERLAPPING_IN_TEN;
-                strike_at = joins.then(|| Instant::now() + seconds(&mut self.rng, OVERLAPPING));
+            if inject_at.is_some_and(|at| Instant::now() >= at) {
+                self.inject();
+                overlaps = self.rng.u8(..10) < OVERLAPPING_IN_TEN;
+                inject_at = overlaps.then(|| Instant::now() + seconds(&mut self.rng, OVERLAPPING));
             }
-            std::thread::sleep(LOOKED_AFTER_EVERY);
+            std::thread::sleep(POLL_EVERY);
         }
-        self.peace("the end")
+        self.heal("finished")
     }
 
     /// Starts the next fault from the deck, so that every kind is used before any is repeated.
-    fn strike(&mut self) {
-        let joins = usize::from(!self.active.is_empty());
-        let mut deck = std::mem::take(&mut self.decks[joins]);
+    fn inject(&mut self) {
+        let overlaps = usize::from(!self.active.is_empty());
+        let mut deck = std::mem::take(&mut self.decks[overlaps]);
         if deck.is_empty() {
             deck = self.kinds.clone();
             self.rng.shuffle(&mut deck);
@@ -161,22 +161,22 @@ impl Conductor {
         let now = Situation {
             nodes: self.cluster.nodes.len(),
             master: self.shared.master(),
-            taken: all(|active| &active.taken, &self.active),
+            reserved: all(|active| &active.reserved, &self.active),
             disturbed: all(|active| &active.disturbed, &self.active),
             wiped: self.wiped.clone(),
         };
         // A kind that cannot be injected now stays in the deck.
-        let script = (0..deck.len()).rev().find_map(|place| {
-            let script = faults::script(deck[place], &now, &mut self.rng)?;
-            deck.remove(place);
+        let script = (0..deck.len()).rev().find_map(|index| {
+            let script = faults::script(deck[index], &now, &mut self.rng)?;
+            deck.remove(index);
             Some(script)
         });
-        self.decks[joins] = deck;
+        self.decks[overlaps] = deck;
         let Some(script) = script else { return };
-        let fault = self.timeline.begin(script.kind, &script.text, script.about);
+        let fault = self.timeline.begin(script.kind, &script.text, script.shown_on);
         self.active.push(Active {
             fault,
-            taken: script.taken,
+            reserved: script.reserved,
             disturbed: script.disturbed,
             steps: script.steps,
             since: Instant::now(),
@@ -185,7 +185,7 @@ impl Conductor {
     }
 
     /// Runs all steps of the active faults that are ready. With `hurry`, `Step::Wait` is skipped.
-    fn go_on(&mut self, hurry: bool) -> Goes {
+    fn advance_faults(&mut self, hurry: bool) -> RunResult {
         let mut active = std::mem::take(&mut self.active);
         for fault in &mut active {
             while let Some(step) = fault.steps.front().cloned() {
@@ -212,24 +212,24 @@ impl Conductor {
             Step::Terminate(seat) => self.cluster.nodes[*seat].terminate(),
             Step::AwaitExit(seat) => {
                 let node = &self.cluster.nodes[*seat];
-                if node.life != Life::Down && fault.since.elapsed() > STOPS_WITHIN {
+                if node.state != ProcessState::Down && fault.since.elapsed() > STOPS_WITHIN {
                     let what = format!("{} did not stop on SIGTERM", node.name);
                     return Err(Stop::Violation(Violation { check: "process", what }));
                 }
-                return Ok(node.life == Life::Down);
+                return Ok(node.state == ProcessState::Down);
             }
             Step::Start(seat) => self.start(*seat)?,
             Step::Pause(seat) => self.cluster.nodes[*seat].pause(),
             Step::Resume(seat) => self.cluster.nodes[*seat].resume(),
             Step::Cut(links) => self.cluster.network.cut(links)?,
-            Step::Mend(links) => self.cluster.network.mend(links)?,
+            Step::Restore(links) => self.cluster.network.restore(links)?,
             Step::Fill(seat, left_bytes) => {
                 self.cluster.nodes[*seat].may_stop_for_disk = true;
                 self.cluster.nodes[*seat].disk.fill(*left_bytes)?;
             }
             Step::Free(seat) => self.cluster.nodes[*seat].disk.free()?,
             Step::SetWall(seat, offset_ms) => {
-                self.shared.wall_will_be(*offset_ms);
+                self.shared.record_wall_offset(*offset_ms);
                 self.cluster.nodes[*seat].clocks.set_wall(*offset_ms)?;
             }
             Step::Wipe(seat) => {
@@ -237,7 +237,7 @@ impl Conductor {
                 let data = self.cluster.nodes[*seat].data();
                 std::fs::remove_dir_all(data).map_err(anyhow::Error::from)?;
             }
-            Step::Release(seat) => fault.taken.retain(|taken| taken != seat),
+            Step::Release(seat) => fault.reserved.retain(|reserved| reserved != seat),
             Step::AwaitCurrent(seat) => return self.await_current(*seat, fault),
             Step::Over => self.timeline.end(fault.fault),
             Step::Wait(time) => return Ok(hurry || fault.since.elapsed() >= *time),
@@ -248,13 +248,13 @@ impl Conductor {
 
     fn await_current(&mut self, seat: usize, fault: &mut Active) -> Result<bool, Stop> {
         let node = &self.cluster.nodes[seat];
-        if node.may_stop_for_disk && node.life == Life::Down {
+        if node.may_stop_for_disk && node.state == ProcessState::Down {
             self.start(seat)?;
             // Restart the timer, so that status reports from the previous process are not used.
             fault.since = Instant::now();
             return Ok(false);
         }
-        if fault.target.is_none() && fault.since.elapsed() > crate::monitor::FRESH {
+        if fault.target.is_none() && fault.since.elapsed() > crate::monitor::REPORT_AGE_MAX {
             fault.target = self.cluster.monitor.chosen();
         }
         let current =
@@ -266,41 +266,44 @@ impl Conductor {
         Ok(current)
     }
 
-    fn start(&mut self, seat: usize) -> Goes {
-        if self.cluster.nodes[seat].life == Life::Down {
+    fn start(&mut self, seat: usize) -> RunResult {
+        if self.cluster.nodes[seat].state == ProcessState::Down {
             let drift_ppm = self.cluster.start(seat, &mut self.rng)?;
-            self.timeline.say(format!("n{} starts, its clock {drift_ppm:+} ppm off", seat + 1));
+            self.timeline.log(format!("n{} started with clock drift {drift_ppm:+} ppm", seat + 1));
         }
         Ok(())
     }
 
     /// Ends all faults, and checks that the cluster recovers within the time limits.
-    fn peace(&mut self, why: &str) -> Goes {
+    fn heal(&mut self, why: &str) -> RunResult {
         let began = Instant::now();
         let deadline = began + ALL_CURRENT_WITHIN;
         // All faults are advanced together, because a node can only catch up once the other faults
         // have ended.
         while !self.active.is_empty() {
-            self.look_after()?;
-            self.go_on(true)?;
+            self.supervise()?;
+            self.advance_faults(true)?;
             if Instant::now() > deadline {
                 let names: Vec<&str> = self
                     .active
                     .iter()
                     .map(|active| self.timeline.faults[active.fault].text.as_str())
                     .collect();
-                return self.not_back(&format!("no node is up to date after {}", names.join(", ")));
+                return self.liveness_violation(&format!(
+                    "a node did not catch up after {}",
+                    names.join(", ")
+                ));
             }
-            std::thread::sleep(LOOKED_AFTER_EVERY);
+            std::thread::sleep(POLL_EVERY);
         }
         let healed = Instant::now();
         let before = self.shared.writes();
         while self.shared.writes() == before {
-            self.look_after()?;
+            self.supervise()?;
             if healed.elapsed() > SERVICE_BACK_WITHIN {
-                return self.not_back("no write is acknowledged");
+                return self.liveness_violation("no write was acknowledged");
             }
-            std::thread::sleep(LOOKED_AFTER_EVERY);
+            std::thread::sleep(POLL_EVERY);
         }
         let writes = healed.elapsed();
         let mut target = None;
@@ -310,29 +313,29 @@ impl Conductor {
             (0..nodes).all(is)
         };
         while !is_current(&self.cluster, target) {
-            self.look_after()?;
+            self.supervise()?;
             target = target.or_else(|| self.cluster.monitor.chosen());
             if healed.elapsed() > ALL_CURRENT_WITHIN {
-                return self.not_back("not every node votes and is up to date");
+                return self.liveness_violation("not all nodes are voting and up to date");
             }
-            std::thread::sleep(LOOKED_AFTER_EVERY);
+            std::thread::sleep(POLL_EVERY);
         }
-        self.timeline.say(format!(
-            "{why}: a write after {:.2} s, all nodes up to date after {:.2} s",
+        self.timeline.log(format!(
+            "{why}: first write after {:.2} s, all nodes up to date after {:.2} s",
             writes.as_secs_f64(),
             healed.elapsed().as_secs_f64()
         ));
         Ok(())
     }
 
-    fn not_back(&self, what: &str) -> Goes {
-        let what = format!("{what}, though all faults are over");
+    fn liveness_violation(&self, what: &str) -> RunResult {
+        let what = format!("{what}, although all faults have ended");
         Err(Stop::Violation(Violation { check: "liveness", what }))
     }
 
     /// Checks for signals and violations, and prints master changes and progress. It must be called
     /// frequently.
-    pub fn look_after(&mut self) -> Goes {
+    pub fn supervise(&mut self) -> RunResult {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(Stop::Interrupted);
         }
@@ -348,14 +351,14 @@ impl Conductor {
         let (master, writes) = (self.shared.master(), self.shared.writes());
         if writes > 0 && self.master != Some(master) {
             self.master = Some(master);
-            self.timeline.say(format!("n{} is master: it acknowledges writes", master + 1));
+            self.timeline.log(format!("n{} is now acknowledging writes as master", master + 1));
         }
         let since = self.progress_at.elapsed();
         if since >= PROGRESS_EVERY {
-            let per_second = (writes - self.writes_then) as f64 / since.as_secs_f64();
-            self.timeline.say(format!("{per_second:.0} writes/s, {writes} so far"));
+            let per_second = (writes - self.writes_at_progress) as f64 / since.as_secs_f64();
+            self.timeline.log(format!("{per_second:.0} writes/s, {writes} so far"));
             self.progress_at = Instant::now();
-            self.writes_then = writes;
+            self.writes_at_progress = writes;
         }
         Ok(())
     }

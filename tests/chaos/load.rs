@@ -17,13 +17,15 @@ use tokio::time::{sleep, timeout};
 
 use crate::arguments::Arguments;
 use crate::checker::cache::Cache;
-use crate::checker::consumers::Job;
-use crate::checker::{Conversation, Heard, History, Kind, Role, Violation, Workload, operation};
+use crate::checker::consumers::StreamOp;
+use crate::checker::{
+    History, Kind, Response, Role, Violation, Workload, WorkloadState, operation,
+};
 use crate::connection::Connection;
 use crate::network::client_address;
 use crate::timeline::Clock;
 
-const PATIENCE: [Duration; 4] = [
+const TIMEOUTS: [Duration; 4] = [
     Duration::from_millis(150),
     Duration::from_millis(600),
     Duration::from_millis(1_500),
@@ -80,7 +82,7 @@ impl Shared {
     }
 
     /// Records a wall clock offset. It must be called before the offset is applied to a node.
-    pub fn wall_will_be(&self, offset_ms: i64) {
+    pub fn record_wall_offset(&self, offset_ms: i64) {
         self.wall_ahead_ms.fetch_max(offset_ms, Ordering::Relaxed);
     }
 
@@ -121,7 +123,7 @@ impl Load {
                 let role = match number {
                     _ if number < main => Role::Main,
                     _ if number < main + few => Role::Stale,
-                    _ => Role::Keeping,
+                    _ => Role::Caching,
                 };
                 runtime.spawn(Client::new(number, role, shared.clone()).run())
             })
@@ -133,7 +135,7 @@ impl Load {
     pub fn stop(&mut self, runtime: &Runtime) {
         self.shared.stop.store(true, Ordering::Relaxed);
         for client in self.clients.drain(..) {
-            runtime.block_on(client).expect("a client does not panic");
+            runtime.block_on(client).expect("a client task panicked");
         }
     }
 }
@@ -142,13 +144,13 @@ struct Client {
     number: usize,
     shared: Arc<Shared>,
     rng: Rng,
-    patience: Duration,
-    conversation: Conversation,
+    reply_timeout: Duration,
+    workload_state: WorkloadState,
     node: usize,
     connection: Option<Connection>,
     /// A unique number for the current connection. The checker orders the operations of one
     /// connection.
-    number_of_connection: u64,
+    connection_id: u64,
 }
 
 impl Client {
@@ -156,11 +158,11 @@ impl Client {
         Client {
             number,
             rng: Rng::with_seed(shared.seed.wrapping_mul(1_000_003) ^ number as u64),
-            patience: PATIENCE[number % PATIENCE.len()],
-            conversation: Conversation::new(role),
+            reply_timeout: TIMEOUTS[number % TIMEOUTS.len()],
+            workload_state: WorkloadState::new(role),
             node: number % shared.nodes,
             connection: None,
-            number_of_connection: 0,
+            connection_id: 0,
             shared,
         }
     }
@@ -168,7 +170,7 @@ impl Client {
     async fn run(mut self) {
         while !self.shared.stop.load(Ordering::Relaxed) {
             let pause_ms_max = match self.connection.take() {
-                Some(connection) => self.operate(connection).await,
+                Some(connection) => self.run_operation(connection).await,
                 None => self.connect().await,
             };
             sleep(Duration::from_millis(self.rng.u64(..=pause_ms_max))).await;
@@ -178,86 +180,86 @@ impl Client {
     /// Connects to the current node and returns the longest pause in milliseconds. No operation is
     /// invoked yet, so a failure leaves no unknown outcome.
     async fn connect(&mut self) -> u64 {
-        self.conversation.reconnected();
-        self.number_of_connection = self.shared.connections.fetch_add(1, Ordering::Relaxed);
+        self.workload_state.reconnected();
+        self.connection_id = self.shared.connections.fetch_add(1, Ordering::Relaxed);
         self.connection = Connection::open(&client_address(self.node)).await.ok();
-        let greeting = match self.conversation.role {
+        let handshake = match self.workload_state.role {
             Role::Main => Vec::new(),
             Role::Stale => vec![vec![Bytes::from_static(b"READONLY")]],
-            Role::Keeping => Cache::greeting(self.number.is_multiple_of(2)).to_vec(),
+            Role::Caching => Cache::handshake(self.number.is_multiple_of(2)).to_vec(),
         };
-        if let (false, Some(connection)) = (greeting.is_empty(), &mut self.connection) {
-            let answer = timeout(self.patience, connection.talk(&greeting)).await;
-            if !matches!(answer, Ok(Ok(replies)) if replies.last() == Some(&Reply::OK)) {
+        if let (false, Some(connection)) = (handshake.is_empty(), &mut self.connection) {
+            let result = timeout(self.reply_timeout, connection.pipeline(&handshake)).await;
+            if !matches!(result, Ok(Ok(replies)) if replies.last() == Some(&Reply::OK)) {
                 self.connection = None;
             }
         }
         if self.connection.is_none() {
-            self.leave();
+            self.pick_random_node();
         }
         RETRY_MS_MAX
     }
 
-    fn leave(&mut self) {
+    fn pick_random_node(&mut self) {
         self.node = self.rng.usize(..self.shared.nodes);
     }
 
     /// Runs one operation and returns the longest pause after it, in milliseconds.
-    async fn operate(&mut self, mut connection: Connection) -> u64 {
+    async fn run_operation(&mut self, mut connection: Connection) -> u64 {
         let (op, kind) = {
             let mut record = self.shared.record();
             let now_us = self.shared.clock.now_us();
             let workload = Workload { lists: LISTS, ranges: true };
             let history = &mut record.history;
-            let kind = workload.choose(now_us, &mut self.conversation, history, &mut self.rng);
-            (history.ask(self.number, kind.clone(), now_us), kind)
+            let kind = workload.choose(now_us, &mut self.workload_state, history, &mut self.rng);
+            (history.invoke(self.number, kind.clone(), now_us), kind)
         };
         let requests = operation::requests(op, &kind);
-        let answer = timeout(self.patience, connection.talk(&requests)).await;
-        let heard_us = self.shared.clock.now_us();
-        let heard = match answer {
+        let result = timeout(self.reply_timeout, connection.pipeline(&requests)).await;
+        let completed_us = self.shared.clock.now_us();
+        let response = match result {
             Ok(Ok(replies)) => {
                 // Invalidations that arrive after the last reply are read with the next operation.
-                let cache = &mut self.conversation.cache;
-                connection.pushes.drain(..).for_each(|push| cache.take_push(&push));
+                let cache = &mut self.workload_state.cache;
+                connection.pushes.drain(..).for_each(|push| cache.invalidate(&push));
                 self.connection = Some(connection);
-                cache.look(&kind, operation::heard(&kind, replies))
+                cache.resolve(&kind, operation::classify_replies(&kind, replies))
             }
-            Ok(Err(_)) | Err(_) => Heard::Unknown,
+            Ok(Err(_)) | Err(_) => Response::Unknown,
         };
-        let pause_ms_max = self.go_on(&heard);
+        let pause_ms_max = self.choose_next_node(&response);
         let mut record = self.shared.record();
-        match &heard {
-            Heard::Reply(_) if writes(&kind) => {
-                record.acknowledged.push((heard_us, self.node as u8));
+        match &response {
+            Response::Reply(_) if writes(&kind) => {
+                record.acknowledged.push((completed_us, self.node as u8));
                 self.shared.master.store(self.node, Ordering::Relaxed);
                 self.shared.writes.fetch_add(1, Ordering::Relaxed);
             }
-            Heard::Reply(_) => {}
-            Heard::Refused { .. } => record.refused += 1,
-            Heard::Unknown => record.unknown += 1,
+            Response::Reply(_) => {}
+            Response::Refused { .. } => record.refused += 1,
+            Response::Unknown => record.unknown += 1,
         }
         let clock_ms = self.shared.log_clock_ms_max();
         if let Err(violation) =
-            record.history.hear(op, heard_us, heard, clock_ms, self.number_of_connection)
+            record.history.complete(op, completed_us, response, clock_ms, self.connection_id)
         {
             record.violation.get_or_insert(violation);
         }
-        self.conversation.heard(&record.history, op, &mut self.rng);
+        self.workload_state.observe(&record.history, op, &mut self.rng);
         pause_ms_max
     }
 
     /// Chooses the node for the next operation and returns the longest pause before it, in
     /// milliseconds.
-    fn go_on(&mut self, heard: &Heard) -> u64 {
-        match heard {
-            Heard::Reply(_) => return THINK_MS_MAX,
-            Heard::Refused { master: Some(address) } => {
+    fn choose_next_node(&mut self, response: &Response) -> u64 {
+        match response {
+            Response::Reply(_) => return THINK_MS_MAX,
+            Response::Refused { master: Some(address) } => {
                 let named = (0..self.shared.nodes).find(|seat| client_address(*seat) == *address);
                 match named {
                     Some(seat) => self.node = seat,
                     None => {
-                        let what = format!("MOVED to {address}, which is no node");
+                        let what = format!("MOVED to {address}, which is not a node's address");
                         let violation = Violation { check: "redirect", what };
                         self.shared.record().violation.get_or_insert(violation);
                     }
@@ -265,8 +267,8 @@ impl Client {
             }
             // Half of the time the client stays with its node, so that an isolated master still
             // receives reads.
-            Heard::Unknown if self.rng.bool() => {}
-            Heard::Refused { master: None } | Heard::Unknown => self.leave(),
+            Response::Unknown if self.rng.bool() => {}
+            Response::Refused { master: None } | Response::Unknown => self.pick_random_node(),
         }
         self.connection = None;
         RETRY_MS_MAX
@@ -287,7 +289,7 @@ fn writes(kind: &Kind) -> bool {
             | Kind::Exchange { .. }
             | Kind::Delete { .. }
             | Kind::SetExpiring { .. }
-            | Kind::Job(Job::Add | Job::Acknowledge { .. })
+            | Kind::StreamOp(StreamOp::Add | StreamOp::Acknowledge { .. })
             | Kind::SetScanned { .. }
             | Kind::OverwriteScanned { .. }
             | Kind::RenameScanned { .. }

@@ -32,7 +32,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use arguments::{Arguments, Task};
 use cluster::Cluster;
-use injector::{Conductor, Stop};
+use injector::{FaultInjector, Stop};
 use load::Load;
 use report::Report;
 use run_directory::RunDirectory;
@@ -47,7 +47,7 @@ fn main() -> ExitCode {
             println!("chaos: test");
             return ExitCode::SUCCESS;
         }
-        Task::NotMeant => return ExitCode::SUCCESS,
+        Task::FilteredOut => return ExitCode::SUCCESS,
     };
     if let Some(reason) = namespaces::reason_to_skip() {
         println!("SKIPPED: the chaos run: {reason}");
@@ -56,7 +56,7 @@ fn main() -> ExitCode {
     match namespaces::enter().and_then(|()| run(&arguments)) {
         Ok(exit) => exit,
         Err(error) => {
-            eprintln!("the chaos run failed by itself: {error:#}");
+            eprintln!("the chaos runner failed: {error:#}");
             ExitCode::FAILURE
         }
     }
@@ -65,7 +65,7 @@ fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     println!("chaos: {}", arguments.command());
     let mut rng = Rng::with_seed(arguments.seed());
-    let directory = RunDirectory::make()?;
+    let directory = RunDirectory::create()?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -74,22 +74,22 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let interrupted = watch_signals(&runtime)?;
     // The nodes must be started from this thread, because they exit when the thread that started
     // them does.
-    let cluster = Cluster::make(arguments.nodes, directory.path(), &mut rng)?;
+    let cluster = Cluster::create(arguments.nodes, directory.path(), &mut rng)?;
     let clock = Clock::start();
     let mut load = Load::start(&runtime, clock, arguments);
     let shared = load.shared.clone();
     let kinds = arguments.kinds();
     let mut injector =
-        Conductor::new(cluster, Timeline::new(clock), shared.clone(), kinds, rng, interrupted);
+        FaultInjector::new(cluster, Timeline::new(clock), shared.clone(), kinds, rng, interrupted);
 
-    let mut end = injector.conduct(arguments.duration());
+    let mut end = injector.run(arguments.duration());
     load.stop(&runtime);
     let mut record = shared.record();
     if end.is_ok() {
         end = match final_state::check(&mut record, arguments.nodes) {
             Ok(Ok(())) => Ok(()),
             Ok(Err(violation)) => Err(Stop::Violation(violation)),
-            Err(error) => Err(Stop::Broken(error)),
+            Err(error) => Err(Stop::Failed(error)),
         };
         let logs = injector.cluster.read_logs();
         if let (Ok(()), Err(what)) = (&end, logs) {
@@ -102,9 +102,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Ok(()) => {
             let undecided = record.history.registers.undecided;
             if undecided > 0 {
-                println!(
-                    "\nREDUCED: the search for an order of {undecided} registers took too long"
-                );
+                println!("\nREDUCED: the linearizability search gave up on {undecided} registers");
             }
             ("no violation".to_string(), ExitCode::SUCCESS)
         }
@@ -112,19 +110,19 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             (format!("VIOLATION of {}: {}", violation.check, violation.what), ExitCode::FAILURE)
         }
         Err(Stop::Interrupted) => ("interrupted".to_string(), ExitCode::from(EXIT_INTERRUPTED)),
-        Err(Stop::Broken(error)) => (format!("the runner failed: {error:#}"), ExitCode::FAILURE),
+        Err(Stop::Failed(error)) => (format!("the runner failed: {error:#}"), ExitCode::FAILURE),
     };
     println!("\n{verdict}");
     let page = || html::page(arguments, &injector.timeline, &record, &report, &verdict);
     if let Some(file) = &arguments.html {
         std::fs::write(file, page()).with_context(|| format!("cannot write {}", file.display()))?;
-        println!("the page: {}", file.display());
+        println!("HTML report: {}", file.display());
     }
-    let failed = matches!(end, Err(Stop::Violation(_) | Stop::Broken(_)));
+    let failed = matches!(end, Err(Stop::Violation(_) | Stop::Failed(_)));
     if failed || arguments.keep {
         injector.cluster.nodes.iter_mut().for_each(node::Node::kill);
-        let kept = directory.keep(arguments.seed(), &injector.timeline, &record, &page())?;
-        println!("kept: {}\nagain: {}", kept.display(), arguments.command());
+        let kept = directory.save(arguments.seed(), &injector.timeline, &record, &page())?;
+        println!("files saved in: {}\nto repeat: {}", kept.display(), arguments.command());
     }
     Ok(exit)
 }
@@ -134,7 +132,7 @@ fn watch_signals(runtime: &Runtime) -> anyhow::Result<Arc<AtomicBool>> {
     let interrupted = Arc::new(AtomicBool::new(false));
     let _inside = runtime.enter();
     for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
-        let mut stream = signal(kind).context("cannot wait for signals")?;
+        let mut stream = signal(kind).context("cannot install signal handlers")?;
         let interrupted = interrupted.clone();
         runtime.spawn(async move {
             while stream.recv().await.is_some() {

@@ -7,58 +7,59 @@ use std::time::{Duration, Instant};
 
 use test_support::Report;
 
-const ASKED_EVERY: Duration = Duration::from_millis(200);
-const ANSWER_WITHIN: Duration = Duration::from_millis(800);
+const POLL_EVERY: Duration = Duration::from_millis(200);
+const REPLY_WITHIN: Duration = Duration::from_millis(800);
 /// The age at which a status report is ignored.
-pub const FRESH: Duration = Duration::from_secs(2);
+pub const REPORT_AGE_MAX: Duration = Duration::from_secs(2);
 
-type Said = Mutex<Option<(Instant, Report)>>;
+type LatestReport = Mutex<Option<(Instant, Report)>>;
 
 /// The latest status report of each node.
 pub struct Monitor {
-    said: Arc<Vec<Said>>,
+    latest: Arc<Vec<LatestReport>>,
     mismatch: Arc<Mutex<Option<String>>>,
     stop: Arc<AtomicBool>,
 }
 
 impl Monitor {
     pub fn start(addresses: Vec<String>) -> Monitor {
-        let said: Arc<Vec<Said>> = Arc::new(addresses.iter().map(|_| Said::default()).collect());
+        let latest: Arc<Vec<LatestReport>> =
+            Arc::new(addresses.iter().map(|_| LatestReport::default()).collect());
         let stop = Arc::new(AtomicBool::new(false));
         let mismatch = Arc::new(Mutex::new(None));
         for (seat, address) in addresses.into_iter().enumerate() {
-            let (said, stop, mismatch) = (said.clone(), stop.clone(), mismatch.clone());
+            let (latest, stop, mismatch) = (latest.clone(), stop.clone(), mismatch.clone());
             std::thread::spawn(move || {
                 while !stop.load(Ordering::Relaxed) {
-                    let report = Report::fetch(&address, ANSWER_WITHIN).ok();
+                    let report = Report::fetch(&address, REPLY_WITHIN).ok();
                     let differs = report.as_ref().map(|report| report.text("head_mismatch"));
                     if let Some(at) = differs.filter(|text| !matches!(*text, "" | "0")) {
-                        let what = format!("n{} reports HEAD MISMATCH at {at}", seat + 1);
+                        let what = format!("n{} reports a snapshot mismatch at {at}", seat + 1);
                         lock(&mismatch).get_or_insert(what);
                     }
-                    *lock(&said[seat]) = report.map(|report| (Instant::now(), report));
-                    std::thread::sleep(ASKED_EVERY);
+                    *lock(&latest[seat]) = report.map(|report| (Instant::now(), report));
+                    std::thread::sleep(POLL_EVERY);
                 }
             });
         }
-        Monitor { said, mismatch, stop }
+        Monitor { latest, mismatch, stop }
     }
 
     /// Returns an error message if a node has reported a snapshot mismatch, meaning that two nodes
     /// have different data at one index.
-    pub fn complaint(&self) -> Option<String> {
+    pub fn mismatch(&self) -> Option<String> {
         lock(&self.mismatch).clone()
     }
 
     /// Returns a node's latest status report, unless it is too old.
     pub fn report(&self, seat: usize) -> Option<Report> {
-        let said = lock(&self.said[seat]).clone();
-        said.filter(|(at, _)| at.elapsed() < FRESH).map(|(_, report)| report)
+        let latest = lock(&self.latest[seat]).clone();
+        latest.filter(|(at, _)| at.elapsed() < REPORT_AGE_MAX).map(|(_, report)| report)
     }
 
     /// Returns the master's chosen index, if a master with a quorum has reported recently.
     pub fn chosen(&self) -> Option<u64> {
-        (0..self.said.len()).find_map(|seat| {
+        (0..self.latest.len()).find_map(|seat| {
             let report = self.report(seat).filter(Report::is_master)?;
             report.has_quorum().then(|| report.number("chosen_index"))?
         })

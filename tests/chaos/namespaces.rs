@@ -33,44 +33,44 @@ pub fn reason_to_skip() -> Option<String> {
         return Some(format!("{NO_MOUNT_VARIABLE} is set"));
     }
     (!geteuid().is_root())
-        .then(|| "it needs root, to make network namespaces and to mount small disks".to_string())
+        .then(|| "root is required to create network namespaces and mount disks".to_string())
 }
 
 /// Re-executes the runner in new namespaces. It returns `Ok` only in the re-executed process.
 pub fn enter() -> anyhow::Result<()> {
     if std::env::var_os(INSIDE_VARIABLE).is_some() {
-        return furnish();
+        return mount_private_directories();
     }
     let missing: Vec<&str> = PROGRAMS
         .iter()
-        .filter(|(program, _)| !is_there(program))
+        .filter(|(program, _)| !is_installed(program))
         .map(|(_, package)| *package)
         .collect();
     if !missing.is_empty() {
-        bail!("programs are missing; install Debian's packages {}", missing.join(" "));
+        bail!("required programs are missing; install the Debian packages {}", missing.join(" "));
     }
-    let program = std::env::current_exe().context("cannot find this program's file")?;
+    let program = std::env::current_exe().context("cannot find the runner's executable")?;
     let error = Command::new("unshare")
         .args(["--net", "--mount", "--propagation", "private", "--"])
         .arg(program)
         .args(std::env::args_os().skip(1))
         .env(INSIDE_VARIABLE, "1")
         .exec();
-    Err(error).context("cannot start in namespaces of its own")
+    Err(error).context("cannot re-execute the runner in new namespaces")
 }
 
 /// Mounts private directories for network namespace names and shared memory.
-fn furnish() -> anyhow::Result<()> {
-    std::fs::create_dir_all("/run/netns").context("cannot make /run/netns")?;
+fn mount_private_directories() -> anyhow::Result<()> {
+    std::fs::create_dir_all("/run/netns").context("cannot create /run/netns")?;
     for directory in ["/run/netns", "/dev/shm"] {
         run(&["mount", "-t", "tmpfs", "tmpfs", directory]).with_context(|| {
-            format!("cannot mount; {NO_MOUNT_VARIABLE}=1 skips tests that need to")
+            format!("cannot mount {directory}; set {NO_MOUNT_VARIABLE}=1 to skip this test")
         })?;
     }
     Ok(())
 }
 
-fn is_there(program: &str) -> bool {
+fn is_installed(program: &str) -> bool {
     std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
         .any(|directory| directory.join(program).is_file())
 }
@@ -82,7 +82,7 @@ pub fn run(words: &[&str]) -> anyhow::Result<()> {
         .args(&words[1..])
         .stdin(Stdio::null())
         .output()
-        .with_context(|| format!("{} does not start", words[0]))?;
+        .with_context(|| format!("cannot start {}", words[0]))?;
     if !output.status.success() {
         bail!("{}: {}", words.join(" "), String::from_utf8_lossy(&output.stderr).trim());
     }

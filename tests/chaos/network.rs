@@ -19,35 +19,35 @@ const PEER_PORT: u16 = 4500;
 
 /// One end of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum End {
+pub enum Endpoint {
     Node(usize),
     Clients,
 }
 
 /// One direction of a link: the sender and the receiver.
-pub type Link = (End, End);
+pub type Link = (Endpoint, Endpoint);
 
 /// Returns both directions of a link.
-pub fn both_ways(a: End, b: End) -> [Link; 2] {
+pub fn both_ways(a: Endpoint, b: Endpoint) -> [Link; 2] {
     [(a, b), (b, a)]
 }
 
-fn ip(end: End) -> String {
+fn ip(end: Endpoint) -> String {
     let host = match end {
-        End::Node(seat) => seat + 1,
-        End::Clients => CLIENTS_HOST,
+        Endpoint::Node(seat) => seat + 1,
+        Endpoint::Clients => CLIENTS_HOST,
     };
     format!("10.77.0.{host}")
 }
 
 /// Returns the address on which a node accepts clients.
 pub fn client_address(seat: usize) -> String {
-    format!("{}:{CLIENT_PORT}", ip(End::Node(seat)))
+    format!("{}:{CLIENT_PORT}", ip(Endpoint::Node(seat)))
 }
 
 /// Returns the address on which a node accepts peers.
 pub fn peer_address(seat: usize) -> String {
-    format!("{}:{PEER_PORT}", ip(End::Node(seat)))
+    format!("{}:{PEER_PORT}", ip(Endpoint::Node(seat)))
 }
 
 /// Returns the path of a node's network namespace.
@@ -66,16 +66,16 @@ pub struct Network {
 }
 
 impl Network {
-    pub fn make(nodes: usize) -> anyhow::Result<Network> {
+    pub fn create(nodes: usize) -> anyhow::Result<Network> {
         run(&["ip", "link", "set", "lo", "up"])?;
         run(&["ip", "link", "add", "bridge", "type", "bridge"])?;
-        let clients = format!("{}/24", ip(End::Clients));
+        let clients = format!("{}/24", ip(Endpoint::Clients));
         run(&["ip", "address", "add", &clients, "dev", "bridge"])?;
         run(&["ip", "link", "set", "bridge", "up"])?;
         for seat in 0..nodes {
             let name = namespace(seat);
             let cable = format!("to-{name}");
-            let address = format!("{}/24", ip(End::Node(seat)));
+            let address = format!("{}/24", ip(Endpoint::Node(seat)));
             run(&["ip", "netns", "add", &name])?;
             run(&[
                 "ip", "link", "add", &cable, "type", "veth", "peer", "name", "eth0", "netns", &name,
@@ -103,9 +103,9 @@ impl Network {
     }
 
     /// Undoes one fault's cut. A direction is restored once no fault cuts it.
-    pub fn mend(&mut self, links: &[Link]) -> anyhow::Result<()> {
+    pub fn restore(&mut self, links: &[Link]) -> anyhow::Result<()> {
         for link in links {
-            let faults = self.cut.get_mut(link).expect("what is mended was cut");
+            let faults = self.cut.get_mut(link).expect("only a cut link is restored");
             *faults -= 1;
             if *faults == 0 {
                 self.cut.remove(link);
@@ -115,11 +115,11 @@ impl Network {
     }
 
     fn apply(&self, changed: &[Link]) -> anyhow::Result<()> {
-        let mut ends: Vec<End> = changed.iter().flat_map(|(from, to)| [*from, *to]).collect();
+        let mut ends: Vec<Endpoint> = changed.iter().flat_map(|(from, to)| [*from, *to]).collect();
         ends.sort_unstable();
         ends.dedup();
         for end in ends {
-            let End::Node(seat) = end else { continue };
+            let Endpoint::Node(seat) = end else { continue };
             // Replace the rules in one transaction, so that existing cuts are never briefly open.
             let mut rules =
                 "flush chain ip chaos arrives\nflush chain ip chaos leaves\n".to_string();
@@ -128,8 +128,8 @@ impl Network {
             }
             // The clients' namespace has no filter, so packets to them are dropped as they leave
             // the node.
-            if self.cut.contains_key(&(end, End::Clients)) {
-                let clients = ip(End::Clients);
+            if self.cut.contains_key(&(end, Endpoint::Clients)) {
+                let clients = ip(Endpoint::Clients);
                 rules += &format!("add rule ip chaos leaves ip daddr {clients} drop\n");
             }
             filter(seat, &rules)?;
@@ -146,8 +146,8 @@ fn filter(seat: usize, rules: &str) -> anyhow::Result<()> {
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
-        .context("nft does not start")?;
-    nft.stdin.take().expect("it is piped").write_all(rules.as_bytes())?;
+        .context("cannot start nft")?;
+    nft.stdin.take().expect("stdin is piped").write_all(rules.as_bytes())?;
     let output = nft.wait_with_output()?;
     if !output.status.success() {
         bail!("nft: {}\n{rules}", String::from_utf8_lossy(&output.stderr).trim());

@@ -17,11 +17,11 @@ use crate::network;
 /// The exit code of a node whose disk failed, as `arakoon serve` documents it.
 const EXIT_STORAGE_FAILED: i32 = 3;
 /// Texts in a node's log that are a violation under any fault.
-const BAD_WORDS: [&str; 2] = ["panicked at", "STORES DIFFER"];
+const FORBIDDEN_LOG_TEXTS: [&str; 2] = ["panicked at", "STORES DIFFER"];
 
 /// The state of a node's process, as the runner knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum ProcessState {
     Down,
     Running,
     Paused,
@@ -38,7 +38,7 @@ pub struct Node {
     pub name: String,
     pub disk: SmallDisk,
     pub clocks: Clocks,
-    pub life: Life,
+    pub state: ProcessState,
     /// Whether the node may exit with a storage error, because its disk is or recently was full.
     pub may_stop_for_disk: bool,
     seat: usize,
@@ -58,7 +58,7 @@ impl Node {
             disk: SmallDisk::mount(directory.join(&name))?,
             clocks: Clocks::new(directory.join(format!("{name}.clock")), rng)?,
             log_read_bytes: 0,
-            life: Life::Down,
+            state: ProcessState::Down,
             may_stop_for_disk: false,
             process: NodeProcess::new(&name, config),
             seat,
@@ -80,7 +80,7 @@ impl Node {
         let mut command = self.process.command(&wrapper)?;
         command.args(["--exit-with-parent", &std::process::id().to_string()]);
         self.process.start(&mut command).context("cannot start nsenter")?;
-        self.life = Life::Running;
+        self.state = ProcessState::Running;
         Ok(drift_ppm)
     }
 
@@ -92,14 +92,14 @@ impl Node {
     /// Kills the node with SIGKILL, and waits until it has exited.
     pub fn kill(&mut self) {
         self.process.kill();
-        self.life = Life::Down;
+        self.state = ProcessState::Down;
     }
 
     pub fn terminate(&mut self) {
         if let Some(pid) = self.process.pid() {
-            self.life = match handles_sigterm(pid) {
-                true => Life::Stopping,
-                false => Life::StoppingEarly,
+            self.state = match handles_sigterm(pid) {
+                true => ProcessState::Stopping,
+                false => ProcessState::StoppingEarly,
             };
             self.signal(Signal::TERM);
         }
@@ -107,14 +107,14 @@ impl Node {
 
     pub fn pause(&mut self) {
         if self.process.pid().is_some() {
-            self.life = Life::Paused;
+            self.state = ProcessState::Paused;
             self.signal(Signal::STOP);
         }
     }
 
     pub fn resume(&mut self) {
-        if self.life == Life::Paused {
-            self.life = Life::Running;
+        if self.state == ProcessState::Paused {
+            self.state = ProcessState::Running;
             self.signal(Signal::CONT);
         }
     }
@@ -127,15 +127,17 @@ impl Node {
             Err(error) => return Err(format!("{}: {error}", self.name)),
         };
         self.process.kill();
-        let life = std::mem::replace(&mut self.life, Life::Down);
-        let explained = match life {
-            Life::Stopping => exit.success() || self.stopped_for_disk(exit),
-            Life::StoppingEarly => exit.success() || exit.signal() == Some(Signal::TERM.as_raw()),
+        let state = std::mem::replace(&mut self.state, ProcessState::Down);
+        let explained = match state {
+            ProcessState::Stopping => exit.success() || self.stopped_for_disk(exit),
+            ProcessState::StoppingEarly => {
+                exit.success() || exit.signal() == Some(Signal::TERM.as_raw())
+            }
             _ => self.stopped_for_disk(exit),
         };
         match explained {
             true => Ok(()),
-            false => Err(format!("{} ended by itself ({exit}); see its log", self.name)),
+            false => Err(format!("{} exited unexpectedly ({exit}); see its log", self.name)),
         }
     }
 
@@ -159,8 +161,8 @@ impl Node {
             }
             self.log_read_bytes += line.len() as u64;
             let text = String::from_utf8_lossy(&line);
-            if BAD_WORDS.iter().any(|word| text.contains(word)) {
-                return Err(format!("{} logs: {}", self.name, text.trim_end()));
+            if FORBIDDEN_LOG_TEXTS.iter().any(|word| text.contains(word)) {
+                return Err(format!("{} logged: {}", self.name, text.trim_end()));
             }
         }
     }

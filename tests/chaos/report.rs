@@ -17,7 +17,7 @@ pub struct Report {
 
 pub struct Row {
     pub name: &'static str,
-    pub struck: usize,
+    pub injected: usize,
     pub alone: Option<Gap>,
     pub any: Gap,
 }
@@ -31,7 +31,7 @@ impl Report {
             .into_iter()
             .map(|(kind, gaps)| Row {
                 name: kind.name(),
-                struck: gaps.struck,
+                injected: gaps.injected,
                 alone: gaps.alone,
                 any: gaps.any,
             })
@@ -43,7 +43,7 @@ impl Report {
         let writes = acknowledged_us.len();
         let summary = format!(
             "{} operations by all clients; {writes} writes acknowledged, {:.0}/s; {} operations \
-             refused, {} without a known outcome",
+             refused, {} with an unknown outcome",
             record.history.ops.len(),
             writes as f64 * 1e6 / span_us as f64,
             record.refused,
@@ -61,14 +61,14 @@ impl Report {
     pub fn print(&self) {
         println!("\n{}", self.summary);
         println!("\nLongest time without an acknowledged write, in seconds");
-        println!("{:<24}{:>8}{:>12}{:>20}", "fault", "struck", "by itself", "with others' help");
+        println!("{:<24}{:>8}{:>12}{:>20}", "fault", "count", "alone", "including overlaps");
         for row in &self.rows {
             let alone = row.alone.map_or("-".to_string(), seconds);
             let any = seconds(row.any);
-            println!("{:<24}{:>8}{alone:>12}{any:>20}", row.name, row.struck);
+            println!("{:<24}{:>8}{alone:>12}{any:>20}", row.name, row.injected);
         }
         println!("{:<24}{:>8}{:>12}", "no fault", "", seconds(self.calm));
-        println!("{:<24}{:>8}{:>12}{:>20}", "in all", "", "", seconds(self.longest));
+        println!("{:<24}{:>8}{:>12}{:>20}", "whole run", "", "", seconds(self.longest));
     }
 }
 

@@ -17,9 +17,11 @@ pub struct RunDirectory(PathBuf);
 
 impl RunDirectory {
     /// Creates the directory, and removes any that killed runs have left behind.
-    pub fn make() -> anyhow::Result<RunDirectory> {
+    pub fn create() -> anyhow::Result<RunDirectory> {
         let parent = std::env::temp_dir();
-        for entry in std::fs::read_dir(&parent).context("the temporary directory")?.flatten() {
+        for entry in
+            std::fs::read_dir(&parent).context("cannot list the temporary directory")?.flatten()
+        {
             let name = entry.file_name();
             let pid = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<u32>().ok());
             if pid.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists()) {
@@ -29,7 +31,7 @@ impl RunDirectory {
             }
         }
         let path = parent.join(format!("{PREFIX}{}", std::process::id()));
-        std::fs::create_dir(&path).with_context(|| format!("cannot make {}", path.display()))?;
+        std::fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
         Ok(RunDirectory(path))
     }
 
@@ -39,7 +41,7 @@ impl RunDirectory {
 
     /// Copies the directory to a new one under `target`, adds the history, timeline and HTML page,
     /// and returns its path.
-    pub fn keep(
+    pub fn save(
         &self,
         seed: u64,
         timeline: &Timeline,
@@ -50,7 +52,7 @@ impl RunDirectory {
         std::fs::create_dir_all(&parent)?;
         let kept = parent.join(format!("seed-{seed}-{}", std::process::id()));
         let (from, to) = (self.0.to_str(), kept.to_str());
-        let (from, to) = from.zip(to).context("paths in UTF-8")?;
+        let (from, to) = from.zip(to).context("a path is not valid UTF-8")?;
         run(&["cp", "-a", from, to])?;
         let mut lines = String::new();
         for (us, text) in &timeline.lines {
@@ -70,7 +72,7 @@ impl RunDirectory {
 impl Drop for RunDirectory {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            eprintln!("{} stays behind: {error}", self.0.display());
+            eprintln!("cannot remove {}: {error}", self.0.display());
         }
     }
 }

@@ -61,7 +61,7 @@ impl Gap {
 /// The longest gaps around one kind of fault.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Gaps {
-    pub struck: usize,
+    pub injected: usize,
     /// The longest gap around the faults that overlapped no other, or `None` if there were no such
     /// faults.
     pub alone: Option<Gap>,
@@ -83,14 +83,14 @@ impl Timeline {
     }
 
     /// Prints an event and records it.
-    pub fn say(&mut self, text: impl Into<String>) {
+    pub fn log(&mut self, text: impl Into<String>) {
         let (at_us, text) = (self.clock.now_us(), text.into());
         println!("{:>8.2} s  {text}", at_us as f64 / 1e6);
         self.lines.push((at_us, text));
     }
 
     pub fn begin(&mut self, kind: Kind, text: &str, nodes: Vec<usize>) -> usize {
-        self.say(format!("{:<22} {text}", kind.name()));
+        self.log(format!("{:<22} {text}", kind.name()));
         let began_us = self.clock.now_us();
         self.faults.push(Fault { kind, text: text.to_string(), nodes, began_us, ended_us: None });
         self.faults.len() - 1
@@ -101,8 +101,8 @@ impl Timeline {
         if self.faults[fault].ended_us.is_some() {
             return;
         }
-        self.say(format!(
-            "{:<22} over: {}",
+        self.log(format!(
+            "{:<22} ended: {}",
             self.faults[fault].kind.name(),
             self.faults[fault].text
         ));
@@ -118,7 +118,7 @@ impl Timeline {
                 .filter(|gap| fault.overlaps(gap.from_us, gap.until_us))
                 .fold(Gap::default(), Gap::longer);
             let known = gaps.entry(fault.kind).or_default();
-            known.struck += 1;
+            known.injected += 1;
             known.any = known.any.longer(around);
             if self.is_alone(fault) {
                 known.alone = Some(known.alone.unwrap_or_default().longer(around));
@@ -136,8 +136,9 @@ impl Timeline {
 
     /// Returns the longest gap that overlaps no fault.
     pub fn calm_gap(&self, acknowledged_us: &[u64]) -> Gap {
-        let struck = |gap: &Gap| self.faults.iter().any(|f| f.overlaps(gap.from_us, gap.until_us));
-        all_gaps(acknowledged_us).filter(|gap| !struck(gap)).fold(Gap::default(), Gap::longer)
+        let injected =
+            |gap: &Gap| self.faults.iter().any(|f| f.overlaps(gap.from_us, gap.until_us));
+        all_gaps(acknowledged_us).filter(|gap| !injected(gap)).fold(Gap::default(), Gap::longer)
     }
 }
 

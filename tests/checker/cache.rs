@@ -12,7 +12,7 @@ use fastrand::Rng;
 use resp::Reply;
 
 use super::history::Outcome;
-use super::operation::{Heard, Kind, list_number};
+use super::operation::{Kind, Response, list_number};
 
 /// The cached value of each list that was read on the current connection.
 #[derive(Clone, Debug, Default)]
@@ -20,10 +20,10 @@ pub struct Cache(BTreeMap<u32, Reply>);
 
 impl Cache {
     /// Returns the commands that enable tracking on a new connection, with or without NOLOOP.
-    pub fn greeting(hears_of_itself: bool) -> [Vec<Bytes>; 2] {
+    pub fn handshake(notifies_own_writes: bool) -> [Vec<Bytes>; 2] {
         let words = |words: &[&'static str]| words.iter().copied().map(Bytes::from).collect();
         let tracking = ["CLIENT", "TRACKING", "ON", "NOLOOP"];
-        [words(&["HELLO", "3"]), words(&tracking[..if hears_of_itself { 3 } else { 4 }])]
+        [words(&["HELLO", "3"]), words(&tracking[..if notifies_own_writes { 3 } else { 4 }])]
     }
 
     /// Chooses the next operation of a caching client. `lists` is the range of lists currently in
@@ -31,9 +31,11 @@ impl Cache {
     pub fn choose(&self, lists: Range<u32>, rng: &mut Rng) -> Kind {
         let key = rng.u32(lists.clone());
         let other = if key + 1 < lists.end { key + 1 } else { lists.start };
-        let kept: Vec<u32> = self.0.range(lists).map(|(key, _)| *key).collect();
+        let cached: Vec<u32> = self.0.range(lists).map(|(key, _)| *key).collect();
         match rng.u8(..10) {
-            0..6 if !kept.is_empty() => Kind::LookAtKept { key: kept[rng.usize(..kept.len())] },
+            0..6 if !cached.is_empty() => {
+                Kind::GetCached { key: cached[rng.usize(..cached.len())] }
+            }
             0..7 => Kind::Get { key },
             7 => Kind::GetBothInTransaction { keys: (key.min(other), key.max(other)) },
             8 => Kind::ReadAppend { keys: (key, other) },
@@ -42,7 +44,7 @@ impl Cache {
     }
 
     /// Applies an invalidation message, which names some keys or invalidates all of them.
-    pub fn take_push(&mut self, push: &[Reply]) {
+    pub fn invalidate(&mut self, push: &[Reply]) {
         match push {
             [_, Reply::Array(keys)] => {
                 for key in keys {
@@ -59,18 +61,18 @@ impl Cache {
 
     /// Replaces the reply of a cache read with the cached value, or with a null array if the value
     /// was invalidated. Other responses are returned unchanged.
-    pub fn look(&self, kind: &Kind, heard: Heard) -> Heard {
-        match (kind, heard) {
-            (Kind::LookAtKept { key }, Heard::Reply(_)) => {
-                Heard::Reply(self.0.get(key).cloned().unwrap_or(Reply::NullArray))
+    pub fn resolve(&self, kind: &Kind, response: Response) -> Response {
+        match (kind, response) {
+            (Kind::GetCached { key }, Response::Reply(_)) => {
+                Response::Reply(self.0.get(key).cloned().unwrap_or(Reply::NullArray))
             }
-            (_, heard) => heard,
+            (_, response) => response,
         }
     }
 
     /// Caches the values that an operation read. It also evicts the keys that the operation wrote,
     /// because with NOLOOP they get no invalidation.
-    pub fn heard(&mut self, kind: &Kind, outcome: &Outcome) {
+    pub fn observe(&mut self, kind: &Kind, outcome: &Outcome) {
         let reply = match outcome {
             Outcome::Reply(reply) => reply,
             Outcome::Unknown | Outcome::Refused => &Reply::Null,

@@ -24,15 +24,15 @@ pub const GROUP: &str = "workers";
 
 /// An operation on the stream.
 #[derive(Clone, Debug)]
-pub enum Job {
+pub enum StreamOp {
     /// XADD of the operation's number.
     Add,
     /// XREADGROUP of up to `count` new entries.
-    Take { consumer: u32, count: u32 },
+    ReadGroup { consumer: u32, count: u32 },
     /// XACK of an entry that was delivered to the consumer.
     Acknowledge { id: Id },
     /// XAUTOCLAIM of entries that have been pending for at least `idle_ms`.
-    TakeOver { consumer: u32, idle_ms: u32, count: u32 },
+    Claim { consumer: u32, idle_ms: u32, count: u32 },
 }
 
 /// A client's state as a consumer in the group.
@@ -40,7 +40,7 @@ pub enum Job {
 pub struct Consumer {
     name: u32,
     /// The entries that were delivered to this consumer and are not acknowledged yet.
-    has: Vec<Id>,
+    unacknowledged: Vec<Id>,
 }
 
 impl Consumer {
@@ -50,32 +50,35 @@ impl Consumer {
         consumer: &mut Option<Consumer>,
         consumers: &mut Consumers,
         rng: &mut Rng,
-    ) -> Job {
+    ) -> StreamOp {
         if rng.u8(..30) == 0 {
             // Abandon the consumer, as if it had crashed.
             *consumer = None;
         }
-        let Consumer { name, has } = consumer.get_or_insert_with(|| {
+        let Consumer { name, unacknowledged } = consumer.get_or_insert_with(|| {
             consumers.names += 1;
-            Consumer { name: consumers.names, has: Vec::new() }
+            Consumer { name: consumers.names, unacknowledged: Vec::new() }
         });
         let (consumer, count) = (*name, rng.u32(1..5));
         match rng.u8(..10) {
-            0..4 => Job::Add,
-            4..8 if !has.is_empty() && rng.u8(..3) > 0 => {
-                Job::Acknowledge { id: has.swap_remove(rng.usize(..has.len())) }
-            }
-            4..8 => Job::Take { consumer, count },
-            _ => Job::TakeOver { consumer, idle_ms: rng.u32(1..2_000), count },
+            0..4 => StreamOp::Add,
+            4..8 if !unacknowledged.is_empty() && rng.u8(..3) > 0 => StreamOp::Acknowledge {
+                id: unacknowledged.swap_remove(rng.usize(..unacknowledged.len())),
+            },
+            4..8 => StreamOp::ReadGroup { consumer, count },
+            _ => StreamOp::Claim { consumer, idle_ms: rng.u32(1..2_000), count },
         }
     }
 
     /// Records the entries that an operation delivered to this consumer.
-    pub fn heard(&mut self, job: &Job, outcome: &Outcome) {
-        let (Job::Take { consumer, .. } | Job::TakeOver { consumer, .. }) = job else { return };
+    pub fn observe(&mut self, stream_op: &StreamOp, outcome: &Outcome) {
+        let (StreamOp::ReadGroup { consumer, .. } | StreamOp::Claim { consumer, .. }) = stream_op
+        else {
+            return;
+        };
         if let (true, Outcome::Reply(reply)) = (*consumer == self.name, outcome) {
-            let given = given(job, reply).unwrap_or_default();
-            self.has.extend(given.into_iter().map(|(id, _)| id));
+            let delivered = delivered(stream_op, reply).unwrap_or_default();
+            self.unacknowledged.extend(delivered.into_iter().map(|(id, _)| id));
         }
     }
 }
@@ -84,27 +87,27 @@ fn text(value: impl ToString) -> Bytes {
     Bytes::from(value.to_string())
 }
 
-fn shown((ms, sequence): Id) -> String {
+fn format_id((ms, sequence): Id) -> String {
     format!("{ms}-{sequence}")
 }
 
 /// Returns the requests of an operation. Some entries are long, so that the stream spans many rows.
-pub fn requests(op: usize, job: &Job) -> Vec<Vec<Bytes>> {
+pub fn requests(op: usize, stream_op: &StreamOp) -> Vec<Vec<Bytes>> {
     let call = |words: &[&str]| words.iter().map(text).collect::<Vec<Bytes>>();
-    match job {
-        Job::Add => {
+    match stream_op {
+        StreamOp::Add => {
             let element = format!("{op:08}{}", ".".repeat(op % 3 * 300));
             vec![call(&["XADD", STREAM, "*", "element", &element])]
         }
-        Job::Take { consumer, count } => {
+        StreamOp::ReadGroup { consumer, count } => {
             let (consumer, count) = (consumer.to_string(), count.to_string());
             let read =
                 ["XREADGROUP", "GROUP", GROUP, &consumer, "COUNT", &count, "STREAMS", STREAM];
             let read = [&read[..], &[">"]].concat();
             vec![call(&["XGROUP", "CREATE", STREAM, GROUP, "0", "MKSTREAM"]), call(&read)]
         }
-        Job::Acknowledge { id } => vec![call(&["XACK", STREAM, GROUP, &shown(*id)])],
-        Job::TakeOver { consumer, idle_ms, count } => {
+        StreamOp::Acknowledge { id } => vec![call(&["XACK", STREAM, GROUP, &format_id(*id)])],
+        StreamOp::Claim { consumer, idle_ms, count } => {
             let (consumer, idle_ms) = (consumer.to_string(), idle_ms.to_string());
             let count = count.to_string();
             vec![call(&["XAUTOCLAIM", STREAM, GROUP, &consumer, &idle_ms, "0", "COUNT", &count])]
@@ -134,19 +137,19 @@ pub fn entries_of(reply: &Reply) -> Option<Vec<(Id, usize)>> {
 }
 
 /// Returns the entries that a reply delivered, or `None` if the reply is malformed.
-fn given(job: &Job, reply: &Reply) -> Option<Vec<(Id, usize)>> {
-    match (job, reply) {
-        (Job::Take { .. }, Reply::Null | Reply::NullArray) => Some(Vec::new()),
-        (Job::Take { .. }, Reply::Map(streams)) => match &streams[..] {
+fn delivered(stream_op: &StreamOp, reply: &Reply) -> Option<Vec<(Id, usize)>> {
+    match (stream_op, reply) {
+        (StreamOp::ReadGroup { .. }, Reply::Null | Reply::NullArray) => Some(Vec::new()),
+        (StreamOp::ReadGroup { .. }, Reply::Map(streams)) => match &streams[..] {
             [(_, entries)] => entries_of(entries),
             _ => None,
         },
-        (Job::Take { .. }, Reply::Array(streams)) => match &streams[..] {
+        (StreamOp::ReadGroup { .. }, Reply::Array(streams)) => match &streams[..] {
             [Reply::Array(stream)] => entries_of(stream.get(1)?),
             _ => None,
         },
         // The workload deletes no entries, so XAUTOCLAIM must not report any as deleted.
-        (Job::TakeOver { .. }, Reply::Array(parts)) => match &parts[..] {
+        (StreamOp::Claim { .. }, Reply::Array(parts)) => match &parts[..] {
             [_, entries, Reply::Array(deleted)] if deleted.is_empty() => entries_of(entries),
             _ => None,
         },
@@ -157,8 +160,8 @@ fn given(job: &Job, reply: &Reply) -> Option<Vec<(Id, usize)>> {
 /// The invocation and completion times of an operation.
 #[derive(Clone, Copy, Debug)]
 struct Times {
-    asked_us: u64,
-    heard_us: u64,
+    invoked_us: u64,
+    completed_us: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -167,8 +170,8 @@ struct Entry {
     id: Option<Id>,
     refused: bool,
     /// Whether XREADGROUP has delivered the entry as new.
-    taken: bool,
-    given: Vec<(u32, Times)>,
+    delivered_as_new: bool,
+    delivered: Vec<(u32, Times)>,
     acknowledged: Option<Times>,
 }
 
@@ -182,14 +185,14 @@ pub struct Consumers {
     /// The completion time of each XADD, with the highest id returned up to then.
     highest: Vec<(u64, Id)>,
     /// The XACKs that returned 0 because the entry was not pending.
-    vain: Vec<(Id, Times)>,
+    failed_acks: Vec<(Id, Times)>,
     /// The final state, which must be set before `check` is called.
-    pub end: Option<End>,
+    pub end: Option<FinalStream>,
 }
 
 /// The final state of the stream and its group.
 #[derive(Clone, Debug, Default)]
-pub struct End {
+pub struct FinalStream {
     pub entries: Vec<(Id, usize)>,
     /// The group's last delivered id.
     pub last: Id,
@@ -201,21 +204,21 @@ pub struct End {
 
 impl Consumers {
     /// Records the invocation of a stream operation.
-    pub fn ask(&mut self, op: usize, job: &Job) {
-        if let Job::Add = job {
+    pub fn invoke(&mut self, op: usize, stream_op: &StreamOp) {
+        if let StreamOp::Add = stream_op {
             self.entries.insert(op, Entry::default());
         }
     }
 
     /// Records and checks the outcome of a stream operation. Unknown outcomes are left to `check`.
-    pub fn hear(
+    pub fn complete(
         &mut self,
         op: usize,
-        job: &Job,
+        stream_op: &StreamOp,
         outcome: &Outcome,
-        (asked_us, heard_us): (u64, u64),
+        (invoked_us, completed_us): (u64, u64),
     ) -> Checked<()> {
-        let times = Times { asked_us, heard_us };
+        let times = Times { invoked_us, completed_us };
         let reply = match outcome {
             Outcome::Unknown => return Ok(()),
             Outcome::Refused => {
@@ -226,53 +229,61 @@ impl Consumers {
             }
             Outcome::Reply(reply) => reply,
         };
-        let nonsense = || violation("replies", format!("operation {op}, {job:?} got {reply:?}"));
-        match job {
-            Job::Add => {
-                let Some(id) = id_of(reply) else { return nonsense() };
-                self.know(id, op)?;
-                let before = self.highest.partition_point(|(heard_us, _)| *heard_us < asked_us);
+        let bad_reply =
+            || violation("replies", format!("operation {op}, {stream_op:?} got {reply:?}"));
+        match stream_op {
+            StreamOp::Add => {
+                let Some(id) = id_of(reply) else { return bad_reply() };
+                self.record_id(id, op)?;
+                let before =
+                    self.highest.partition_point(|(completed_us, _)| *completed_us < invoked_us);
                 if before.checked_sub(1).is_some_and(|before| self.highest[before].1 >= id) {
                     return violation(
-                        "ids go up",
-                        format!("{op} added {id:?} behind a higher one"),
+                        "increasing ids",
+                        format!("{op} added {id:?} after a higher id"),
                     );
                 }
                 let highest = self.highest.last().map_or(id, |(_, highest)| id.max(*highest));
                 // Concurrent clients may report their completions out of order, but the list must
                 // stay sorted.
-                let latest_us = self.highest.last().map_or(0, |(heard_us, _)| *heard_us);
-                self.highest.push((heard_us.max(latest_us), highest));
+                let latest_us = self.highest.last().map_or(0, |(completed_us, _)| *completed_us);
+                self.highest.push((completed_us.max(latest_us), highest));
             }
             // The group has not been created yet.
-            Job::Acknowledge { .. } | Job::TakeOver { .. } if is_without_group(reply) => {}
-            Job::Acknowledge { id } => {
+            StreamOp::Acknowledge { .. } | StreamOp::Claim { .. } if is_without_group(reply) => {}
+            StreamOp::Acknowledge { id } => {
                 let entry = self.entry(*id);
                 match reply {
                     Reply::Integer(1) if entry.acknowledged.is_none() => {
                         entry.acknowledged = Some(times);
                     }
-                    Reply::Integer(0) => self.vain.push((*id, times)),
+                    Reply::Integer(0) => self.failed_acks.push((*id, times)),
                     Reply::Integer(1) => {
-                        return violation("acknowledged once", format!("{id:?}, again by {op}"));
+                        return violation(
+                            "acknowledged once",
+                            format!("{op} acknowledged {id:?} again"),
+                        );
                     }
-                    _ => return nonsense(),
+                    _ => return bad_reply(),
                 }
             }
-            Job::Take { consumer, .. } | Job::TakeOver { consumer, .. } => {
-                let Some(given) = given(job, reply) else { return nonsense() };
-                for (id, element) in given {
-                    self.know(id, element)?;
+            StreamOp::ReadGroup { consumer, .. } | StreamOp::Claim { consumer, .. } => {
+                let Some(delivered) = delivered(stream_op, reply) else { return bad_reply() };
+                for (id, element) in delivered {
+                    self.record_id(id, element)?;
                     let entry = self.entry(id);
-                    let is_new = matches!(job, Job::Take { .. });
-                    if is_new && std::mem::replace(&mut entry.taken, true) {
-                        return violation("new once", format!("{id:?} was new again for {op}"));
+                    let is_new = matches!(stream_op, StreamOp::ReadGroup { .. });
+                    if is_new && std::mem::replace(&mut entry.delivered_as_new, true) {
+                        return violation(
+                            "delivered once",
+                            format!("{id:?} was redelivered as new to {op}"),
+                        );
                     }
-                    if entry.acknowledged.is_some_and(|done| done.heard_us < asked_us) {
-                        let what = format!("{op} was given {id:?}, which was acknowledged");
+                    if entry.acknowledged.is_some_and(|done| done.completed_us < invoked_us) {
+                        let what = format!("{op} received {id:?} after it was acknowledged");
                         return violation("acknowledged once", what);
                     }
-                    entry.given.push((*consumer, times));
+                    entry.delivered.push((*consumer, times));
                 }
             }
         }
@@ -280,7 +291,7 @@ impl Consumers {
     }
 
     /// Records that operation `op` added the entry `id`, and checks that all replies agree on this.
-    fn know(&mut self, id: Id, op: usize) -> Checked<()> {
+    fn record_id(&mut self, id: Id, op: usize) -> Checked<()> {
         let known = self.entries.get_mut(&op).map(|entry| *entry.id.get_or_insert(id));
         if known != Some(id) || *self.ids.entry(id).or_insert(op) != op {
             let what = format!("{id:?} has element {op}, which was added as {known:?}");
@@ -290,22 +301,22 @@ impl Consumers {
     }
 
     fn entry(&mut self, id: Id) -> &mut Entry {
-        let op = self.ids.get(&id).expect("who names an entry was given it");
-        self.entries.get_mut(op).expect("it is known")
+        let op = self.ids.get(&id).expect("the id came from an earlier reply");
+        self.entries.get_mut(op).expect("every id belongs to a recorded XADD")
     }
 
     /// Checks all operations against the final state. `unanswered` holds the operations with an
     /// unknown outcome.
-    pub fn check(&mut self, unanswered: &[&Job]) -> Checked<()> {
-        let end = self.end.take().expect("it was read");
-        let End { entries, last, pending, counts } = end;
+    pub fn check(&mut self, unanswered: &[&StreamOp]) -> Checked<()> {
+        let end = self.end.take().expect("the final stream was recorded");
+        let FinalStream { entries, last, pending, counts } = end;
         for (id, op) in &entries {
-            self.know(*id, *op)?;
+            self.record_id(*id, *op)?;
             if self.entry(*id).refused {
-                return violation("refused is not applied", format!("{op} was refused: {id:?}"));
+                return violation("refused is not applied", format!("refused {op} added {id:?}"));
             }
         }
-        let there: BTreeMap<Id, usize> = entries.into_iter().collect();
+        let present: BTreeMap<Id, usize> = entries.into_iter().collect();
         let mut owners: BTreeMap<Id, &str> = BTreeMap::new();
         let mut left = counts;
         for (id, consumer) in &pending {
@@ -313,51 +324,54 @@ impl Consumers {
                 *left = left.wrapping_sub(1);
                 *left < u64::MAX
             });
-            if !counted || owners.insert(*id, consumer).is_some() || !there.contains_key(id) {
-                return violation("one consumer", format!("{id:?} waits for {consumer}"));
+            if !counted || owners.insert(*id, consumer).is_some() || !present.contains_key(id) {
+                return violation("one consumer", format!("{id:?} is pending for {consumer}"));
             }
         }
         if let Some((consumer, left)) = left.iter().find(|(_, left)| **left > 0) {
-            let what = format!("{consumer} has {left} entries more than wait for it");
+            let what =
+                format!("{consumer} has {left} pending entries that the group does not list");
             return violation("one consumer", what);
         }
         let maybe_acknowledged = |id: Id| {
             unanswered
                 .iter()
-                .any(|job| matches!(job, Job::Acknowledge { id: other } if other == &id))
+                .any(|stream_op| matches!(stream_op, StreamOp::Acknowledge { id: other } if other == &id))
         };
         for (op, entry) in &self.entries {
             let Some(id) = entry.id else { continue };
             let owner = owners.get(&id).copied();
-            if !there.contains_key(&id) {
-                return violation("nothing lost", format!("entry {id:?} of {op} is gone"));
+            if !present.contains_key(&id) {
+                return violation("nothing lost", format!("entry {id:?} of {op} is missing"));
             }
-            let is_given = !entry.given.is_empty() || owner.is_some();
-            if is_given && id > last {
-                return violation("new once", format!("{id:?} would be given out again"));
+            let is_delivered = !entry.delivered.is_empty() || owner.is_some();
+            if is_delivered && id > last {
+                return violation("delivered once", format!("{id:?} would be delivered again"));
             }
             if entry.acknowledged.is_some() && owner.is_some() {
-                return violation("acknowledged once", format!("{id:?} waits for {owner:?}"));
+                return violation("acknowledged once", format!("{id:?} is pending for {owner:?}"));
             }
             let is_done = entry.acknowledged.is_some() || maybe_acknowledged(id);
             if id <= last && !is_done && owner.is_none() {
-                let what = format!("{id:?} waits for nobody: {entry:?}");
+                let what = format!("{id:?} is neither pending nor acknowledged: {entry:?}");
                 return violation("nothing lost", what);
             }
-            if let Some(owner) = owner.filter(|owner| !may_have(entry, owner, unanswered)) {
-                let what = format!("{id:?} waits for {owner}, and was given to {:?}", entry.given);
+            if let Some(owner) = owner.filter(|owner| !may_own(entry, owner, unanswered)) {
+                let what = format!(
+                    "{id:?} is pending for {owner}, but was delivered to {:?}",
+                    entry.delivered
+                );
                 return violation("one consumer", what);
             }
         }
-        let vain = self.vain.iter().find(|(id, times)| {
+        let failed_acks = self.failed_acks.iter().find(|(id, times)| {
             let done = self.entries[&self.ids[id]].acknowledged;
-            done.is_none_or(|done| done.asked_us > times.heard_us) && !maybe_acknowledged(*id)
+            done.is_none_or(|done| done.invoked_us > times.completed_us) && !maybe_acknowledged(*id)
         });
-        match vain {
+        match failed_acks {
             None => Ok(()),
             Some((id, times)) => {
-                let what =
-                    format!("{id:?} could not be acknowledged at {times:?}, by nobody before");
+                let what = format!("XACK of {id:?} returned 0 at {times:?} with no earlier XACK");
                 violation("nothing lost", what)
             }
         }
@@ -370,22 +384,25 @@ pub fn is_without_group(reply: &Reply) -> bool {
 
 /// Returns whether `owner` can own the entry: no other consumer definitely received it later, or
 /// `owner` has a read or claim with an unknown outcome.
-fn may_have(entry: &Entry, owner: &str, unanswered: &[&Job]) -> bool {
+fn may_own(entry: &Entry, owner: &str, unanswered: &[&StreamOp]) -> bool {
     let is_owner = |consumer: &u32| consumer.to_string() == owner;
     let is_last = |(consumer, times): &(u32, Times)| {
-        let since =
-            |(other, later): &(u32, Times)| other != consumer && later.asked_us > times.heard_us;
-        is_owner(consumer) && !entry.given.iter().any(since)
+        let since = |(other, later): &(u32, Times)| {
+            other != consumer && later.invoked_us > times.completed_us
+        };
+        is_owner(consumer) && !entry.delivered.iter().any(since)
     };
-    let may_take = |job: &&Job| match job {
-        Job::Take { consumer, .. } | Job::TakeOver { consumer, .. } => is_owner(consumer),
-        Job::Add | Job::Acknowledge { .. } => false,
+    let may_take = |stream_op: &&StreamOp| match stream_op {
+        StreamOp::ReadGroup { consumer, .. } | StreamOp::Claim { consumer, .. } => {
+            is_owner(consumer)
+        }
+        StreamOp::Add | StreamOp::Acknowledge { .. } => false,
     };
-    entry.given.iter().any(is_last) || unanswered.iter().any(may_take)
+    entry.delivered.iter().any(is_last) || unanswered.iter().any(may_take)
 }
 
 #[test]
-fn an_entry_is_acknowledged_or_waits_for_one_consumer() {
+fn a_delivered_entry_is_acknowledged_or_pending_for_one_consumer() {
     const ID: Id = (7, 0);
     let bulk = |text: &str| Reply::bulk(text.to_owned());
     let entries = || {
@@ -394,25 +411,28 @@ fn an_entry_is_acknowledged_or_waits_for_one_consumer() {
     };
     let take = |consumer| {
         let stream = Reply::Array(vec![bulk(STREAM), entries()]);
-        (Job::Take { consumer, count: 1 }, Reply::Array(vec![stream]))
+        (StreamOp::ReadGroup { consumer, count: 1 }, Reply::Array(vec![stream]))
     };
-    let take_over = |consumer| {
+    let claim = |consumer| {
         let parts = vec![bulk("0-0"), entries(), Reply::Array(Vec::new())];
-        (Job::TakeOver { consumer, idle_ms: 1, count: 1 }, Reply::Array(parts))
+        (StreamOp::Claim { consumer, idle_ms: 1, count: 1 }, Reply::Array(parts))
     };
-    let done = |reply| (Job::Acknowledge { id: ID }, Reply::Integer(reply));
-    // Adds one entry and runs `jobs` in sequence. `last` and `owner` give the final state, and
+    let done = |reply| (StreamOp::Acknowledge { id: ID }, Reply::Integer(reply));
+    // Adds one entry and runs `stream_ops` in sequence. `last` and `owner` give the final state, and
     // `unanswered` the operations with an unknown outcome.
-    let run = |jobs: &[(Job, Reply)], last: Id, owner: Option<u32>, unanswered: &[&Job]| {
+    let run = |stream_ops: &[(StreamOp, Reply)],
+               last: Id,
+               owner: Option<u32>,
+               unanswered: &[&StreamOp]| {
         let mut consumers = Consumers::default();
-        consumers.ask(0, &Job::Add);
-        consumers.hear(0, &Job::Add, &Outcome::Reply(bulk("7-0")), (1, 2))?;
-        for (op, (job, reply)) in (1..).zip(jobs) {
+        consumers.invoke(0, &StreamOp::Add);
+        consumers.complete(0, &StreamOp::Add, &Outcome::Reply(bulk("7-0")), (1, 2))?;
+        for (op, (stream_op, reply)) in (1..).zip(stream_ops) {
             let times = (10 * op as u64, 10 * op as u64 + 5);
-            consumers.hear(op, job, &Outcome::Reply(reply.clone()), times)?;
+            consumers.complete(op, stream_op, &Outcome::Reply(reply.clone()), times)?;
         }
         let owner = owner.map(|owner| owner.to_string());
-        consumers.end = Some(End {
+        consumers.end = Some(FinalStream {
             entries: vec![(ID, 0)],
             last,
             pending: owner.iter().map(|owner| (ID, owner.clone())).collect(),
@@ -421,19 +441,19 @@ fn an_entry_is_acknowledged_or_waits_for_one_consumer() {
         consumers.check(unanswered)
     };
     assert!(run(&[], (0, 0), None, &[]).is_ok());
-    assert!(run(&[], ID, None, &[]).is_err(), "nobody was given it");
+    assert!(run(&[], ID, None, &[]).is_err(), "skipped without delivery");
     assert!(run(&[take(1)], ID, Some(1), &[]).is_ok());
-    assert!(run(&[take(1)], (0, 0), Some(1), &[]).is_err(), "it would be new again");
+    assert!(run(&[take(1)], (0, 0), Some(1), &[]).is_err(), "would be redelivered");
     assert!(run(&[take(1)], ID, None, &[]).is_err(), "lost");
-    assert!(run(&[take(1), take(2)], ID, Some(2), &[]).is_err(), "new twice");
-    assert!(run(&[take(1), take_over(2)], ID, Some(2), &[]).is_ok());
-    assert!(run(&[take(1), take_over(2)], ID, Some(1), &[]).is_err(), "another has it");
+    assert!(run(&[take(1), take(2)], ID, Some(2), &[]).is_err(), "delivered as new twice");
+    assert!(run(&[take(1), claim(2)], ID, Some(2), &[]).is_ok());
+    assert!(run(&[take(1), claim(2)], ID, Some(1), &[]).is_err(), "claimed by another consumer");
     assert!(run(&[take(1), done(1), done(0)], ID, None, &[]).is_ok());
-    assert!(run(&[take(1), done(1)], ID, Some(1), &[]).is_err(), "it came back");
-    assert!(run(&[take(1), done(1), done(1)], ID, None, &[]).is_err(), "twice");
-    assert!(run(&[take(1), done(1), take_over(2)], ID, None, &[]).is_err(), "given out again");
-    assert!(run(&[take(1), done(0)], ID, Some(1), &[]).is_err(), "it did not wait");
-    assert!(run(&[take(1)], ID, None, &[&done(1).0]).is_ok(), "perhaps it was acknowledged");
-    assert!(run(&[], ID, Some(3), &[&take(3).0]).is_ok(), "perhaps 3 was given it");
-    assert!(run(&[take(1)], ID, Some(3), &[&take_over(3).0]).is_ok(), "perhaps 3 took it over");
+    assert!(run(&[take(1), done(1)], ID, Some(1), &[]).is_err(), "pending after XACK");
+    assert!(run(&[take(1), done(1), done(1)], ID, None, &[]).is_err(), "acknowledged twice");
+    assert!(run(&[take(1), done(1), claim(2)], ID, None, &[]).is_err(), "claimed after XACK");
+    assert!(run(&[take(1), done(0)], ID, Some(1), &[]).is_err(), "XACK missed a pending entry");
+    assert!(run(&[take(1)], ID, None, &[&done(1).0]).is_ok(), "the XACK may have succeeded");
+    assert!(run(&[], ID, Some(3), &[&take(3).0]).is_ok(), "consumer 3 may have read it");
+    assert!(run(&[take(1)], ID, Some(3), &[&claim(3).0]).is_ok(), "consumer 3 may have claimed it");
 }

@@ -13,16 +13,16 @@ struct Key {
     /// The expiry time on the log clock. It is known once the SET has been acknowledged.
     deadline_ms: Option<u64>,
     /// The earliest completion time of an operation that showed the key to exist.
-    there_us: Option<u64>,
+    present_us: Option<u64>,
     /// The earliest completion time of a read that showed the key to have expired.
-    gone_us: Option<u64>,
+    expired_us: Option<u64>,
 }
 
 /// All keys with a TTL, by the operation that set them.
 #[derive(Default)]
 pub struct Expiring {
     keys: BTreeMap<usize, Key>,
-    clock_heard_ms: u64,
+    clock_seen_ms: u64,
 }
 
 /// A read of a key with a TTL.
@@ -32,24 +32,24 @@ pub struct Get {
     /// The invocation and completion times.
     pub times: (u64, u64),
     /// A lower bound on the log clock when the read was invoked.
-    pub clock_asked_ms: u64,
+    pub clock_min_ms: u64,
     /// An upper bound on the log clock when the read completed.
     pub clock_ms: u64,
 }
 
 impl Expiring {
     /// Returns the highest log clock value that any client has seen.
-    pub fn clock_heard_ms(&self) -> u64 {
-        self.clock_heard_ms
+    pub fn clock_seen_ms(&self) -> u64 {
+        self.clock_seen_ms
     }
 
     /// Records the reply to the transaction of SET PX and AK.CLOCK.
-    pub fn take_set(
+    pub fn complete_set(
         &mut self,
         op: usize,
         ttl_ms: u64,
         reply: &Reply,
-        heard_us: u64,
+        completed_us: u64,
     ) -> Checked<()> {
         let clock_ms = match reply {
             Reply::Array(parts) if parts.len() == 2 && parts[0] == Reply::OK => number(&parts[1]),
@@ -58,40 +58,42 @@ impl Expiring {
         let Some(clock_ms) = clock_ms.filter(|clock_ms| *clock_ms > 0) else {
             return violation("replies", format!("operation {op} got {reply:?}"));
         };
-        self.clock_heard_ms = self.clock_heard_ms.max(clock_ms);
+        self.clock_seen_ms = self.clock_seen_ms.max(clock_ms);
         let key = self.keys.entry(op).or_default();
         key.deadline_ms = Some(clock_ms + ttl_ms);
-        key.there_us = Some(key.there_us.map_or(heard_us, |us| us.min(heard_us)));
+        key.present_us = Some(key.present_us.map_or(completed_us, |us| us.min(completed_us)));
         Ok(())
     }
 
-    pub fn take_get(&mut self, get: Get, reply: &Reply) -> Checked<()> {
-        let Get { op, set, times: (asked_us, heard_us), clock_asked_ms, clock_ms } = get;
+    pub fn complete_get(&mut self, get: Get, reply: &Reply) -> Checked<()> {
+        let Get { op, set, times: (invoked_us, completed_us), clock_min_ms, clock_ms } = get;
         let key = self.keys.entry(set).or_default();
         match reply {
             Reply::Bulk(_) => {
-                if key.gone_us.is_some_and(|gone_us| gone_us < asked_us) {
-                    let what = format!("{op} sees what {set} set after it was seen to be gone");
+                if key.expired_us.is_some_and(|expired_us| expired_us < invoked_us) {
+                    let what = format!("{op} read the key of {set} after it was seen to expire");
                     return violation("expiry", what);
                 }
-                if key.deadline_ms.is_some_and(|deadline_ms| deadline_ms <= clock_asked_ms) {
+                if key.deadline_ms.is_some_and(|deadline_ms| deadline_ms <= clock_min_ms) {
                     let what = format!(
-                        "{op} sees what {set} set until {:?}; the log's clock was {clock_asked_ms}",
+                        "{op} read the key of {set}, expiring at {:?}, at log clock {clock_min_ms}",
                         key.deadline_ms
                     );
                     return violation("expiry", what);
                 }
-                key.there_us = Some(key.there_us.map_or(heard_us, |us| us.min(heard_us)));
+                key.present_us =
+                    Some(key.present_us.map_or(completed_us, |us| us.min(completed_us)));
             }
-            Reply::Null if key.there_us.is_some_and(|there_us| there_us < asked_us) => {
+            Reply::Null if key.present_us.is_some_and(|present_us| present_us < invoked_us) => {
                 if key.deadline_ms.is_some_and(|deadline_ms| clock_ms < deadline_ms) {
                     let what = format!(
-                        "{op} does not see what {set} set until {:?}; the log's clock is {clock_ms}",
+                        "{op} missed the key of {set}, expiring at {:?}, at log clock {clock_ms}",
                         key.deadline_ms
                     );
                     return violation("expiry", what);
                 }
-                key.gone_us = Some(key.gone_us.map_or(heard_us, |us| us.min(heard_us)));
+                key.expired_us =
+                    Some(key.expired_us.map_or(completed_us, |us| us.min(completed_us)));
             }
             Reply::Null => {}
             other => return violation("replies", format!("operation {op} got {other:?}")),
@@ -101,22 +103,22 @@ impl Expiring {
 }
 
 #[test]
-fn a_key_is_there_until_its_deadline_and_never_back() {
+fn a_key_exists_until_it_expires_and_never_reappears() {
     let see = |reads: &[(u64, u64, bool)]| {
         let mut keys = Expiring::default();
         let set = Reply::Array(vec![Reply::OK, Reply::Integer(1_000)]);
-        keys.take_set(0, 100, &set, 1)?;
-        for (op, (clock_asked_ms, clock_ms, there)) in reads.iter().enumerate() {
-            let asked_us = 10 * (op as u64 + 1);
-            let (clock_asked_ms, clock_ms) = (*clock_asked_ms, *clock_ms);
-            let times = (asked_us, asked_us + 1);
-            let get = Get { op, set: 0, times, clock_asked_ms, clock_ms };
-            keys.take_get(get, &if *there { Reply::bulk("1") } else { Reply::Null })?;
+        keys.complete_set(0, 100, &set, 1)?;
+        for (op, (clock_min_ms, clock_ms, present)) in reads.iter().enumerate() {
+            let invoked_us = 10 * (op as u64 + 1);
+            let (clock_min_ms, clock_ms) = (*clock_min_ms, *clock_ms);
+            let times = (invoked_us, invoked_us + 1);
+            let get = Get { op, set: 0, times, clock_min_ms, clock_ms };
+            keys.complete_get(get, &if *present { Reply::bulk("1") } else { Reply::Null })?;
         }
         Ok::<(), super::Violation>(())
     };
     assert!(see(&[(1_000, 1_050, true), (1_000, 1_200, false)]).is_ok());
-    assert!(see(&[(1_000, 1_050, false)]).is_err(), "gone too early");
-    assert!(see(&[(1_150, 1_200, true)]).is_err(), "there too long");
-    assert!(see(&[(1_000, 1_200, false), (1_000, 1_200, true)]).is_err(), "back again");
+    assert!(see(&[(1_000, 1_050, false)]).is_err(), "expired too early");
+    assert!(see(&[(1_150, 1_200, true)]).is_err(), "expired too late");
+    assert!(see(&[(1_000, 1_200, false), (1_000, 1_200, true)]).is_err(), "reappeared");
 }

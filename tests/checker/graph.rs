@@ -24,7 +24,7 @@ pub enum Access {
 
 #[derive(Default)]
 struct Versions {
-    makers: BTreeMap<u64, usize>,
+    writers: BTreeMap<u64, usize>,
     readers: Vec<(u64, usize)>,
 }
 
@@ -32,7 +32,7 @@ struct Versions {
 #[derive(Default)]
 pub struct Graph {
     objects: BTreeMap<Object, Versions>,
-    made: BTreeMap<(usize, Object), u64>,
+    written: BTreeMap<(usize, Object), u64>,
     /// Each operation's invocation time and, if known, its completion time.
     times: BTreeMap<usize, (u64, Option<u64>)>,
     /// Additional edges, as pairs of an earlier and a later operation.
@@ -45,14 +45,14 @@ impl Graph {
         match access {
             Access::Read(version) => versions.readers.push((version, op)),
             Access::Write(version) => {
-                let known = *versions.makers.entry(version).or_insert(op);
-                let first = *self.made.entry((op, object)).or_insert(version);
+                let known = *versions.writers.entry(version).or_insert(op);
+                let first = *self.written.entry((op, object)).or_insert(version);
                 if known != op || first != version {
                     let what = format!(
-                        "version {version} of {object:?} was made by {known} and by {op}, which \
-                         made version {first}"
+                        "version {version} of {object:?} was written by {known} and by {op}, \
+                         which first wrote version {first}"
                     );
-                    return Err(Violation { check: "each version made once", what });
+                    return Err(Violation { check: "each version written once", what });
                 }
             }
         }
@@ -60,16 +60,16 @@ impl Graph {
     }
 
     pub fn wrote(&self, op: usize, object: Object) -> bool {
-        self.made.contains_key(&(op, object))
+        self.written.contains_key(&(op, object))
     }
 
     /// Returns how many versions of an object have no known writer, up to the latest version that
     /// was read or written.
     pub fn unaccounted(&self, object: Object) -> u64 {
-        let Some(Versions { makers, readers }) = self.objects.get(&object) else { return 0 };
+        let Some(Versions { writers, readers }) = self.objects.get(&object) else { return 0 };
         let seen = readers.iter().map(|(version, _)| *version).max().unwrap_or(0);
-        let latest = makers.keys().next_back().copied().unwrap_or(0).max(seen);
-        latest.saturating_sub(makers.len() as u64)
+        let latest = writers.keys().next_back().copied().unwrap_or(0).max(seen);
+        latest.saturating_sub(writers.len() as u64)
     }
 
     /// Returns whether the operation is part of the graph.
@@ -79,8 +79,8 @@ impl Graph {
 
     /// Adds an operation with its invocation and completion times. Only the first call for an
     /// operation counts.
-    pub fn time(&mut self, op: usize, asked_us: u64, heard_us: Option<u64>) {
-        self.times.entry(op).or_insert((asked_us, heard_us));
+    pub fn time(&mut self, op: usize, invoked_us: u64, completed_us: Option<u64>) {
+        self.times.entry(op).or_insert((invoked_us, completed_us));
     }
 
     /// Requires one operation to precede another, regardless of their times.
@@ -91,49 +91,50 @@ impl Graph {
     /// Checks that some serial order of the operations satisfies all constraints.
     pub fn check(&self, describe: impl Fn(usize) -> String) -> Checked<()> {
         let ops: Vec<usize> = self.times.keys().copied().collect();
-        let place: BTreeMap<usize, usize> =
-            ops.iter().enumerate().map(|(place, op)| (*op, place)).collect();
+        let index: BTreeMap<usize, usize> =
+            ops.iter().enumerate().map(|(index, op)| (*op, index)).collect();
         let mut after: Vec<Vec<usize>> = vec![Vec::new(); ops.len()];
-        for (object, Versions { makers, readers }) in &self.objects {
-            let known = |(version, maker): (&u64, &usize)| (*version, place[maker]);
-            let mut makers: BTreeMap<u64, usize> = makers.iter().map(known).collect();
+        for (object, Versions { writers, readers }) in &self.objects {
+            let known = |(version, writer): (&u64, &usize)| (*version, index[writer]);
+            let mut writers: BTreeMap<u64, usize> = writers.iter().map(known).collect();
             // A version that was read has a writer, even if that write was never acknowledged. A
             // placeholder node for it precedes its readers and follows the readers of the previous
             // version.
             for (version, _) in readers {
-                if *version > 0 && !makers.contains_key(version) {
-                    makers.insert(*version, after.len());
+                if *version > 0 && !writers.contains_key(version) {
+                    writers.insert(*version, after.len());
                     after.push(Vec::new());
                 }
             }
-            if makers.contains_key(&0) {
-                let what = format!("version 0 of {object:?} was made");
-                return Err(Violation { check: "each version made once", what });
+            if writers.contains_key(&0) {
+                let what = format!("version 0 of {object:?} was written");
+                return Err(Violation { check: "each version written once", what });
             }
-            let in_order: Vec<usize> = makers.values().copied().collect();
+            let in_order: Vec<usize> = writers.values().copied().collect();
             in_order.windows(2).for_each(|pair| after[pair[0]].push(pair[1]));
             for (version, reader) in readers {
-                if let Some((_, maker)) = makers.range(..=*version).next_back() {
-                    after[*maker].push(place[reader]);
+                if let Some((_, writer)) = writers.range(..=*version).next_back() {
+                    after[*writer].push(index[reader]);
                 }
-                if let Some((_, next)) = makers.range(version + 1..).next() {
-                    after[place[reader]].push(*next);
+                if let Some((_, next)) = writers.range(version + 1..).next() {
+                    after[index[reader]].push(*next);
                 }
             }
         }
         for (first, second) in &self.orders {
-            after[place[first]].push(place[second]);
+            after[index[first]].push(index[second]);
         }
         self.add_time(&ops, &mut after);
-        match unordered(&after) {
+        match find_cycle(&after) {
             None => Ok(()),
             Some(cycle) => {
                 let text: Vec<String> = cycle
                     .iter()
-                    .filter_map(|place| ops.get(*place))
+                    .filter_map(|index| ops.get(*index))
                     .map(|op| format!("{op}: {}", describe(*op)))
                     .collect();
-                let what = format!("no order fits these:\n{}", text.join("\n"));
+                let what =
+                    format!("these operations form a dependency cycle:\n{}", text.join("\n"));
                 Err(Violation { check: "strict serializability", what })
             }
         }
@@ -141,26 +142,26 @@ impl Graph {
 
     fn add_time(&self, ops: &[usize], after: &mut Vec<Vec<usize>>) {
         let mut moments: Vec<(u64, bool, usize)> = Vec::new();
-        for (place, op) in ops.iter().enumerate() {
-            let (asked_us, heard_us) = self.times[op];
+        for (index, op) in ops.iter().enumerate() {
+            let (invoked_us, completed_us) = self.times[op];
             // At equal times, invocations sort before completions, so the operations count as
             // concurrent.
-            moments.push((asked_us, false, place));
-            moments.extend(heard_us.map(|us| (us, true, place)));
+            moments.push((invoked_us, false, index));
+            moments.extend(completed_us.map(|us| (us, true, index)));
         }
         moments.sort_unstable();
         let mut now = None;
-        for (_, answered, place) in moments {
-            if answered {
+        for (_, is_completion, index) in moments {
+            if is_completion {
                 let next = after.len();
                 after.push(Vec::new());
-                after[place].push(next);
+                after[index].push(next);
                 if let Some(now) = now.replace(next) {
                     let now: usize = now;
                     after[now].push(next);
                 }
             } else if let Some(now) = now {
-                after[now].push(place);
+                after[now].push(index);
             }
         }
     }
@@ -168,7 +169,7 @@ impl Graph {
 
 /// Returns a cycle, if the graph has one. It first removes nodes without predecessors, as in a
 /// topological sort.
-fn unordered(after: &[Vec<usize>]) -> Option<Vec<usize>> {
+fn find_cycle(after: &[Vec<usize>]) -> Option<Vec<usize>> {
     let mut before = vec![0u32; after.len()];
     after.iter().flatten().for_each(|next| before[*next] += 1);
     let mut free: Vec<usize> = (0..after.len()).filter(|node| before[*node] == 0).collect();
@@ -209,14 +210,16 @@ fn unordered(after: &[Vec<usize>]) -> Option<Vec<usize>> {
 }
 
 #[test]
-fn an_old_value_after_a_newer_one_was_acknowledged_is_a_cycle() {
-    let check = |read: Access, asked_us: u64| {
+fn a_stale_read_after_an_acknowledged_write_is_a_cycle() {
+    let check = |read: Access, invoked_us: u64| {
         let mut graph = Graph::default();
         let object = ('l', 0);
-        for (op, access, times) in
-            [(0, Access::Write(1), (0, 1)), (1, Access::Write(2), (2, 3)), (2, read, (asked_us, 9))]
-        {
-            graph.access(op, object, access).expect("versions are made once");
+        for (op, access, times) in [
+            (0, Access::Write(1), (0, 1)),
+            (1, Access::Write(2), (2, 3)),
+            (2, read, (invoked_us, 9)),
+        ] {
+            graph.access(op, object, access).expect("each version has one writer");
             graph.time(op, times.0, Some(times.1));
         }
         graph.check(|op| op.to_string()).map_err(|violation| violation.check)
@@ -228,7 +231,7 @@ fn an_old_value_after_a_newer_one_was_acknowledged_is_a_cycle() {
 }
 
 #[test]
-fn reads_of_two_objects_must_fit_one_moment() {
+fn a_read_of_two_objects_must_be_atomic() {
     let check = |first: u64, second: u64| {
         let mut graph = Graph::default();
         for (op, accesses) in [
@@ -237,7 +240,7 @@ fn reads_of_two_objects_must_fit_one_moment() {
             (2, [(('l', 0), Access::Read(first)), (('l', 1), Access::Read(second))]),
         ] {
             for (object, access) in accesses {
-                graph.access(op, object, access).expect("versions are made once");
+                graph.access(op, object, access).expect("each version has one writer");
             }
             graph.time(op, 0, None);
         }
@@ -248,11 +251,13 @@ fn reads_of_two_objects_must_fit_one_moment() {
 }
 
 #[test]
-fn what_was_read_does_not_go_away_though_its_maker_is_not_known() {
+fn reads_are_monotonic_even_if_the_writer_is_unknown() {
     let check = |versions: [u64; 2]| {
         let mut graph = Graph::default();
         for (op, version) in versions.into_iter().enumerate() {
-            graph.access(op, ('o', 0), Access::Read(version)).expect("reads are no makers");
+            graph
+                .access(op, ('o', 0), Access::Read(version))
+                .expect("recording a read cannot fail");
             graph.time(op, 10 * op as u64, Some(10 * op as u64 + 1));
         }
         assert_eq!(graph.unaccounted(('o', 0)), *versions.iter().max().expect("two"));
@@ -263,13 +268,13 @@ fn what_was_read_does_not_go_away_though_its_maker_is_not_known() {
 }
 
 #[test]
-fn a_given_order_counts_and_no_version_is_made_twice() {
+fn explicit_orders_are_enforced_and_no_version_is_written_twice() {
     let mut graph = Graph::default();
     for (op, version) in [(0, 2), (1, 1)] {
-        graph.access(op, ('l', 0), Access::Read(version)).expect("reads are no makers");
+        graph.access(op, ('l', 0), Access::Read(version)).expect("recording a read cannot fail");
         graph.time(op, 0, None);
     }
-    graph.access(2, ('l', 0), Access::Write(2)).expect("made once");
+    graph.access(2, ('l', 0), Access::Write(2)).expect("this is the version's first writer");
     graph.time(2, 0, None);
     assert!(graph.check(|op| op.to_string()).is_ok());
     // A connection that saw the second version must not see the first one afterwards.

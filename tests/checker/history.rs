@@ -13,7 +13,7 @@ use resp::Reply;
 use super::consumers::Consumers;
 use super::expiry::{Expiring, Get};
 use super::graph::{Access, Graph, Object};
-use super::operation::{self, Heard, Kind, ONCE_MEMBERS, list_of, number};
+use super::operation::{self, Kind, ONCE_MEMBERS, Response, list_of, number};
 use super::queues::Queues;
 use super::registers::{self, Registers};
 use super::scans::Scans;
@@ -34,11 +34,11 @@ pub enum Outcome {
 pub struct Op {
     pub client: usize,
     pub kind: Kind,
-    pub asked_us: u64,
-    pub heard_us: u64,
+    pub invoked_us: u64,
+    pub completed_us: u64,
     pub outcome: Outcome,
     /// The highest log clock value that any client had seen when the operation was invoked.
-    pub clock_asked_ms: u64,
+    pub clock_min_ms: u64,
 }
 
 /// All operations of a run.
@@ -51,7 +51,7 @@ pub struct History {
     /// The longest observed value of each list.
     lists: BTreeMap<u32, Vec<usize>>,
     once: BTreeMap<u32, usize>,
-    brief: Expiring,
+    ttl_keys: Expiring,
     pub registers: Registers,
     pub queues: Queues,
     pub consumers: Consumers,
@@ -63,49 +63,51 @@ pub struct History {
 
 impl History {
     /// Records the invocation of an operation and returns its number.
-    pub fn ask(&mut self, client: usize, kind: Kind, now_us: u64) -> usize {
+    pub fn invoke(&mut self, client: usize, kind: Kind, now_us: u64) -> usize {
         let op = self.ops.len();
         match kind {
-            Kind::Job(ref job) => self.consumers.ask(op, job),
+            Kind::StreamOp(ref stream_op) => self.consumers.invoke(op, stream_op),
             Kind::SetExpiring { .. } => self.expiring.push(op),
-            Kind::Push { queue } => self.queues.ask_push(op, queue, now_us),
-            Kind::SetScanned { group, member } => self.scans.ask_set(group, member, now_us),
-            Kind::DeleteScanned { group, member } => self.scans.ask_delete(group, member, now_us),
-            Kind::OverwriteScanned { group, member } => self.scans.ask_overwrite(group, member),
+            Kind::Push { queue } => self.queues.invoke_push(op, queue, now_us),
+            Kind::SetScanned { group, member } => self.scans.invoke_set(group, member, now_us),
+            Kind::DeleteScanned { group, member } => {
+                self.scans.invoke_delete(group, member, now_us)
+            }
+            Kind::OverwriteScanned { group, member } => self.scans.invoke_overwrite(group, member),
             Kind::RenameScanned { group, member, to } => {
-                self.scans.ask_delete(group, member, now_us);
-                self.scans.ask_set(group, to, now_us);
+                self.scans.invoke_delete(group, member, now_us);
+                self.scans.invoke_set(group, to, now_us);
             }
             _ => {}
         }
         self.ops.push(Op {
             client,
             kind,
-            asked_us: now_us,
-            heard_us: u64::MAX,
+            invoked_us: now_us,
+            completed_us: u64::MAX,
             outcome: Outcome::Unknown,
-            clock_asked_ms: self.brief.clock_heard_ms(),
+            clock_min_ms: self.ttl_keys.clock_seen_ms(),
         });
         op
     }
 
     /// Records and checks the outcome of an operation. `clock_ms` is an upper bound on the log
     /// clock, and `connection` is a unique number for the client's connection.
-    pub fn hear(
+    pub fn complete(
         &mut self,
         op: usize,
         now_us: u64,
-        heard: Heard,
+        response: Response,
         clock_ms: u64,
         connection: u64,
     ) -> Checked<()> {
-        self.ops[op].heard_us = now_us;
-        self.ops[op].outcome = match heard {
-            Heard::Unknown => Outcome::Unknown,
-            Heard::Refused { .. } => Outcome::Refused,
-            Heard::Reply(reply) => Outcome::Reply(reply),
+        self.ops[op].completed_us = now_us;
+        self.ops[op].outcome = match response {
+            Response::Unknown => Outcome::Unknown,
+            Response::Refused { .. } => Outcome::Refused,
+            Response::Reply(reply) => Outcome::Reply(reply),
         };
-        self.take(op, clock_ms, connection)?;
+        self.check_outcome(op, clock_ms, connection)?;
         if self.graph.knows(op)
             && let Some(before) = self.before.insert(connection, op)
         {
@@ -114,68 +116,70 @@ impl History {
         Ok(())
     }
 
-    fn take(&mut self, op: usize, clock_ms: u64, connection: u64) -> Checked<()> {
-        let Op { kind, outcome, asked_us, heard_us, clock_asked_ms, .. } = self.ops[op].clone();
-        let times = (asked_us, heard_us);
+    fn check_outcome(&mut self, op: usize, clock_ms: u64, connection: u64) -> Checked<()> {
+        let Op { kind, outcome, invoked_us, completed_us, clock_min_ms, .. } = self.ops[op].clone();
+        let times = (invoked_us, completed_us);
         match (&kind, &outcome) {
-            (Kind::Job(job), outcome) => return self.consumers.hear(op, job, outcome, times),
+            (Kind::StreamOp(stream_op), outcome) => {
+                return self.consumers.complete(op, stream_op, outcome, times);
+            }
             (Kind::Push { .. }, Outcome::Unknown) => return Ok(()),
             (Kind::Push { .. }, Outcome::Refused) => {
-                return self.queues.heard_push(op, None, heard_us);
+                return self.queues.complete_push(op, None, completed_us);
             }
             (Kind::Push { .. }, Outcome::Reply(reply)) => {
-                return self.queues.heard_push(op, Some(reply), heard_us);
+                return self.queues.complete_push(op, Some(reply), completed_us);
             }
             (Kind::Pop { queue, .. }, Outcome::Reply(reply)) => {
-                return self.queues.heard_pop(op, *queue, reply, times);
+                return self.queues.complete_pop(op, *queue, reply, times);
             }
             (Kind::SetScanned { group, member }, outcome) => {
-                return self.scans.heard_set(*group, *member, outcome, heard_us);
+                return self.scans.complete_set(*group, *member, outcome, completed_us);
             }
             (Kind::DeleteScanned { group, member }, outcome) => {
-                return self.scans.heard_delete(*group, *member, outcome, heard_us);
+                return self.scans.complete_delete(*group, *member, outcome, completed_us);
             }
             (Kind::OverwriteScanned { .. }, Outcome::Reply(reply)) if *reply != Reply::OK => {
-                return self.nonsense(op);
+                return self.bad_reply(op);
             }
             (Kind::OverwriteScanned { .. }, _) => return Ok(()),
             (Kind::RenameScanned { group, member, to }, outcome) => {
-                self.scans.heard_set(*group, *to, outcome, heard_us)?;
+                self.scans.complete_set(*group, *to, outcome, completed_us)?;
                 let deleted = match outcome {
                     Outcome::Reply(_) => Outcome::Reply(Reply::Integer(1)),
                     other => other.clone(),
                 };
-                return self.scans.heard_delete(*group, *member, &deleted, heard_us);
+                return self.scans.complete_delete(*group, *member, &deleted, completed_us);
             }
             (Kind::Scan { scan, .. }, outcome) => {
-                return self.scans.heard_step(*scan, outcome, heard_us, connection);
+                return self.scans.complete_step(*scan, outcome, completed_us, connection);
             }
             (kind, Outcome::Reply(reply)) if let Some(register) = registers::register(kind) => {
                 let Some(action) = registers::action(kind, op, reply) else {
-                    return self.nonsense(op);
+                    return self.bad_reply(op);
                 };
-                self.registers.add(register, op, action, asked_us, Some(heard_us));
+                self.registers.add(register, op, action, invoked_us, Some(completed_us));
                 return Ok(());
             }
             // A stale read may be arbitrarily old, so it is only checked for being torn.
             (Kind::StaleRange { key }, Outcome::Reply(reply)) => {
                 return match operation::range_value(*key, false, reply) {
                     Some(_) => Ok(()),
-                    None => self.nonsense(op),
+                    None => self.bad_reply(op),
                 };
             }
             _ => {}
         }
         let Outcome::Reply(reply) = outcome else { return Ok(()) };
         if let Kind::GetExpiring { set } = kind {
-            let get = Get { op, set, times, clock_asked_ms, clock_ms };
-            return self.brief.take_get(get, &reply);
+            let get = Get { op, set, times, clock_min_ms, clock_ms };
+            return self.ttl_keys.complete_get(get, &reply);
         }
         if let Kind::SetExpiring { ttl_ms } = kind {
-            return self.brief.take_set(op, ttl_ms, &reply, heard_us);
+            return self.ttl_keys.complete_set(op, ttl_ms, &reply, completed_us);
         }
         let Some(accesses) = self.accesses(op, &kind, &reply)? else {
-            return self.nonsense(op);
+            return self.bad_reply(op);
         };
         for (object, access) in accesses {
             self.graph.access(op, object, access)?;
@@ -184,12 +188,12 @@ impl History {
         // entry that is chosen but not yet known to the master.
         match kind {
             Kind::Stale { .. } => self.graph.time(op, 0, None),
-            _ => self.graph.time(op, asked_us, Some(heard_us)),
+            _ => self.graph.time(op, invoked_us, Some(completed_us)),
         }
         Ok(())
     }
 
-    fn nonsense(&self, op: usize) -> Checked<()> {
+    fn bad_reply(&self, op: usize) -> Checked<()> {
         violation("replies", format!("operation {op}: {:?}", self.ops[op]))
     }
 
@@ -211,16 +215,18 @@ impl History {
             (Kind::ReadAppend { keys }, Reply::Array(both)) if both.len() == 2 => {
                 match list_of(&both[0]).zip(length(&both[1])) {
                     None => None,
-                    Some((list, made)) => {
-                        Some(vec![self.see_list(op, keys.0, list)?, (('l', keys.1), made)])
+                    Some((list, written)) => {
+                        Some(vec![self.observe_list(op, keys.0, list)?, (('l', keys.1), written)])
                     }
                 }
             }
             // The cached value had been invalidated, so nothing was read.
-            (Kind::LookAtKept { .. }, Reply::NullArray) => Some(Vec::new()),
-            (Kind::Get { key } | Kind::LookAtKept { key }, reply) => {
+            (Kind::GetCached { .. }, Reply::NullArray) => Some(Vec::new()),
+            (Kind::Get { key } | Kind::GetCached { key }, reply) => {
                 let list = list_of(reply);
-                list.map(|list| self.see_list(op, *key, list)).transpose()?.map(|seen| vec![seen])
+                list.map(|list| self.observe_list(op, *key, list))
+                    .transpose()?
+                    .map(|seen| vec![seen])
             }
             (
                 Kind::GetBoth { keys } | Kind::GetBothInTransaction { keys } | Kind::Stale { keys },
@@ -228,8 +234,8 @@ impl History {
             ) if both.len() == 2 => match list_of(&both[0]).zip(list_of(&both[1])) {
                 None => None,
                 Some((first, second)) => Some(vec![
-                    self.see_list(op, keys.0, first)?,
-                    self.see_list(op, keys.1, second)?,
+                    self.observe_list(op, keys.0, first)?,
+                    self.observe_list(op, keys.1, second)?,
                 ]),
             },
             (Kind::Increment { key }, reply) => {
@@ -246,7 +252,7 @@ impl History {
             }
             (Kind::Swap { .. }, Reply::NullArray | Reply::Null) => Some(Vec::new()),
             (Kind::SetAbsent { key }, reply) if *reply == Reply::OK => {
-                self.see_once(*key, op)?;
+                self.observe_once(*key, op)?;
                 Some(vec![(('o', *key), Access::Write(1))])
             }
             (Kind::SetAbsent { key }, Reply::Null) => Some(vec![(('o', *key), Access::Read(1))]),
@@ -254,7 +260,7 @@ impl History {
             (Kind::GetOnce { key }, Reply::Bulk(_)) => match number(reply) {
                 None => None,
                 Some(winner) => {
-                    self.see_once(*key, winner as usize)?;
+                    self.observe_once(*key, winner as usize)?;
                     Some(vec![(('o', *key), Access::Read(1))])
                 }
             },
@@ -265,7 +271,7 @@ impl History {
         })
     }
 
-    fn see_once(&mut self, key: u32, winner: usize) -> Checked<()> {
+    fn observe_once(&mut self, key: u32, winner: usize) -> Checked<()> {
         let known = *self.once.entry(key).or_insert(winner);
         if known != winner {
             let what = format!("the key once{key} was set by {known} and by {winner}");
@@ -278,14 +284,14 @@ impl History {
     }
 
     /// Records a read of a list, and checks that all observed values are prefixes of one list.
-    fn see_list(&mut self, op: usize, key: u32, list: Vec<usize>) -> Checked<(Object, Access)> {
+    fn observe_list(&mut self, op: usize, key: u32, list: Vec<usize>) -> Checked<(Object, Access)> {
         let longest = self.lists.entry(key).or_default();
         let common = longest.len().min(list.len());
         if longest[..common] != list[..common] {
-            let place = (0..common).find(|i| longest[*i] != list[*i]).unwrap_or(0);
+            let index = (0..common).find(|i| longest[*i] != list[*i]).unwrap_or(0);
             let what = format!(
-                "operation {op} sees {} at place {place} of list {key}, another saw {}",
-                list[place], longest[place]
+                "operation {op} read {} at index {index} of list {key}, but another read {}",
+                list[index], longest[index]
             );
             return violation("one order of appends", what);
         }
@@ -320,11 +326,11 @@ impl History {
             let what = format!("list {key} had {seen} elements and has {} now", list.len());
             return violation("nothing lost", what);
         }
-        self.see_list(usize::MAX, key, list.clone())?;
-        for (place, op) in list.iter().enumerate() {
+        self.observe_list(usize::MAX, key, list.clone())?;
+        for (index, op) in list.iter().enumerate() {
             let refused = match self.ops.get(*op) {
-                Some(asked) if appends_to(&asked.kind).contains(&key) => {
-                    matches!(asked.outcome, Outcome::Refused)
+                Some(invoked) if appends_to(&invoked.kind).contains(&key) => {
+                    matches!(invoked.outcome, Outcome::Refused)
                 }
                 _ => {
                     let what = format!("{op} in list {key} was not appended to it");
@@ -337,40 +343,40 @@ impl History {
             }
             // For an acknowledged append, this checks that its position matches its reply. Any
             // other append is added to the graph here.
-            self.graph.access(*op, ('l', key), Access::Write(place as u64 + 1))?;
-            self.graph.time(*op, self.ops[*op].asked_us, None);
+            self.graph.access(*op, ('l', key), Access::Write(index as u64 + 1))?;
+            self.graph.time(*op, self.ops[*op].invoked_us, None);
         }
         Ok(())
     }
 
     /// Checks the whole history. The final lists, queues and stream must have been recorded first.
     pub fn check(&mut self) -> Checked<()> {
-        for (op, Op { kind, outcome, asked_us, .. }) in self.ops.iter().enumerate() {
+        for (op, Op { kind, outcome, invoked_us, .. }) in self.ops.iter().enumerate() {
             let unknown = matches!(outcome, Outcome::Unknown);
             if let (true, Some((key, action))) = (unknown, registers::unanswered(kind, op)) {
-                self.registers.add(key, op, action, *asked_us, None);
+                self.registers.add(key, op, action, *invoked_us, None);
             }
             let keys = appends_to(kind);
-            let there = |key: &&u32| self.graph.wrote(op, ('l', **key));
+            let present = |key: &&u32| self.graph.wrote(op, ('l', **key));
             let found = keys.iter().filter(|key| {
-                there(key) && self.lists.get(*key).is_some_and(|list| list.contains(&op))
+                present(key) && self.lists.get(*key).is_some_and(|list| list.contains(&op))
             });
             let found = found.count();
             let acknowledged = matches!(outcome, Outcome::Reply(_));
             if found != keys.len() && (found > 0 || acknowledged) {
-                let what = format!("operation {op}, {kind:?}, {outcome:?}: in {found} lists");
+                let what = format!("operation {op}, {kind:?}, {outcome:?}: found in {found} lists");
                 return violation("nothing lost", what);
             }
         }
         self.check_late_refusals()?;
         self.check_unaccounted()?;
         let unanswered = self.ops.iter().filter(|op| matches!(op.outcome, Outcome::Unknown));
-        self.queues.check(unanswered.clone().map(|op| (&op.kind, op.heard_us)))?;
-        let jobs = unanswered.filter_map(|op| match &op.kind {
-            Kind::Job(job) => Some(job),
+        self.queues.check(unanswered.clone().map(|op| (&op.kind, op.completed_us)))?;
+        let stream_ops = unanswered.filter_map(|op| match &op.kind {
+            Kind::StreamOp(stream_op) => Some(stream_op),
             _ => None,
         });
-        self.consumers.check(&jobs.collect::<Vec<_>>())?;
+        self.consumers.check(&stream_ops.collect::<Vec<_>>())?;
         let describe = |op: usize| format!("{:.400}", format!("{:?}", self.ops[op]));
         self.registers.check(describe)?;
         self.graph.check(describe)
@@ -405,10 +411,10 @@ impl History {
             let unaccounted = self.graph.unaccounted(object);
             if unaccounted > unanswered {
                 let what = format!(
-                    "{object:?} has {unaccounted} versions more than acknowledged updates, and \
-                     only {unanswered} were not answered"
+                    "{object:?} has {unaccounted} more versions than acknowledged writes, but \
+                     only {unanswered} with an unknown outcome"
                 );
-                return violation("each version made once", what);
+                return violation("each version written once", what);
             }
         }
         Ok(())
@@ -429,16 +435,16 @@ fn appends_to(kind: &Kind) -> Vec<u32> {
 /// `None` if a key is foreign, repeated or out of order.
 fn once_seen(group: u32, keys: &[Reply]) -> Option<Vec<(Object, Access)>> {
     let first = group * ONCE_MEMBERS;
-    let mut there = BTreeSet::new();
+    let mut present = BTreeSet::new();
     for key in keys {
         let Reply::Bulk(key) = key else { return None };
         let number = operation::once_number(key)?;
         let ours = (first..first + ONCE_MEMBERS).contains(&number);
-        if !ours || there.last().is_some_and(|last| *last >= number) {
+        if !ours || present.last().is_some_and(|last| *last >= number) {
             return None;
         }
-        there.insert(number);
+        present.insert(number);
     }
-    let seen = |key: u32| (('o', key), Access::Read(u64::from(there.contains(&key))));
+    let seen = |key: u32| (('o', key), Access::Read(u64::from(present.contains(&key))));
     Some((first..first + ONCE_MEMBERS).map(seen).collect())
 }

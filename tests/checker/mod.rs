@@ -16,8 +16,8 @@ mod scripts;
 pub mod workload;
 
 pub use history::History;
-pub use operation::{Heard, Kind};
-pub use workload::{Conversation, Role, Workload};
+pub use operation::{Kind, Response};
+pub use workload::{Role, Workload, WorkloadState};
 
 /// A failed check.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::consumers::{self, Job};
+use super::consumers::{self, StreamOp};
 use super::scripts;
 
 /// The number of keys in a group of set-once keys.
@@ -30,7 +30,7 @@ pub enum Kind {
         key: u32,
     },
     /// A read of a list from the client-side cache.
-    LookAtKept {
+    GetCached {
         key: u32,
     },
     /// MGET of two lists.
@@ -57,7 +57,7 @@ pub enum Kind {
         queue: u32,
     },
     /// An operation on the stream or its consumer group.
-    Job(Job),
+    StreamOp(StreamOp),
     /// A pop of the first element of a queue. With `waits_ms`, it is a blocking pop with that
     /// timeout.
     Pop {
@@ -93,7 +93,7 @@ pub enum Kind {
         key: u32,
     },
     /// GET of a register.
-    Look {
+    Read {
         key: u32,
     },
     /// GETSET of a register.
@@ -109,7 +109,7 @@ pub enum Kind {
         key: u32,
     },
     /// MGET of a sample of a range's keys or, with `whole`, AK.PREFIX of all of them.
-    LookAtRange {
+    ReadRange {
         key: u32,
         whole: bool,
     },
@@ -162,7 +162,7 @@ pub enum Kind {
 
 /// The response that a client got for an operation.
 #[derive(Clone, Debug)]
-pub enum Heard {
+pub enum Response {
     /// The reply was UNCERTAIN, or the connection ended after the request was sent.
     Unknown,
     /// The operation definitely had no effect. `master` is the address in a MOVED reply.
@@ -408,10 +408,10 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
     let one = |request| vec![request];
     match kind {
         Kind::Append { key } => one(append(*key)),
-        Kind::AppendBoth { keys } if scripts::does(op) => {
+        Kind::AppendBoth { keys } if scripts::is_used_for(op) => {
             scripts::append_both(op, &[list_key(keys.0), list_key(keys.1), element(op)])
         }
-        Kind::GetBoth { keys } | Kind::Stale { keys } if scripts::does(op) => {
+        Kind::GetBoth { keys } | Kind::Stale { keys } if scripts::is_used_for(op) => {
             one(scripts::get_both(op, &[list_key(keys.0), list_key(keys.1)]))
         }
         Kind::AppendBoth { keys } => transaction([append(keys.0), append(keys.1)]),
@@ -421,7 +421,7 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
         Kind::ReadAppend { keys } => transaction([get(keys.0), append(keys.1)]),
         Kind::Get { key } => one(get(*key)),
         // The reply proves that the node is still the master. Its value is not used.
-        Kind::LookAtKept { .. } => one(call("GET", [text("nothing")])),
+        Kind::GetCached { .. } => one(call("GET", [text("nothing")])),
         Kind::GetBoth { keys } | Kind::Stale { keys } => {
             one(call("MGET", [list_key(keys.0), list_key(keys.1)]))
         }
@@ -435,7 +435,7 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
                 QueueShape::SortedSet => call("ZADD", [key, text(op), element]),
             })
         }
-        Kind::Job(job) => consumers::requests(op, job),
+        Kind::StreamOp(stream_op) => consumers::requests(op, stream_op),
         Kind::Pop { queue, waits_ms } => one(pop(*queue, *waits_ms)),
         Kind::Watch { key } => vec![call("WATCH", [guard(*key)]), call("GET", [guard(*key)])],
         Kind::Swap { key, seen } => guarded([call("SET", [guard(*key), text(seen + 1)])]),
@@ -450,7 +450,7 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
             let value = text(format!("{op}{}", " ".repeat(op * 37 % 900)));
             one(call("HSET", [text("registers"), register(*key), value]))
         }
-        Kind::Look { key } if shape(*key) == Shape::Field => {
+        Kind::Read { key } if shape(*key) == Shape::Field => {
             one(call("HGET", [text("registers"), register(*key)]))
         }
         Kind::Delete { key } if shape(*key) == Shape::Field => {
@@ -461,21 +461,21 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
             let push = call("RPUSH", std::iter::once(register(*key)).chain(elements));
             transaction([call("DEL", [register(*key)]), push])
         }
-        Kind::Look { key } if shape(*key) == Shape::List => {
+        Kind::Read { key } if shape(*key) == Shape::List => {
             one(call("LINDEX", [register(*key), text(-1)]))
         }
         Kind::Put { key } => one(call("SET", [register(*key), text(op)])),
-        Kind::Look { key } => one(call("GET", [register(*key)])),
+        Kind::Read { key } => one(call("GET", [register(*key)])),
         Kind::Exchange { key } => one(call("GETSET", [register(*key), text(op)])),
         Kind::Delete { key } => one(call("DEL", [register(*key)])),
         Kind::FillRange { key } => {
             let pairs = (0..range_keys(*key)).flat_map(|it| [range_key(*key, it), text(op)]);
             one(call("MSET", pairs))
         }
-        Kind::LookAtRange { key, whole: true } => {
+        Kind::ReadRange { key, whole: true } => {
             one(call("AK.PREFIX", [text(format!("range{key}:")), text("WITHVALUES")]))
         }
-        Kind::LookAtRange { key, whole: false } | Kind::StaleRange { key } => {
+        Kind::ReadRange { key, whole: false } | Kind::StaleRange { key } => {
             one(call("MGET", range_sample(*key).map(|member| range_key(*key, member))))
         }
         Kind::ClearRange { key, by_prefix: true } => {
@@ -507,14 +507,14 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
 }
 
 /// Combines the replies to an operation's requests into one response.
-pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
+pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
     // A pipeline is not atomic. If XGROUP CREATE was refused or is uncertain, the read may find no
     // group.
-    if let (Kind::Job(Job::Take { .. }), [made, read]) = (kind, &replies[..])
+    if let (Kind::StreamOp(StreamOp::ReadGroup { .. }), [made, read]) = (kind, &replies[..])
         && consumers::is_without_group(read)
-        && !matches!(heard(kind, vec![made.clone()]), Heard::Reply(_))
+        && !matches!(classify_replies(kind, vec![made.clone()]), Response::Reply(_))
     {
-        return Heard::Refused { master: None };
+        return Response::Refused { master: None };
     }
     let read = matches!(kind, Kind::Watch { .. });
     let mut last = Reply::Null;
@@ -530,17 +530,17 @@ pub fn heard(kind: &Kind, replies: Vec<Reply>) -> Heard {
         // Any further replies are those of `over_limits`.
         replies.truncate(2);
     }
-    let Reply::Error(error) = &last else { return Heard::Reply(last) };
+    let Reply::Error(error) = &last else { return Response::Reply(last) };
     let mut words = error.split(' ');
     match words.next() {
-        Some("UNCERTAIN") => Heard::Unknown,
-        Some("EXECABORT") => Heard::Refused { master: None },
-        Some("MOVED") => Heard::Refused { master: words.nth(1).map(str::to_owned) },
-        Some(word) if REFUSALS.contains(&word) => Heard::Refused { master: None },
+        Some("UNCERTAIN") => Response::Unknown,
+        Some("EXECABORT") => Response::Refused { master: None },
+        Some("MOVED") => Response::Refused { master: words.nth(1).map(str::to_owned) },
+        Some(word) if REFUSALS.contains(&word) => Response::Refused { master: None },
         _ if error.starts_with("ERR the transaction was rolled back") => {
-            Heard::Refused { master: None }
+            Response::Refused { master: None }
         }
-        _ if scripts::was_not_loaded(error) => Heard::Refused { master: None },
-        _ => Heard::Reply(last),
+        _ if scripts::was_not_loaded(error) => Response::Refused { master: None },
+        _ => Response::Reply(last),
     }
 }

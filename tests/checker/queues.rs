@@ -15,29 +15,29 @@ const LATE_US: u64 = 2_000_000;
 #[derive(Clone, Debug, Default)]
 struct Element {
     queue: u32,
-    asked_us: u64,
+    invoked_us: u64,
     /// The time at which the push was acknowledged.
     pushed_us: Option<u64>,
     refused: bool,
     /// The operation that popped the element, with its invocation and completion times.
     popped: Option<(usize, u64, u64)>,
-    left: bool,
+    remaining: bool,
 }
 
 /// A pop that found its queue empty.
 #[derive(Clone, Copy, Debug)]
-struct Nothing {
+struct EmptyPop {
     queue: u32,
     op: usize,
-    asked_us: u64,
-    heard_us: u64,
+    invoked_us: u64,
+    completed_us: u64,
 }
 
 /// The observed state of all queues.
 #[derive(Default)]
 pub struct Queues {
     elements: BTreeMap<usize, Element>,
-    nothing: Vec<Nothing>,
+    empty_pops: Vec<EmptyPop>,
     /// The times at which clients gave up on pops with an unknown outcome, by queue.
     unanswered: BTreeMap<u32, Vec<u64>>,
 }
@@ -60,15 +60,20 @@ fn popped(reply: &Reply) -> Option<Option<usize>> {
 
 impl Queues {
     /// Records the invocation of a push.
-    pub fn ask_push(&mut self, op: usize, queue: u32, asked_us: u64) {
-        self.elements.insert(op, Element { queue, asked_us, ..Element::default() });
+    pub fn invoke_push(&mut self, op: usize, queue: u32, invoked_us: u64) {
+        self.elements.insert(op, Element { queue, invoked_us, ..Element::default() });
     }
 
     /// Records the outcome of a push. `reply` is `None` if it was refused.
-    pub fn heard_push(&mut self, op: usize, reply: Option<&Reply>, heard_us: u64) -> Checked<()> {
-        let element = self.elements.get_mut(&op).expect("it was asked for");
+    pub fn complete_push(
+        &mut self,
+        op: usize,
+        reply: Option<&Reply>,
+        completed_us: u64,
+    ) -> Checked<()> {
+        let element = self.elements.get_mut(&op).expect("the push was invoked");
         match reply {
-            Some(Reply::Integer(1..)) => element.pushed_us = Some(heard_us),
+            Some(Reply::Integer(1..)) => element.pushed_us = Some(completed_us),
             None => element.refused = true,
             other => return violation("replies", format!("push {op} got {other:?}")),
         }
@@ -76,18 +81,18 @@ impl Queues {
     }
 
     /// Records and checks the reply to a pop.
-    pub fn heard_pop(
+    pub fn complete_pop(
         &mut self,
         op: usize,
         queue: u32,
         reply: &Reply,
-        (asked_us, heard_us): (u64, u64),
+        (invoked_us, completed_us): (u64, u64),
     ) -> Checked<()> {
         let Some(found) = popped(reply) else {
             return violation("replies", format!("pop {op} got {reply:?}"));
         };
         let Some(element) = found else {
-            self.nothing.push(Nothing { queue, op, asked_us, heard_us });
+            self.empty_pops.push(EmptyPop { queue, op, invoked_us, completed_us });
             return Ok(());
         };
         let pushed = self.elements.get_mut(&element).filter(|element| element.queue == queue);
@@ -97,7 +102,7 @@ impl Queues {
                 format!("pop {op} got {element}, which was not pushed there"),
             );
         };
-        if let Some((before, ..)) = pushed.popped.replace((op, asked_us, heard_us)) {
+        if let Some((before, ..)) = pushed.popped.replace((op, invoked_us, completed_us)) {
             let what = format!("element {element} was popped by {before} and by {op}");
             return violation("popped once", what);
         }
@@ -112,15 +117,18 @@ impl Queues {
     }
 
     /// Records the final contents of a queue, from front to back.
-    pub fn left(&mut self, queue: u32, elements: &[usize]) -> Checked<()> {
+    pub fn remaining(&mut self, queue: u32, elements: &[usize]) -> Checked<()> {
         for element in elements {
             let pushed = self.elements.get_mut(element).filter(|element| element.queue == queue);
             let Some(pushed) = pushed else {
                 let what = format!("{element} is in queue {queue} and was not pushed there");
                 return violation("final state", what);
             };
-            if std::mem::replace(&mut pushed.left, true) {
-                return violation("final state", format!("{element} is twice in queue {queue}"));
+            if std::mem::replace(&mut pushed.remaining, true) {
+                return violation(
+                    "final state",
+                    format!("{element} appears twice in queue {queue}"),
+                );
             }
         }
         Ok(())
@@ -133,15 +141,15 @@ impl Queues {
         let mut missing: BTreeMap<u32, Vec<(u64, usize)>> = BTreeMap::new();
         for (op, element) in &self.elements {
             let taken = element.popped.is_some();
-            if element.left && taken {
-                let what = format!("element {op} was popped by {:?} and is there", element.popped);
+            if element.remaining && taken {
+                let what = format!("element {op} was popped by {:?} but remains", element.popped);
                 return violation("popped once", what);
             }
-            if element.refused && (element.left || taken) {
+            if element.refused && (element.remaining || taken) {
                 return violation("refused is not applied", format!("push {op} was refused"));
             }
-            if element.pushed_us.is_some() && !element.left && !taken {
-                missing.entry(element.queue).or_default().push((element.asked_us, *op));
+            if element.pushed_us.is_some() && !element.remaining && !taken {
+                missing.entry(element.queue).or_default().push((element.invoked_us, *op));
             }
         }
         for (queue, mut missing) in missing {
@@ -149,31 +157,31 @@ impl Queues {
             missing.sort_unstable();
             pops.sort_unstable();
             // Match the latest missing element with the latest pop.
-            while let Some((asked_us, op)) = missing.pop() {
-                if pops.pop().is_none_or(|pop_us| pop_us.saturating_add(LATE_US) < asked_us) {
+            while let Some((invoked_us, op)) = missing.pop() {
+                if pops.pop().is_none_or(|pop_us| pop_us.saturating_add(LATE_US) < invoked_us) {
                     let what =
-                        format!("element {op} of queue {queue} is gone, and nobody popped it");
+                        format!("element {op} of queue {queue} is missing but was not popped");
                     return violation("nothing lost", what);
                 }
             }
         }
-        self.check_nothing()
+        self.check_empty_pops()
     }
 
     /// Checks that no pop found a queue empty while an element was in it for the pop's whole
     /// duration.
-    fn check_nothing(&self) -> Checked<()> {
-        for Nothing { queue, op, asked_us, heard_us } in &self.nothing {
+    fn check_empty_pops(&self) -> Checked<()> {
+        for EmptyPop { queue, op, invoked_us, completed_us } in &self.empty_pops {
             let overlooked = self.elements.iter().find(|(_, element)| {
                 element.queue == *queue
-                    && element.pushed_us.is_some_and(|pushed_us| pushed_us < *asked_us)
+                    && element.pushed_us.is_some_and(|pushed_us| pushed_us < *invoked_us)
                     && match element.popped {
-                        Some((_, popped_asked_us, _)) => popped_asked_us > *heard_us,
-                        None => element.left,
+                        Some((_, pop_invoked_us, _)) => pop_invoked_us > *completed_us,
+                        None => element.remaining,
                     }
             });
             if let Some((element, _)) = overlooked {
-                let what = format!("pop {op} found nothing in queue {queue}, which had {element}");
+                let what = format!("pop {op} found queue {queue} empty while it held {element}");
                 return violation("queues", what);
             }
         }
@@ -182,28 +190,28 @@ impl Queues {
 }
 
 #[test]
-fn an_element_is_popped_once_or_there() {
+fn an_element_is_popped_once_or_remains_queued() {
     let element = |op: usize| Reply::bulk(format!("{op:08}"));
-    let run = |pops: &[(u64, Reply)], left: &[usize], unanswered: &[u64]| {
+    let run = |pops: &[(u64, Reply)], remaining: &[usize], unanswered: &[u64]| {
         let mut queues = Queues::default();
         for op in [0, 1] {
-            queues.ask_push(op, 7, 10 + op as u64);
-            queues.heard_push(op, Some(&Reply::Integer(1)), 20)?;
+            queues.invoke_push(op, 7, 10 + op as u64);
+            queues.complete_push(op, Some(&Reply::Integer(1)), 20)?;
         }
-        for (at, (asked_us, reply)) in pops.iter().enumerate() {
-            queues.heard_pop(2 + at, 7, reply, (*asked_us, asked_us + 1))?;
+        for (at, (invoked_us, reply)) in pops.iter().enumerate() {
+            queues.complete_pop(2 + at, 7, reply, (*invoked_us, invoked_us + 1))?;
         }
-        queues.left(7, left)?;
+        queues.remaining(7, remaining)?;
         let pop = Kind::Pop { queue: 7, waits_ms: None };
-        queues.check(unanswered.iter().map(|asked_us| (&pop, *asked_us)))
+        queues.check(unanswered.iter().map(|invoked_us| (&pop, *invoked_us)))
     };
     assert!(run(&[(30, element(0))], &[1], &[]).is_ok());
-    assert!(run(&[(30, element(0)), (31, element(0))], &[1], &[]).is_err(), "twice");
-    assert!(run(&[(30, element(0))], &[0, 1], &[]).is_err(), "popped and there");
+    assert!(run(&[(30, element(0)), (31, element(0))], &[1], &[]).is_err(), "popped twice");
+    assert!(run(&[(30, element(0))], &[0, 1], &[]).is_err(), "popped but still queued");
     assert!(run(&[(30, element(0))], &[], &[]).is_err(), "lost");
-    assert!(run(&[(30, element(0))], &[], &[5]).is_ok(), "somebody may have it");
-    assert!(run(&[], &[], &[5]).is_err(), "but not both");
-    assert!(run(&[(30, Reply::Null)], &[0, 1], &[]).is_err(), "overlooked");
-    assert!(run(&[(15, Reply::Null)], &[0, 1], &[]).is_ok(), "not there yet");
+    assert!(run(&[(30, element(0))], &[], &[5]).is_ok(), "the unknown pop may have taken it");
+    assert!(run(&[], &[], &[5]).is_err(), "one pop cannot take two elements");
+    assert!(run(&[(30, Reply::Null)], &[0, 1], &[]).is_err(), "the queue was not empty");
+    assert!(run(&[(15, Reply::Null)], &[0, 1], &[]).is_ok(), "the pushes were still in progress");
     assert!(run(&[(30, Reply::Null), (40, element(0)), (40, element(1))], &[], &[]).is_err());
 }

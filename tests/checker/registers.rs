@@ -24,10 +24,10 @@ pub enum Register {
 /// Returns the register that an operation accesses, if any.
 pub fn register(kind: &Kind) -> Option<Register> {
     match kind {
-        Kind::Put { key } | Kind::Look { key } | Kind::Exchange { key } | Kind::Delete { key } => {
+        Kind::Put { key } | Kind::Read { key } | Kind::Exchange { key } | Kind::Delete { key } => {
             Some(Register::Key(*key))
         }
-        Kind::FillRange { key } | Kind::LookAtRange { key, .. } | Kind::ClearRange { key, .. } => {
+        Kind::FillRange { key } | Kind::ReadRange { key, .. } | Kind::ClearRange { key, .. } => {
             Some(Register::Range(*key))
         }
         _ => None,
@@ -41,7 +41,7 @@ pub enum Action {
     /// A write of this value.
     Put(usize),
     /// A read that returned this value.
-    Look(Option<usize>),
+    Read(Option<usize>),
     /// A write of the first value that returned the second. The outer `None` means that the result
     /// is unknown.
     Exchange(usize, Option<Option<usize>>),
@@ -66,15 +66,15 @@ pub fn action(kind: &Kind, op: usize, reply: &Reply) -> Option<Action> {
         (Kind::Put { key }, Reply::Integer(0..=1)) if shape(*key) == Shape::Field => {
             Some(Action::Put(op))
         }
-        (Kind::Look { .. }, reply) => Some(Action::Look(value(reply)?)),
+        (Kind::Read { .. }, reply) => Some(Action::Read(value(reply)?)),
         (Kind::Exchange { .. }, reply) => Some(Action::Exchange(op, Some(value(reply)?))),
         (Kind::Delete { .. }, Reply::Integer(count @ 0..=1)) => {
             Some(Action::Delete(Some(*count == 1)))
         }
         (Kind::FillRange { .. }, reply) if *reply == Reply::OK => Some(Action::Put(op)),
-        (Kind::LookAtRange { key, whole }, reply) => {
+        (Kind::ReadRange { key, whole }, reply) => {
             let seen = range_value(*key, *whole, reply)?;
-            Some(Action::Look(seen.map(|op| op as usize)))
+            Some(Action::Read(seen.map(|op| op as usize)))
         }
         // The range must have been either complete or empty.
         (Kind::ClearRange { key, .. }, Reply::Integer(count)) => match *count {
@@ -103,7 +103,7 @@ impl Action {
     fn apply(self, before: Option<usize>) -> Option<Option<usize>> {
         match self {
             Action::Put(value) => Some(Some(value)),
-            Action::Look(seen) => (seen == before).then_some(before),
+            Action::Read(seen) => (seen == before).then_some(before),
             Action::Exchange(value, seen) => {
                 seen.is_none_or(|seen| seen == before).then_some(Some(value))
             }
@@ -115,12 +115,12 @@ impl Action {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Done {
+struct RecordedOp {
     op: usize,
     action: Action,
-    asked_us: u64,
+    invoked_us: u64,
     /// The completion time, or `None` if the outcome is unknown.
-    heard_us: Option<u64>,
+    completed_us: Option<u64>,
 }
 
 /// The number of states after which the search gives up on a register, which happens when many
@@ -130,7 +130,7 @@ const STATES_MAX: usize = 300_000;
 /// The operations on all registers.
 #[derive(Default)]
 pub struct Registers {
-    keys: BTreeMap<Register, Vec<Done>>,
+    keys: BTreeMap<Register, Vec<RecordedOp>>,
     /// The number of registers for which the search gave up.
     pub undecided: usize,
 }
@@ -141,25 +141,25 @@ impl Registers {
         key: Register,
         op: usize,
         action: Action,
-        asked_us: u64,
-        heard_us: Option<u64>,
+        invoked_us: u64,
+        completed_us: Option<u64>,
     ) {
-        self.keys.entry(key).or_default().push(Done { op, action, asked_us, heard_us });
+        self.keys.entry(key).or_default().push(RecordedOp { op, action, invoked_us, completed_us });
     }
 
     pub fn check(&mut self, describe: impl Fn(usize) -> String) -> Checked<()> {
-        for (key, done) in &mut self.keys {
-            done.sort_by_key(|done| (done.asked_us, done.op));
-            match search(done) {
+        for (key, recorded) in &mut self.keys {
+            recorded.sort_by_key(|recorded| (recorded.invoked_us, recorded.op));
+            match search(recorded) {
                 Search::Found => {}
                 Search::GivenUp => self.undecided += 1,
                 Search::Impossible(fits) => {
-                    let text: Vec<String> = done
+                    let text: Vec<String> = recorded
                         .iter()
-                        .map(|done| format!("{}: {}", done.op, describe(done.op)))
+                        .map(|recorded| format!("{}: {}", recorded.op, describe(recorded.op)))
                         .collect();
                     let what = format!(
-                        "register {key:?}: no order fits more than {fits} of these:\n{}",
+                        "register {key:?}: at most {fits} of these operations are linearizable:\n{}",
                         text.join("\n")
                     );
                     return Err(Violation { check: "linearizable register", what });
@@ -178,63 +178,63 @@ enum Search {
 }
 
 /// A search state: the operations linearized so far and the resulting value. These are all
-/// operations below `done_below`, and those in `beyond`.
+/// operations below `placed_below`, and those in `beyond`.
 #[derive(Clone, PartialEq, Eq, Hash)]
-struct Placed {
-    done_below: usize,
+struct SearchState {
+    placed_below: usize,
     beyond: Vec<usize>,
     register: Option<usize>,
 }
 
-impl Placed {
-    fn has(&self, place: usize) -> bool {
-        place < self.done_below || self.beyond.binary_search(&place).is_ok()
+impl SearchState {
+    fn has(&self, index: usize) -> bool {
+        index < self.placed_below || self.beyond.binary_search(&index).is_ok()
     }
 
-    fn with(&self, place: usize, register: Option<usize>) -> Placed {
-        let mut next = Placed { register, ..self.clone() };
-        if let Err(at) = next.beyond.binary_search(&place) {
-            next.beyond.insert(at, place);
+    fn with(&self, index: usize, register: Option<usize>) -> SearchState {
+        let mut next = SearchState { register, ..self.clone() };
+        if let Err(at) = next.beyond.binary_search(&index) {
+            next.beyond.insert(at, index);
         }
-        while next.beyond.first() == Some(&next.done_below) {
+        while next.beyond.first() == Some(&next.placed_below) {
             next.beyond.remove(0);
-            next.done_below += 1;
+            next.placed_below += 1;
         }
         next
     }
 }
 
 /// Searches depth-first for a linearization. The operations must be sorted by invocation time.
-fn search(done: &[Done]) -> Search {
-    let answered = done.iter().filter(|done| done.heard_us.is_some()).count();
-    let start = Placed { done_below: 0, beyond: Vec::new(), register: None };
+fn search(recorded: &[RecordedOp]) -> Search {
+    let completed = recorded.iter().filter(|recorded| recorded.completed_us.is_some()).count();
+    let start = SearchState { placed_below: 0, beyond: Vec::new(), register: None };
     let mut seen = HashSet::from([start.clone()]);
     let mut stack = vec![(start, 0)];
     let mut most = 0;
     while let Some((placed, count)) = stack.pop() {
         most = most.max(count);
-        if count == answered {
+        if count == completed {
             return Search::Found;
         }
         if seen.len() > STATES_MAX {
             return Search::GivenUp;
         }
         // An operation may come next if no remaining operation completed before it was invoked.
-        let left = || (placed.done_below..done.len()).filter(|place| !placed.has(*place));
-        let first_heard_us =
-            left().filter_map(|place| done[place].heard_us).min().unwrap_or(u64::MAX);
+        let left = || (placed.placed_below..recorded.len()).filter(|index| !placed.has(*index));
+        let first_completed_us =
+            left().filter_map(|index| recorded[index].completed_us).min().unwrap_or(u64::MAX);
         let next: Vec<usize> =
-            left().take_while(|place| done[*place].asked_us <= first_heard_us).collect();
+            left().take_while(|index| recorded[*index].invoked_us <= first_completed_us).collect();
         // The earliest is tried first, so it is pushed last.
-        for place in next.into_iter().rev() {
-            let Done { action, heard_us, .. } = done[place];
+        for index in next.into_iter().rev() {
+            let RecordedOp { action, completed_us, .. } = recorded[index];
             let Some(register) = action.apply(placed.register) else { continue };
-            if heard_us.is_none() && register == placed.register {
-                continue; // As if it had not happened.
+            if completed_us.is_none() && register == placed.register {
+                continue; // This is equivalent to the write never taking effect.
             }
-            let next = placed.with(place, register);
+            let next = placed.with(index, register);
             if seen.insert(next.clone()) {
-                stack.push((next, count + usize::from(heard_us.is_some())));
+                stack.push((next, count + usize::from(completed_us.is_some())));
             }
         }
     }
@@ -242,27 +242,27 @@ fn search(done: &[Done]) -> Search {
 }
 
 #[test]
-fn the_search_accepts_what_fits_and_refuses_what_does_not() {
+fn the_search_accepts_only_linearizable_histories() {
     let check = |steps: &[(Action, u64, Option<u64>)]| {
         let mut registers = Registers::default();
-        for (op, (action, asked_us, heard_us)) in steps.iter().enumerate() {
-            registers.add(Register::Key(0), op, *action, *asked_us, *heard_us);
+        for (op, (action, invoked_us, completed_us)) in steps.iter().enumerate() {
+            registers.add(Register::Key(0), op, *action, *invoked_us, *completed_us);
         }
         registers.check(|op| op.to_string()).map_err(|violation| violation.check)
     };
-    use Action::{Delete, Exchange, Look, Put};
+    use Action::{Delete, Exchange, Put, Read};
     let no = Err("linearizable register");
-    assert_eq!(check(&[(Put(0), 0, Some(1)), (Look(Some(0)), 2, Some(3))]), Ok(()));
+    assert_eq!(check(&[(Put(0), 0, Some(1)), (Read(Some(0)), 2, Some(3))]), Ok(()));
     // A read of an old value after a newer write was acknowledged is rejected.
-    let old = [(Put(0), 0, Some(1)), (Put(1), 2, Some(3)), (Look(Some(0)), 4, Some(5))];
+    let old = [(Put(0), 0, Some(1)), (Put(1), 2, Some(3)), (Read(Some(0)), 4, Some(5))];
     assert_eq!(check(&old), no);
     // Overlapping writes may take effect in either order, but only in one.
     let either = |first, second| {
         check(&[
             (Put(0), 0, Some(9)),
             (Put(1), 0, Some(9)),
-            (Look(Some(first)), 10, Some(11)),
-            (Look(Some(second)), 12, Some(13)),
+            (Read(Some(first)), 10, Some(11)),
+            (Read(Some(second)), 12, Some(13)),
         ])
     };
     assert_eq!((either(0, 0), either(1, 1)), (Ok(()), Ok(())));
@@ -271,11 +271,11 @@ fn the_search_accepts_what_fits_and_refuses_what_does_not() {
     let late = [
         (Put(0), 0, None),
         (Put(1), 1, Some(2)),
-        (Look(Some(1)), 3, Some(4)),
-        (Look(Some(0)), 5, Some(6)),
+        (Read(Some(1)), 3, Some(4)),
+        (Read(Some(0)), 5, Some(6)),
     ];
     assert_eq!(check(&late), Ok(()));
-    let twice = [late[0], late[1], late[3], (Look(Some(1)), 7, Some(8)), late[3]];
+    let twice = [late[0], late[1], late[3], (Read(Some(1)), 7, Some(8)), late[3]];
     assert_eq!(check(&twice), no);
     // Two exchanges cannot see the same value, and a delete finds what was put.
     let exchanges = |seen| {
@@ -291,7 +291,7 @@ fn the_search_accepts_what_fits_and_refuses_what_does_not() {
 }
 
 #[test]
-fn replies_that_make_no_sense_are_seen() {
+fn malformed_replies_are_rejected() {
     assert_eq!(action(&Kind::Put { key: 0 }, 1, &Reply::Null), None);
     assert_eq!(action(&Kind::Delete { key: 0 }, 1, &Reply::Integer(2)), None);
 }

@@ -14,28 +14,28 @@ use super::operation::scanned_member;
 use super::{Checked, violation};
 
 #[derive(Clone, Copy, Debug)]
-struct Life {
-    asked_set_us: u64,
+struct KeyHistory {
+    set_invoked_us: u64,
     /// The time at which the SET was acknowledged.
     set_us: Option<u64>,
     refused: bool,
     /// Whether an overwrite was invoked. It may take effect late and undo a DEL, so the key is
     /// never deleted.
     overwritten: bool,
-    asked_delete_us: Option<u64>,
+    delete_invoked_us: Option<u64>,
     /// The time at which the DEL was acknowledged.
     deleted_us: Option<u64>,
 }
 
-impl Life {
+impl KeyHistory {
     fn may_be_deleted(&self) -> bool {
-        self.set_us.is_some() && self.asked_delete_us.is_none() && !self.overwritten
+        self.set_us.is_some() && self.delete_invoked_us.is_none() && !self.overwritten
     }
 }
 
 struct Scan {
     group: u32,
-    asked_us: u64,
+    invoked_us: u64,
     /// The completion time of the first step, by which the scan had definitely begun.
     began_us: Option<u64>,
     /// Whether keys recorded their creation when the scan began (cluster version 1 or later).
@@ -44,13 +44,13 @@ struct Scan {
     /// The cursor for the next step, or `None` once the scan has ended.
     cursor: Option<String>,
     /// The connection that returned the cursor. On that connection the node must accept it.
-    given_on: Option<u64>,
+    cursor_connection: Option<u64>,
 }
 
 /// The keys of all scanned groups, and all scans.
 #[derive(Default)]
 pub struct Scans {
-    lives: BTreeMap<(u32, u32), Life>,
+    keys: BTreeMap<(u32, u32), KeyHistory>,
     scans: Vec<Scan>,
     /// Whether all running nodes are known to have applied cluster version 1.
     pub upgraded: bool,
@@ -65,12 +65,12 @@ impl Scans {
     pub fn begin(&mut self, group: u32, now_us: u64) -> usize {
         self.scans.push(Scan {
             group,
-            asked_us: now_us,
+            invoked_us: now_us,
             began_us: None,
             upgraded: self.upgraded,
             seen: BTreeSet::new(),
             cursor: Some("0".to_owned()),
-            given_on: None,
+            cursor_connection: None,
         });
         self.scans.len() - 1
     }
@@ -84,7 +84,7 @@ impl Scans {
     ) -> Option<(u32, u32)> {
         let Scan { group, seen, cursor: Some(_), .. } = &self.scans[scan] else { return None };
         let is_free = |member: &&u32| {
-            self.lives.get(&(*group, **member)).is_some_and(|life| life.may_be_deleted())
+            self.keys.get(&(*group, **member)).is_some_and(|history| history.may_be_deleted())
         };
         let free: Vec<u32> = seen.iter().filter(is_free).copied().collect();
         if free.is_empty() { None } else { Some((*group, free[choose(free.len())])) }
@@ -98,76 +98,76 @@ impl Scans {
 
     /// Returns the next unused key number in a group.
     pub fn new_member(&self, group: u32) -> u32 {
-        self.lives.range((group, 0)..=(group, u32::MAX)).next_back().map_or(0, |(key, _)| key.1 + 1)
+        self.keys.range((group, 0)..=(group, u32::MAX)).next_back().map_or(0, |(key, _)| key.1 + 1)
     }
 
     /// Chooses a key in the group that may be deleted.
     pub fn deletable(&self, group: u32, choose: impl FnOnce(usize) -> usize) -> Option<u32> {
-        let mut members = self.lives.range((group, 0)..=(group, u32::MAX));
+        let mut members = self.keys.range((group, 0)..=(group, u32::MAX));
         let free: Vec<u32> = members
             .by_ref()
-            .filter(|(_, life)| life.may_be_deleted())
+            .filter(|(_, history)| history.may_be_deleted())
             .map(|(key, _)| key.1)
             .collect();
         if free.is_empty() { None } else { Some(free[choose(free.len())]) }
     }
 
-    pub fn ask_set(&mut self, group: u32, member: u32, now_us: u64) {
-        let life = Life {
-            asked_set_us: now_us,
+    pub fn invoke_set(&mut self, group: u32, member: u32, now_us: u64) {
+        let history = KeyHistory {
+            set_invoked_us: now_us,
             set_us: None,
             refused: false,
             overwritten: false,
-            asked_delete_us: None,
+            delete_invoked_us: None,
             deleted_us: None,
         };
-        self.lives.insert((group, member), life);
+        self.keys.insert((group, member), history);
     }
 
-    pub fn ask_overwrite(&mut self, group: u32, member: u32) {
-        if let Some(life) = self.lives.get_mut(&(group, member)) {
-            life.overwritten = true;
+    pub fn invoke_overwrite(&mut self, group: u32, member: u32) {
+        if let Some(history) = self.keys.get_mut(&(group, member)) {
+            history.overwritten = true;
         }
     }
 
-    pub fn ask_delete(&mut self, group: u32, member: u32, now_us: u64) {
-        if let Some(life) = self.lives.get_mut(&(group, member)) {
-            life.asked_delete_us = Some(now_us);
+    pub fn invoke_delete(&mut self, group: u32, member: u32, now_us: u64) {
+        if let Some(history) = self.keys.get_mut(&(group, member)) {
+            history.delete_invoked_us = Some(now_us);
         }
     }
 
-    pub fn heard_set(
+    pub fn complete_set(
         &mut self,
         group: u32,
         member: u32,
         outcome: &Outcome,
-        heard_us: u64,
+        completed_us: u64,
     ) -> Checked<()> {
-        let Some(life) = self.lives.get_mut(&(group, member)) else { return Ok(()) };
+        let Some(history) = self.keys.get_mut(&(group, member)) else { return Ok(()) };
         match outcome {
             Outcome::Unknown => {}
-            Outcome::Refused => life.refused = true,
-            Outcome::Reply(reply) if *reply == Reply::OK => life.set_us = Some(heard_us),
+            Outcome::Refused => history.refused = true,
+            Outcome::Reply(reply) if *reply == Reply::OK => history.set_us = Some(completed_us),
             Outcome::Reply(reply) => return violation("replies", format!("SET got {reply:?}")),
         }
         Ok(())
     }
 
-    pub fn heard_delete(
+    pub fn complete_delete(
         &mut self,
         group: u32,
         member: u32,
         outcome: &Outcome,
-        heard_us: u64,
+        completed_us: u64,
     ) -> Checked<()> {
-        let Some(life) = self.lives.get_mut(&(group, member)) else { return Ok(()) };
+        let Some(history) = self.keys.get_mut(&(group, member)) else { return Ok(()) };
         match outcome {
             Outcome::Unknown => {}
             // The key still exists, and the DEL is never retried.
-            Outcome::Refused => life.asked_delete_us = Some(u64::MAX),
-            Outcome::Reply(Reply::Integer(1)) => life.deleted_us = Some(heard_us),
+            Outcome::Refused => history.delete_invoked_us = Some(u64::MAX),
+            Outcome::Reply(Reply::Integer(1)) => history.deleted_us = Some(completed_us),
             Outcome::Reply(reply) => {
-                let what = format!("DEL of scan{group}:{member} got {reply:?}; {life:?}");
+                let what = format!("DEL of scan{group}:{member} got {reply:?}; {history:?}");
                 return violation("nothing lost", what);
             }
         }
@@ -176,17 +176,17 @@ impl Scans {
 
     /// Records and checks the outcome of a SCAN step. A step without a reply is retried with the
     /// same cursor, which must resume at the same position.
-    pub fn heard_step(
+    pub fn complete_step(
         &mut self,
         scan: usize,
         outcome: &Outcome,
-        heard_us: u64,
+        completed_us: u64,
         connection: u64,
     ) -> Checked<()> {
         let Outcome::Reply(reply) = outcome else { return Ok(()) };
         let group = self.scans[scan].group;
         if let Reply::Error(error) = reply {
-            let known = self.scans[scan].given_on == Some(connection);
+            let known = self.scans[scan].cursor_connection == Some(connection);
             if !error.contains("cursor") || known {
                 return violation("replies", format!("SCAN got {error}"));
             }
@@ -201,7 +201,7 @@ impl Scans {
             },
             _ => return violation("replies", format!("SCAN got {reply:?}")),
         };
-        let began_us = *self.scans[scan].began_us.get_or_insert(heard_us);
+        let began_us = *self.scans[scan].began_us.get_or_insert(completed_us);
         for key in keys {
             let member = match key {
                 Reply::Bulk(key) => scanned_member(group, key),
@@ -210,9 +210,11 @@ impl Scans {
             let Some(member) = member else {
                 return violation("scan", format!("scan {scan} of group {group} saw {key:?}"));
             };
-            let life = self.lives.get(&(group, member));
-            if self.scans[scan].upgraded && life.is_some_and(|life| life.asked_set_us > began_us) {
-                let what = format!("scan {scan}, begun by {began_us}, saw {member}: {life:?}");
+            let history = self.keys.get(&(group, member));
+            if self.scans[scan].upgraded
+                && history.is_some_and(|history| history.set_invoked_us > began_us)
+            {
+                let what = format!("scan {scan}, begun by {began_us}, saw {member}: {history:?}");
                 return violation("scan", what);
             }
             if !self.scans[scan].seen.insert(member) {
@@ -222,22 +224,22 @@ impl Scans {
         let cursor = String::from_utf8_lossy(cursor).into_owned();
         if cursor != "0" {
             self.scans[scan].cursor = Some(cursor);
-            self.scans[scan].given_on = Some(connection);
+            self.scans[scan].cursor_connection = Some(connection);
             return Ok(());
         }
         self.scans[scan].cursor = None;
         self.completed += 1;
-        self.check(scan, heard_us)
+        self.check(scan, completed_us)
     }
 
     /// Checks that no scan returned a key whose SET was refused.
     pub fn check_refused(&self) -> Checked<()> {
         for (number, Scan { group, seen, .. }) in self.scans.iter().enumerate() {
             let refused = |member: &&u32| {
-                self.lives.get(&(*group, **member)).is_some_and(|life| life.refused)
+                self.keys.get(&(*group, **member)).is_some_and(|history| history.refused)
             };
             if let Some(member) = seen.iter().find(refused) {
-                let what = format!("scan {number} saw {member}, whose setter was refused");
+                let what = format!("scan {number} saw {member}, whose SET was refused");
                 return violation("refused is not applied", what);
             }
         }
@@ -245,36 +247,36 @@ impl Scans {
     }
 
     fn check(&self, scan: usize, ended_us: u64) -> Checked<()> {
-        let Scan { group, asked_us, seen, .. } = &self.scans[scan];
-        for (key, life) in self.lives.range((*group, 0)..=(*group, u32::MAX)) {
+        let Scan { group, invoked_us, seen, .. } = &self.scans[scan];
+        for (key, history) in self.keys.range((*group, 0)..=(*group, u32::MAX)) {
             let member = key.1;
-            let there_before = life.set_us.is_some_and(|us| us < *asked_us);
-            let there_after = life.asked_delete_us.is_none_or(|us| us > ended_us);
-            if there_before && there_after && !seen.contains(&member) {
+            let existed_before = history.set_us.is_some_and(|us| us < *invoked_us);
+            let existed_after = history.delete_invoked_us.is_none_or(|us| us > ended_us);
+            if existed_before && existed_after && !seen.contains(&member) {
                 let what = format!(
-                    "scan {scan}, {asked_us} to {ended_us}, missed {member}, which was there: \
-                     {life:?}"
+                    "scan {scan}, {invoked_us} to {ended_us}, missed {member}, which existed: \
+                     {history:?}"
                 );
                 return violation("scan", what);
             }
-            let gone = life.deleted_us.is_some_and(|us| us < *asked_us)
-                || life.refused
-                || life.asked_set_us > ended_us;
+            let gone = history.deleted_us.is_some_and(|us| us < *invoked_us)
+                || history.refused
+                || history.set_invoked_us > ended_us;
             if seen.contains(&member) && gone {
-                let what = format!("scan {scan} saw {member}, which was not there: {life:?}");
+                let what = format!("scan {scan} saw {member}, which did not exist: {history:?}");
                 return violation("scan", what);
             }
         }
-        let unknown = seen.iter().find(|member| !self.lives.contains_key(&(*group, **member)));
+        let unknown = seen.iter().find(|member| !self.keys.contains_key(&(*group, **member)));
         match unknown {
             None => Ok(()),
-            Some(member) => violation("scan", format!("scan {scan} saw {member}, never set")),
+            Some(member) => violation("scan", format!("scan {scan} saw unknown key {member}")),
         }
     }
 }
 
 #[test]
-fn what_was_there_comes_once_and_what_was_not_never() {
+fn a_scan_returns_existing_keys_once_and_no_others() {
     let reply = |cursor: &str, members: &[u32]| {
         let keys = members.iter().map(|member| Reply::bulk(format!("scan0:{member}"))).collect();
         Outcome::Reply(Reply::Array(vec![Reply::bulk(cursor.to_owned()), Reply::Array(keys)]))
@@ -283,23 +285,23 @@ fn what_was_there_comes_once_and_what_was_not_never() {
     let scan = |steps: &[(&str, &[u32])]| {
         let mut scans = Scans::default();
         for member in 0..4 {
-            scans.ask_set(0, member, 0);
-            scans.heard_set(0, member, &Outcome::Reply(Reply::OK), 1)?;
+            scans.invoke_set(0, member, 0);
+            scans.complete_set(0, member, &Outcome::Reply(Reply::OK), 1)?;
         }
-        scans.ask_delete(0, 2, 2);
-        scans.heard_delete(0, 2, &Outcome::Reply(Reply::Integer(1)), 3)?;
+        scans.invoke_delete(0, 2, 2);
+        scans.complete_delete(0, 2, &Outcome::Reply(Reply::Integer(1)), 3)?;
         let scan = scans.begin(0, 4);
-        scans.ask_delete(0, 3, 5);
+        scans.invoke_delete(0, 3, 5);
         for (cursor, members) in steps {
-            scans.heard_step(scan, &reply(cursor, members), 6, 1)?;
+            scans.complete_step(scan, &reply(cursor, members), 6, 1)?;
         }
         Checked::Ok(())
     };
     assert!(scan(&[("7", &[0]), ("0", &[1])]).is_ok());
     assert!(scan(&[("0", &[0, 1, 3])]).is_ok());
-    assert!(scan(&[("7", &[0])]).is_ok(), "not at its end yet");
-    assert!(scan(&[("0", &[0])]).is_err(), "misses 1");
-    assert!(scan(&[("7", &[0, 1]), ("0", &[1])]).is_err(), "1 twice");
-    assert!(scan(&[("0", &[0, 1, 2])]).is_err(), "2 is gone");
-    assert!(scan(&[("0", &[0, 1, 9])]).is_err(), "9 was never set");
+    assert!(scan(&[("7", &[0])]).is_ok(), "the scan has not ended");
+    assert!(scan(&[("0", &[0])]).is_err(), "key 1 is missing");
+    assert!(scan(&[("7", &[0, 1]), ("0", &[1])]).is_err(), "key 1 is returned twice");
+    assert!(scan(&[("0", &[0, 1, 2])]).is_err(), "key 2 was deleted");
+    assert!(scan(&[("0", &[0, 1, 9])]).is_err(), "key 9 was never set");
 }

@@ -20,7 +20,7 @@ const GET_BOTH: &str = "return { redis.call('get', KEYS[1]), redis.call('get', K
 /// Only one in this many eligible operations uses a script, because scripts are slow to simulate.
 const ONE_IN: usize = 5;
 
-pub fn does(op: usize) -> bool {
+pub fn is_used_for(op: usize) -> bool {
     op.is_multiple_of(ONE_IN)
 }
 

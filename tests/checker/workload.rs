@@ -24,14 +24,14 @@ pub enum Role {
     /// Reads and writes on the master.
     Main,
     /// Reads and writes lists on the master, and caches them with CLIENT TRACKING.
-    Keeping,
+    Caching,
     /// Reads from one node in READONLY mode.
     Stale,
 }
 
 /// The per-client state on which the choice of the next operation depends.
 #[derive(Clone, Debug)]
-pub struct Conversation {
+pub struct WorkloadState {
     pub role: Role,
     /// The key that is watched on the current connection and the value read. The next operation
     /// swaps it.
@@ -42,10 +42,10 @@ pub struct Conversation {
     pub cache: Cache,
 }
 
-impl Conversation {
-    pub fn new(role: Role) -> Conversation {
+impl WorkloadState {
+    pub fn new(role: Role) -> WorkloadState {
         let (watched, scan, consumer) = (None, None, None);
-        Conversation { role, watched, scan, consumer, cache: Cache::default() }
+        WorkloadState { role, watched, scan, consumer, cache: Cache::default() }
     }
 
     /// Resets the state that belongs to a connection: the watched key, the consumer and the cache.
@@ -56,13 +56,13 @@ impl Conversation {
     }
 
     /// Updates the state with the outcome of an operation.
-    pub fn heard(&mut self, history: &History, op: usize, rng: &mut Rng) {
+    pub fn observe(&mut self, history: &History, op: usize, rng: &mut Rng) {
         let op = &history.ops[op];
-        if self.role == Role::Keeping {
-            self.cache.heard(&op.kind, &op.outcome);
+        if self.role == Role::Caching {
+            self.cache.observe(&op.kind, &op.outcome);
         }
-        if let (Kind::Job(job), Some(consumer)) = (&op.kind, &mut self.consumer) {
-            consumer.heard(job, &op.outcome);
+        if let (Kind::StreamOp(stream_op), Some(consumer)) = (&op.kind, &mut self.consumer) {
+            consumer.observe(stream_op, &op.outcome);
         }
         if let (Kind::Watch { key }, Outcome::Reply(reply)) = (&op.kind, &op.outcome)
             && let Some(seen) = number(reply)
@@ -85,7 +85,7 @@ impl Workload {
     pub fn choose(
         &self,
         now_us: u64,
-        conversation: &mut Conversation,
+        workload_state: &mut WorkloadState,
         history: &mut History,
         rng: &mut Rng,
     ) -> Kind {
@@ -93,23 +93,23 @@ impl Workload {
         let key = epoch + rng.u32(..self.lists);
         let other = epoch + (key - epoch + 1) % self.lists;
         let keys = if key < other { (key, other) } else { (other, key) };
-        if conversation.role == Role::Keeping {
-            return conversation.cache.choose(epoch..epoch + self.lists, rng);
+        if workload_state.role == Role::Caching {
+            return workload_state.cache.choose(epoch..epoch + self.lists, rng);
         }
-        if conversation.role == Role::Stale {
+        if workload_state.role == Role::Stale {
             if self.ranges && rng.u8(..4) == 0 {
                 return Kind::StaleRange { key: self.range(now_us, rng) };
             }
             return Kind::Stale { keys };
         }
-        if let Some((key, seen)) = conversation.watched.take() {
+        if let Some((key, seen)) = workload_state.watched.take() {
             return Kind::Swap { key, seen };
         }
         if self.ranges && rng.u8(..30) == 0 {
             let key = self.range(now_us, rng);
             return match rng.u8(..8) {
                 0..2 => Kind::FillRange { key },
-                2..5 => Kind::LookAtRange { key, whole: rng.u8(..4) == 0 },
+                2..5 => Kind::ReadRange { key, whole: rng.u8(..4) == 0 },
                 _ => Kind::ClearRange { key, by_prefix: rng.bool() },
             };
         }
@@ -118,7 +118,7 @@ impl Workload {
         match rng.u8(..45) {
             40.. => {
                 let consumers = &mut history.consumers;
-                Kind::Job(Consumer::choose(&mut conversation.consumer, consumers, rng))
+                Kind::StreamOp(Consumer::choose(&mut workload_state.consumer, consumers, rng))
             }
             0..4 => Kind::Append { key },
             4..7 => Kind::AppendBoth { keys },
@@ -142,9 +142,9 @@ impl Workload {
                 }
             },
             24 => Kind::Put { key },
-            25 => Kind::Look { key },
+            25 => Kind::Read { key },
             // GETSET only works on strings.
-            26 if shape(key) != Shape::String => Kind::Look { key },
+            26 if shape(key) != Shape::String => Kind::Read { key },
             26 => Kind::Exchange { key },
             27 => Kind::Delete { key },
             28 if rng.bool() => match history.scans.deletable(group, |count| rng.usize(..count)) {
@@ -165,7 +165,7 @@ impl Workload {
                     _ => Kind::Pop { queue: rng.u32(..QUEUES), waits_ms },
                 }
             }
-            _ => self.scan(now_us, group, conversation, history, rng),
+            _ => self.scan(now_us, group, workload_state, history, rng),
         }
     }
 
@@ -188,21 +188,23 @@ impl Workload {
         &self,
         now_us: u64,
         group: u32,
-        conversation: &mut Conversation,
+        workload_state: &mut WorkloadState,
         history: &mut History,
         rng: &mut Rng,
     ) -> Kind {
         // A client sometimes renames a key that its scan has returned.
-        let met = conversation.scan.filter(|_| rng.u8(..4) == 0);
-        let met = met.and_then(|scan| history.scans.renamable(scan, |count| rng.usize(..count)));
-        if let Some((group, member)) = met {
+        let returned = workload_state.scan.filter(|_| rng.u8(..4) == 0);
+        let returned =
+            returned.and_then(|scan| history.scans.renamable(scan, |count| rng.usize(..count)));
+        if let Some((group, member)) = returned {
             return Kind::RenameScanned { group, member, to: history.scans.new_member(group) };
         }
         let count = rng.u32(1..6);
-        let next = conversation.scan.and_then(|scan| Some((scan, history.scans.next_step(scan)?)));
+        let next =
+            workload_state.scan.and_then(|scan| Some((scan, history.scans.next_step(scan)?)));
         let (scan, (group, cursor)) =
             next.unwrap_or_else(|| (history.scans.begin(group, now_us), (group, "0".to_owned())));
-        conversation.scan = Some(scan);
+        workload_state.scan = Some(scan);
         Kind::Scan { scan, group, cursor, count }
     }
 }

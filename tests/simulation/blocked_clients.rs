@@ -10,7 +10,7 @@ const TIMEOUT_US: u64 = 400_000;
 /// The interval at which replies are polled.
 const POLL_US: u64 = 20_000;
 /// How long a reply may take on a healed cluster with the slowest disks and network.
-const PATIENCE_US: u64 = 15_000_000;
+const REPLY_TIMEOUT_US: u64 = 15_000_000;
 
 /// Returns whether the encoded commands belong to this check's clients. No other client uses their
 /// keys.
@@ -26,15 +26,15 @@ impl World {
             let until_us = machine.process.as_ref().map_or(0, |it| it.status.serving_until_us);
             machine.clock.now_us(now_us) < until_us
         })?;
-        let created = self.ask(master, "XGROUP CREATE idle:stream group $ MKSTREAM");
+        let created = self.send_commands(master, "XGROUP CREATE idle:stream group $ MKSTREAM");
         self.await_reply(created, "answered in time")?;
-        let first = self.ask(master, "BLPOP idle:list 0");
+        let first = self.send_commands(master, "BLPOP idle:list 0");
         let (before, consumers) = (self.proposed_for_idle, self.rng.usize(2..6));
         let mut idle = Vec::new();
         for consumer in 0..consumers {
             let read = format!("XREADGROUP GROUP group {consumer} BLOCK 400 STREAMS idle:stream >");
-            idle.push(self.ask(master, &read));
-            idle.push(self.ask(master, "BZPOPMIN idle:list 0.4"));
+            idle.push(self.send_commands(master, &read));
+            idle.push(self.send_commands(master, "BZPOPMIN idle:list 0.4"));
             self.run_until(self.now_us + TIMEOUT_US / 8);
         }
         for connection in idle {
@@ -50,14 +50,14 @@ impl World {
         }
         let end = self.process(master)?.sessions.ends.get(&first)?;
         end.is_blocked().then_some(())?;
-        let pushed = self.ask(master, "RPUSH idle:list job\r\nLPOP idle:list");
-        self.ask(master, "MULTI\r\nLPOP idle:list\r\nEXEC");
+        let pushed = self.send_commands(master, "RPUSH idle:list job\r\nLPOP idle:list");
+        self.send_commands(master, "MULTI\r\nLPOP idle:list\r\nEXEC");
         self.await_reply(pushed, "answered in time")?;
         self.await_reply(first, "blocked clients come first").map(drop)
     }
 
     /// Sends inline commands on a new connection, and returns the connection.
-    fn ask(&mut self, node: usize, commands: &str) -> usize {
+    fn send_commands(&mut self, node: usize, commands: &str) -> usize {
         let connection = self.connect(None, node);
         self.send_to_server(connection, Bytes::from(format!("{commands}\r\n")));
         connection
@@ -65,7 +65,7 @@ impl World {
 
     /// Returns what has arrived on a connection once there is anything. `None`: an error, or the connection ended.
     fn await_reply(&mut self, connection: usize, check: &'static str) -> Option<String> {
-        let until_us = self.now_us + PATIENCE_US;
+        let until_us = self.now_us + REPLY_TIMEOUT_US;
         while self.replies(connection).is_empty() {
             if self.now_us >= until_us {
                 self.violate(check, format!("connection {connection} got no reply"));

@@ -10,14 +10,14 @@ use resp::Reply;
 
 use crate::checker::cache::Cache;
 use crate::checker::history::Op;
-use crate::checker::operation::{heard, requests};
-use crate::checker::{Conversation, Heard, Kind, Role};
+use crate::checker::operation::{classify_replies, requests};
+use crate::checker::{Kind, Response, Role, WorkloadState};
 use crate::machine::node_of_address;
 use crate::outcomes::Ticket;
 use crate::world::{Event, World};
 
 /// A client closes its connection if a round takes longer than this.
-const PATIENCE_US: u64 = 8_000_000;
+const TIMEOUT_US: u64 = 8_000_000;
 
 /// An operation whose replies have not all arrived.
 struct Pending {
@@ -32,14 +32,14 @@ pub struct Client {
     /// The node that the client believes to be the master.
     node: usize,
     pub connection: Option<usize>,
-    pub conversation: Conversation,
+    pub workload_state: WorkloadState,
     pending: VecDeque<Pending>,
     /// The node to reconnect to once all pending replies have arrived.
-    go_to: Option<usize>,
+    next_node: Option<usize>,
     /// The number of the current round, used to ignore timeouts of earlier rounds.
     round: u64,
     /// Whether the next round is already scheduled.
-    thinks: bool,
+    is_scheduled: bool,
     pub stopped: bool,
 }
 
@@ -48,16 +48,16 @@ impl Client {
         Client {
             node,
             connection: None,
-            conversation: Conversation::new(role),
+            workload_state: WorkloadState::new(role),
             pending: VecDeque::new(),
-            go_to: None,
+            next_node: None,
             round: 0,
-            thinks: true,
+            is_scheduled: true,
             stopped: false,
         }
     }
 
-    pub fn waits(&self) -> bool {
+    pub fn is_waiting(&self) -> bool {
         !self.pending.is_empty()
     }
 }
@@ -76,9 +76,9 @@ fn encode(requests: &[Vec<Bytes>], out: &mut BytesMut) {
 
 impl World {
     /// Starts a client's next round by sending a pipeline of operations.
-    pub fn next_ops(&mut self, client: usize) {
-        self.clients[client].thinks = false;
-        if self.clients[client].stopped || self.clients[client].waits() {
+    pub fn start_round(&mut self, client: usize) {
+        self.clients[client].is_scheduled = false;
+        if self.clients[client].stopped || self.clients[client].is_waiting() {
             return;
         }
         let mut out = BytesMut::new();
@@ -89,11 +89,11 @@ impl World {
         self.history.scans.upgraded = self.is_upgraded();
         for _ in 0..[1, 1, 1, 1, 2, 4][self.rng.usize(..6)] {
             let World { plan, now_us, clients, history, rng, .. } = self;
-            let conversation = &mut clients[client].conversation;
-            let kind = plan.workload.choose(*now_us, conversation, history, rng);
+            let workload_state = &mut clients[client].workload_state;
+            let kind = plan.workload.choose(*now_us, workload_state, history, rng);
             // The operation after a WATCH or SCAN depends on its reply, so the pipeline ends here.
             let ends = matches!(kind, Kind::Watch { .. } | Kind::Scan { .. });
-            let op = self.history.ask(client, kind, self.now_us);
+            let op = self.history.invoke(client, kind, self.now_us);
             let requests = requests(op, &self.history.ops[op].kind);
             encode(&requests, &mut out);
             let pending = Pending { op: Some(op), replies: Vec::new(), expected: requests.len() };
@@ -105,7 +105,7 @@ impl World {
         self.send_to_server(connection, out.freeze());
         self.clients[client].round += 1;
         let round = self.clients[client].round;
-        self.after(PATIENCE_US, Event::ClientTimeout { client, round });
+        self.after(TIMEOUT_US, Event::ClientTimeout { client, round });
     }
 
     /// Returns whether every running node has applied cluster version 1, from which keys record
@@ -122,14 +122,14 @@ impl World {
         let speaks_resp3 = self.rng.u8(..3) == 0;
         let client = &mut self.clients[client];
         client.connection = Some(connection);
-        client.conversation.reconnected();
+        client.workload_state.reconnected();
         let mut first = Vec::new();
-        if client.conversation.role == Role::Keeping {
-            first.extend(Cache::greeting(speaks_resp3));
+        if client.workload_state.role == Role::Caching {
+            first.extend(Cache::handshake(speaks_resp3));
         } else if speaks_resp3 {
             first.push(vec![Bytes::from_static(b"HELLO"), Bytes::from_static(b"3")]);
         }
-        if client.conversation.role == Role::Stale {
+        if client.workload_state.role == Role::Stale {
             first.push(vec![Bytes::from_static(b"READONLY")]);
         }
         encode(&first, out);
@@ -139,12 +139,12 @@ impl World {
     }
 
     /// Handles a reply or push message that has reached a client.
-    pub fn client_gets(&mut self, client: usize, reply: Reply) {
+    pub fn on_reply(&mut self, client: usize, reply: Reply) {
         if let Reply::Push(push) = &reply {
-            return self.clients[client].conversation.cache.take_push(push);
+            return self.clients[client].workload_state.cache.invalidate(push);
         }
         let Some(pending) = self.clients[client].pending.front_mut() else {
-            let what = format!("client {client} got {reply:?} and had asked for nothing");
+            let what = format!("client {client} got {reply:?} without a pending request");
             return self.violate("answered once", what);
         };
         pending.replies.push(reply);
@@ -157,58 +157,58 @@ impl World {
         match op {
             Some(op) => {
                 let kind = &self.history.ops[op].kind;
-                let heard = heard(kind, replies);
-                let heard = self.clients[client].conversation.cache.look(kind, heard);
-                self.client_hears(op, heard);
+                let response = classify_replies(kind, replies);
+                let response = self.clients[client].workload_state.cache.resolve(kind, response);
+                self.complete_operation(op, response);
             }
             None if matches!(replies[0], Reply::Error(_)) => {
                 // The node replied LOADING. Another node may be ready.
-                self.clients[client].go_to = Some(self.rng.usize(..self.plan.seats));
+                self.clients[client].next_node = Some(self.rng.usize(..self.plan.seats));
             }
             None => {}
         }
-        if !self.clients[client].waits() {
+        if !self.clients[client].is_waiting() {
             self.end_round(client);
         }
     }
 
-    fn client_hears(&mut self, op: usize, heard: Heard) {
+    fn complete_operation(&mut self, op: usize, response: Response) {
         let client = self.history.ops[op].client;
         let seats = self.plan.seats;
-        let result = match &heard {
-            Heard::Reply(_) => {
-                let Op { kind, asked_us, .. } = &self.history.ops[op];
-                let after = self.healed && *asked_us > self.plan.faults_us;
+        let result = match &response {
+            Response::Reply(_) => {
+                let Op { kind, invoked_us, .. } = &self.history.ops[op];
+                let after = self.healed && *invoked_us > self.plan.faults_us;
                 self.acknowledged_since_heal += u64::from(after && is_append(kind));
                 2
             }
-            Heard::Refused { master: Some(address) } => {
+            Response::Refused { master: Some(address) } => {
                 match node_of_address(address) {
-                    Some(node) if node < seats => self.clients[client].go_to = Some(node),
+                    Some(node) if node < seats => self.clients[client].next_node = Some(node),
                     _ => self.violate("redirect", format!("MOVED to {address}")),
                 }
                 1
             }
-            Heard::Refused { master: None } => {
-                self.clients[client].go_to = Some(self.rng.usize(..seats));
+            Response::Refused { master: None } => {
+                self.clients[client].next_node = Some(self.rng.usize(..seats));
                 1
             }
-            Heard::Unknown => 0,
+            Response::Unknown => 0,
         };
-        self.note(254, "client hears", (op as u64, result));
+        self.note(254, "operation completed", (op as u64, result));
         let connection = self.clients[client].connection.unwrap_or(usize::MAX) as u64;
-        let told = self.history.hear(op, self.now_us, heard, self.clock_ms, connection);
-        if let Err(violation) = told {
+        let checked = self.history.complete(op, self.now_us, response, self.clock_ms, connection);
+        if let Err(violation) = checked {
             self.violation.get_or_insert(violation);
         }
         let World { clients, history, rng, .. } = self;
-        clients[client].conversation.heard(history, op, rng);
+        clients[client].workload_state.observe(history, op, rng);
     }
 
     /// Ends a round once no reply is pending: follows any redirect and schedules the next round.
     fn end_round(&mut self, client: usize) {
         let mut pause_us = self.plan.think_us;
-        if let Some(node) = self.clients[client].go_to.take() {
+        if let Some(node) = self.clients[client].next_node.take() {
             pause_us = if node == self.clients[client].node { 20_000 } else { 2_000 };
             if let Some(connection) = self.clients[client].connection.take() {
                 self.close_by_client(connection);
@@ -216,7 +216,7 @@ impl World {
             self.clients[client].node = node;
         }
         let delay_us = self.rng.u64(..=2 * pause_us);
-        if !std::mem::replace(&mut self.clients[client].thinks, true) {
+        if !std::mem::replace(&mut self.clients[client].is_scheduled, true) {
             self.after(delay_us, Event::ClientNext { client });
         }
     }
@@ -225,26 +225,27 @@ impl World {
     /// reached the node.
     pub fn client_disconnected(&mut self, client: usize, sent: bool) {
         self.clients[client].connection = None;
-        self.clients[client].go_to = None;
+        self.clients[client].next_node = None;
         for Pending { op, .. } in std::mem::take(&mut self.clients[client].pending) {
             if let Some(op) = op {
-                let heard = if sent { Heard::Unknown } else { Heard::Refused { master: None } };
-                self.client_hears(op, heard);
+                let response =
+                    if sent { Response::Unknown } else { Response::Refused { master: None } };
+                self.complete_operation(op, response);
             }
         }
-        self.clients[client].conversation.reconnected();
-        self.clients[client].go_to = Some(self.rng.usize(..self.plan.seats));
+        self.clients[client].workload_state.reconnected();
+        self.clients[client].next_node = Some(self.rng.usize(..self.plan.seats));
         self.end_round(client);
     }
 
-    pub fn client_gives_up(&mut self, client: usize, round: u64) {
-        if self.clients[client].waits() && self.clients[client].round == round {
-            self.cut_client(client);
+    pub fn on_client_timeout(&mut self, client: usize, round: u64) {
+        if self.clients[client].is_waiting() && self.clients[client].round == round {
+            self.disconnect_client(client);
         }
     }
 
     /// Breaks a client's connection. The node notices only later.
-    pub fn cut_client(&mut self, client: usize) {
+    pub fn disconnect_client(&mut self, client: usize) {
         if let Some(connection) = self.clients[client].connection {
             self.close_by_client(connection);
             self.client_disconnected(client, true);
@@ -252,19 +253,22 @@ impl World {
     }
 
     /// Processes the outcomes that drivers and appliers have reported.
-    pub fn settle_answers(&mut self, node: usize) {
-        self.propose_for_waiting(node);
+    pub fn process_outcomes(&mut self, node: usize) {
+        self.propose_for_blocked_clients(node);
         for (ticket, outcome) in self.outcomes.take() {
-            self.take_answer(node, ticket, outcome);
+            self.process_outcome(node, ticket, outcome);
         }
     }
 
-    pub fn take_answer(&mut self, node: usize, ticket: Ticket, outcome: Option<Outcome>) {
-        self.check_bound(node, &ticket, &outcome);
+    pub fn process_outcome(&mut self, node: usize, ticket: Ticket, outcome: Option<Outcome>) {
+        self.check_reply_time(node, &ticket, &outcome);
         match outcome {
             None if self.ending => {}
             None => {
-                let what = format!("connection {} was left without an answer", ticket.connection);
+                let what = format!(
+                    "connection {} never got the outcome of its submission",
+                    ticket.connection
+                );
                 self.violate("answered once", what);
             }
             Some(outcome) => self.resume(ticket.connection, outcome),
@@ -273,9 +277,9 @@ impl World {
 
     /// Checks that an outcome arrived within the promised time after the request or the node's last
     /// progress. A node that was paused in the meantime is exempt.
-    fn check_bound(&mut self, node: usize, ticket: &Ticket, outcome: &Option<Outcome>) {
+    fn check_reply_time(&mut self, node: usize, ticket: &Ticket, outcome: &Option<Outcome>) {
         let machine = &self.machines[node];
-        let paused = machine.paused_lately_us >= ticket.asked_at_us;
+        let paused = machine.last_pause_end_us >= ticket.submitted_at_us;
         let took_us = machine
             .clock
             .now_us(self.now_us)
@@ -288,7 +292,8 @@ impl World {
             None => return,
         };
         if !paused && took_us > limit_us {
-            let what = format!("connection {} was answered after {took_us} us", ticket.connection);
+            let what =
+                format!("connection {} got its outcome after {took_us} us", ticket.connection);
             self.violate("answered in time", what);
         }
     }

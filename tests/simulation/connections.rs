@@ -63,7 +63,7 @@ pub struct ServerEnd {
     /// Whether a turn of the session is already scheduled.
     serving: bool,
     /// Whether to close the connection after replying to the requests in progress.
-    finish: bool,
+    closing: bool,
 }
 
 impl ServerEnd {
@@ -82,7 +82,7 @@ pub struct Sessions {
     clock_us: Arc<AtomicU64>,
     fatal: Arc<Mutex<Option<String>>>,
     /// Submissions to propose on behalf of blocked clients.
-    for_waiting: Arc<Mutex<Vec<(arakoon::server::Submission, Respond)>>>,
+    waiter_submissions: Arc<Mutex<Vec<(arakoon::server::Submission, Respond)>>>,
     /// Submissions whose phase has begun, with their connections.
     admitted: Arc<Mutex<Vec<(usize, arakoon::server::Submission, Permit)>>>,
     /// The open connections, by connection number.
@@ -111,17 +111,28 @@ impl Sessions {
                 .expect("the node is listed");
         let backend =
             NodeBackend::new(handle.clone(), &options, 1000, fail, NodeServices::default());
-        let (session_clock, for_waiting) = (clock_us.clone(), Arc::<Mutex<Vec<_>>>::default());
+        let (session_clock, waiter_submissions) =
+            (clock_us.clone(), Arc::<Mutex<Vec<_>>>::default());
         let shared = Shared::new(seed);
         let shared = shared.with_clocks(move || session_clock.load(Ordering::SeqCst), || 0);
         let shared = Arc::new(shared);
-        let proposals = for_waiting.clone();
+        let proposals = waiter_submissions.clone();
         shared.blocked.propose_with(Arc::new(move |submission, respond| {
             proposals.lock().push((submission, respond));
         }));
         let (ends, admitted) = Default::default();
         let registry = Arc::new(ClientRegistry::new(usize::MAX));
-        Sessions { shared, backend, registry, handle, clock_us, fatal, for_waiting, admitted, ends }
+        Sessions {
+            shared,
+            backend,
+            registry,
+            handle,
+            clock_us,
+            fatal,
+            waiter_submissions,
+            admitted,
+            ends,
+        }
     }
 
     /// Returns the shared server state, which receives the applier's events.
@@ -144,7 +155,7 @@ fn config(seats: usize) -> Config {
              dir = \"n{name}\"\n"
         );
     }
-    Config::parse("simulated.toml".as_ref(), &text).expect("a config made here is right")
+    Config::parse("simulated.toml".as_ref(), &text).expect("the generated config is valid")
 }
 
 /// A view of the store taken before a session's turn, with the log clock at that time.
@@ -314,7 +325,9 @@ impl World {
         let Sessions { shared, registry, ends, .. } = &mut process.sessions;
         let id = connection as u64 + 1;
         let session = Session::new(shared.clone(), id, "client".into(), "node".into());
-        let registration = registry.register(([10, 0, 1, 1], 1).into()).expect("there is room");
+        let registration = registry
+            .register(([10, 0, 1, 1], 1).into())
+            .expect("the number of clients is unlimited");
         let end = ServerEnd {
             session: session.connected(registration.client().clone()),
             registration,
@@ -324,7 +337,7 @@ impl World {
             requests: VecDeque::new(),
             waiting: false,
             serving: false,
-            finish: false,
+            closing: false,
         };
         ends.insert(connection, Box::new(end));
         self.connections[connection].accepted = true;
@@ -346,10 +359,12 @@ impl World {
             match end.decoder.decode(&mut end.buffer) {
                 Ok(Some(request)) => end.requests.push_back(request),
                 Ok(None) => break,
-                Err(error) => return self.violate("codec", format!("a request: {error}")),
+                Err(error) => {
+                    return self.violate("codec", format!("cannot decode a request: {error}"));
+                }
             }
         }
-        self.plan_turn(node, connection);
+        self.schedule_turn(node, connection);
     }
 
     pub fn closed_at_server(&mut self, node: usize, connection: usize) {
@@ -359,14 +374,15 @@ impl World {
     }
 
     /// Schedules the session's next turn. Sometimes the view for that turn is taken now.
-    fn plan_turn(&mut self, node: usize, connection: usize) {
-        let (now_us, life) = (self.now_us, self.machines[node].life);
-        let looks_now = self.chance(self.plan.early_views);
+    fn schedule_turn(&mut self, node: usize, connection: usize) {
+        let (now_us, generation) = (self.now_us, self.machines[node].generation);
+        let takes_view_now = self.chance(self.plan.early_views);
         // A tracking client gets no early view, because its keys must be registered before the view
         // is taken.
         let client = self.connections[connection].client;
-        let looks_now = looks_now
-            && client.is_some_and(|client| self.clients[client].conversation.role != Role::Keeping);
+        let takes_view_now = takes_view_now
+            && client
+                .is_some_and(|client| self.clients[client].workload_state.role != Role::Caching);
         let machine = &mut self.machines[node];
         let clock_us = machine.clock.now_us(now_us);
         let Some(process) = &mut machine.process else { return };
@@ -375,14 +391,14 @@ impl World {
         {
             return;
         }
-        let earlier = looks_now.then(|| {
+        let earlier = takes_view_now.then(|| {
             process.sessions.clock_us.store(clock_us, Ordering::SeqCst);
             let stamp_ms = process.sessions.backend.stamp_ms();
             let requests = end.requests.len();
             Box::new(EarlierView { view: process.store.freeze(), stamp_ms, requests })
         });
         let delay_us = self.delay_us(self.plan.turn_us_max);
-        self.after(delay_us, Event::Serve { node, life, connection, earlier });
+        self.after(delay_us, Event::Serve { node, generation, connection, earlier });
     }
 
     /// Runs one turn of a session, as `server::connection` does.
@@ -406,21 +422,21 @@ impl World {
         }
         end.requests.append(&mut later);
         end.waiting = matches!(step, Step::Submit(_));
-        if end.finish && matches!(step, Step::Park(_)) {
+        if end.closing && matches!(step, Step::Park(_)) {
             // As in `server::connection`, requests that have not started are dropped, and a blocked
             // client gets a reply.
             end.requests.clear();
             step = end.session.handle(&mut end.requests, &mut out, &turn);
         }
-        let (finish, more, access) = (end.finish, !end.requests.is_empty(), end.session.access());
+        let (closing, more, access) = (end.closing, !end.requests.is_empty(), end.session.access());
         let (shared, admitted) = (sessions.shared.clone(), Arc::downgrade(&sessions.admitted));
         self.send_to_client(connection, out.freeze());
         match step {
-            Step::Idle if finish => self.close_by_server(node, connection),
-            Step::Idle if more => self.plan_turn(node, connection),
+            Step::Idle if closing => self.close_by_server(node, connection),
+            Step::Idle if more => self.schedule_turn(node, connection),
             Step::Idle => {}
             Step::Park(longest) => self.park(node, connection, longest),
-            Step::Long => unreachable!("this was the long turn"),
+            Step::Long => unreachable!("a long read was already run above"),
             Step::Close => self.close_by_server(node, connection),
             Step::Submit(submission) => match access {
                 None => self.submit(node, connection, submission, None),
@@ -441,14 +457,18 @@ impl World {
     }
 
     /// Proposes the commands of blocked clients that can now be served; see `server::blocking`.
-    pub fn propose_for_waiting(&mut self, node: usize) {
+    pub fn propose_for_blocked_clients(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let read_at_us = process.sessions.clock_us.load(Ordering::SeqCst);
-        let proposals = std::mem::take(&mut *process.sessions.for_waiting.lock());
+        let proposals = std::mem::take(&mut *process.sessions.waiter_submissions.lock());
         let Sessions { shared, ends, .. } = &process.sessions;
         let connected = || ends.values().filter(|end| end.session.is_blocked()).count();
         if !proposals.is_empty() && shared.blocked.count() > connected() {
-            let what = format!("{} are in line, {} connected", shared.blocked.count(), connected());
+            let what = format!(
+                "{} clients are queued, but {} are connected",
+                shared.blocked.count(),
+                connected()
+            );
             return self.violate("served while connected", what);
         }
         for (submission, respond) in proposals {
@@ -470,13 +490,13 @@ impl World {
 
     /// Parks a session until it is woken or `longest` has passed.
     fn park(&mut self, node: usize, connection: usize, longest: Option<Duration>) {
-        let life = self.machines[node].life;
+        let generation = self.machines[node].generation;
         let until_us = longest.map(|longest| self.now_us + longest.as_micros() as u64);
         let Some(process) = self.process(node) else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
         end.parked_until_us = Some(until_us.unwrap_or(u64::MAX));
         if let Some(until_us) = until_us {
-            self.at(until_us, Event::ParkEnds { node, life });
+            self.at(until_us, Event::ParkEnds { node, generation });
         }
         self.wake_parked(node);
     }
@@ -484,7 +504,7 @@ impl World {
     /// Schedules a turn for each parked session that was woken or has timed out. Other sessions
     /// stay parked, so that a missing wake-up makes the run fail.
     pub fn wake_parked(&mut self, node: usize) {
-        let (now_us, life) = (self.now_us, self.machines[node].life);
+        let (now_us, generation) = (self.now_us, self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
         let mut woken = Vec::new();
         for (connection, end) in &mut process.sessions.ends {
@@ -497,7 +517,7 @@ impl World {
         }
         for connection in woken {
             let delay_us = self.delay_us(self.plan.turn_us_max);
-            self.after(delay_us, Event::Serve { node, life, connection, earlier: None });
+            self.after(delay_us, Event::Serve { node, generation, connection, earlier: None });
         }
     }
 
@@ -509,7 +529,7 @@ impl World {
         permit: Option<Permit>,
     ) {
         let read_at_us = self.machines[node].clock.now_us(self.now_us);
-        let ticket = Ticket { connection, read_at_us, asked_at_us: self.now_us };
+        let ticket = Ticket { connection, read_at_us, submitted_at_us: self.now_us };
         let respond = self.outcomes.respond(ticket);
         let respond = Box::new(move |outcome| {
             respond(outcome);
@@ -524,18 +544,19 @@ impl World {
         let Some(process) = self.process(node) else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
         if !std::mem::replace(&mut end.waiting, false) {
-            let what = format!("connection {connection} got an answer it did not wait for");
+            let what =
+                format!("connection {connection} got an outcome without a pending submission");
             return self.violate("answered once", what);
         }
         let mut out = BytesMut::new();
         end.session.complete(outcome.map_err(Refusal::from), &mut out);
         end.session.deliver(&mut out);
-        if end.finish {
+        if end.closing {
             // Only the requests in progress get a reply.
             end.requests.clear();
         }
         self.send_to_client(connection, out.freeze());
-        self.plan_turn(node, connection);
+        self.schedule_turn(node, connection);
     }
 
     fn send_to_client(&mut self, connection: usize, bytes: Bytes) {
@@ -551,7 +572,7 @@ impl World {
         let mut idle = Vec::new();
         for (connection, end) in &mut process.sessions.ends {
             if !end.session.is_read_only() {
-                end.finish = true;
+                end.closing = true;
                 if !end.waiting {
                     idle.push(*connection);
                 }
@@ -579,9 +600,11 @@ impl World {
         loop {
             let end = &mut self.connections[connection];
             match end.decoder.decode(&mut end.received) {
-                Ok(Some(reply)) => self.client_gets(client, reply),
+                Ok(Some(reply)) => self.on_reply(client, reply),
                 Ok(None) => return,
-                Err(error) => return self.violate("codec", format!("a reply: {error}")),
+                Err(error) => {
+                    return self.violate("codec", format!("cannot decode a reply: {error}"));
+                }
             }
         }
     }

@@ -17,7 +17,7 @@ use crate::machine::{Machine, directory};
 use crate::world::{Event, World};
 
 /// How often the survivors' logs are compared while waiting for a deposed master.
-const LOOK_EVERY_US: u64 = 2_000;
+const POLL_US: u64 = 2_000;
 
 impl World {
     /// Runs up to two thirds of the fault period, and injects the disaster during that time.
@@ -37,7 +37,7 @@ impl World {
                     break (holder, companion);
                 }
             }
-            self.run_until(self.now_us + LOOK_EVERY_US);
+            self.run_until(self.now_us + POLL_US);
         };
         let seats = self.plan.seats;
         let mut survivors = vec![holder];
@@ -60,16 +60,17 @@ impl World {
             survivors.iter().filter_map(|node| Some((*node, self.survey(*node)?.rank))).collect();
         let accepted = |own: Rank| !ranks.iter().any(|(_, other)| disaster::outranks(*other, own));
         let Some((best, _)) = ranks.iter().rev().find(|(_, rank)| accepted(*rank)).copied() else {
-            return self.violate("recovery", "no survivor is accepted".to_owned());
+            return self.violate("recovery", "recover refuses every survivor".to_owned());
         };
         self.recover(best);
         survivors.retain(|node| *node != best);
         // The nodes start in any order. The other survivor is wiped only after it has had time to
         // contact them.
         for node in 0..seats {
-            self.machines[node].life += 1;
-            let (life, delay_us) = (self.machines[node].life, self.rng.u64(..2_000_000));
-            self.after(delay_us, Event::Start { node, life });
+            self.machines[node].generation += 1;
+            let (generation, delay_us) =
+                (self.machines[node].generation, self.rng.u64(..2_000_000));
+            self.after(delay_us, Event::Start { node, generation });
         }
         let delay_us = self.rng.u64(..3_000_000);
         self.run_until(self.now_us + delay_us);
@@ -105,7 +106,7 @@ impl World {
     }
 
     fn is_intact(&self, node: usize) -> bool {
-        !self.machines[node].damaged && !self.machines[node].headless
+        !self.machines[node].damaged && !self.machines[node].lost_snapshots
     }
 
     /// Returns whether the node is running and its log durably holds the last entry that any node
@@ -175,7 +176,9 @@ impl World {
             let disk: Arc<dyn Disk> = Arc::new(machine.disk.clone());
             let opened = match machine.open(&self.plan, fresh, seed, self.now_us) {
                 Ok(opened) => opened,
-                Err(error) => return self.violate("recovery", format!("cannot open: {error}")),
+                Err(error) => {
+                    return self.violate("recovery", format!("cannot open the survivor: {error}"));
+                }
             };
             let (reader, known) = (opened.log.reader(), Index(self.applied.len() as u64));
             let held = reader.position_at(known).map(|position| position.ballot);

@@ -16,7 +16,7 @@ use crate::world::{CHANNELS, Event, World};
 impl World {
     /// Schedules the next occurrence of a fault after an exponentially distributed delay. `rate` is
     /// per second.
-    pub fn plan_fault(&mut self, fault: Fault, rate: f64) {
+    pub fn schedule_fault(&mut self, fault: Fault, rate: f64) {
         let seconds = -(1.0 - self.rng.f64()).ln() / rate;
         let at_us = self.now_us + (seconds * 1e6) as u64;
         if at_us < self.plan.faults_us {
@@ -24,9 +24,9 @@ impl World {
         }
     }
 
-    pub fn strike(&mut self, fault: Fault) {
+    pub fn inject_fault(&mut self, fault: Fault) {
         let rate = self.plan.rates.iter().find(|(known, _)| *known == fault).map_or(0.0, |r| r.1);
-        self.plan_fault(fault, rate);
+        self.schedule_fault(fault, rate);
         let node = match self.rng.bool() {
             true => self.master().unwrap_or(0),
             false => self.rng.usize(..self.plan.seats),
@@ -69,14 +69,14 @@ impl World {
                 let (row, bit) = (self.rng.usize(..1 << 20), self.rng.usize(..1 << 20));
                 self.machines[node].engine.damage(row, bit);
             }
-            Fault::DamageLog => self.damage_log(node),
+            Fault::CorruptLog => self.corrupt_log(node),
             Fault::Pause => {
                 let us = self.plan.lease_us / 2 + self.rng.u64(..4 * self.plan.lease_us);
                 self.pause(node, us);
             }
-            Fault::StandStill => {
+            Fault::Freeze => {
                 let us = self.plan.lease_us / 10 + self.rng.u64(..2 * self.plan.lease_us);
-                self.stand_still(node, us);
+                self.freeze(node, us);
             }
             Fault::Partition => self.partition(node),
             Fault::WallJump => {
@@ -86,7 +86,7 @@ impl World {
                 };
                 // The wall clock of a frozen machine is not changed, because that could hide the
                 // freeze from the node.
-                if !self.machines[node].lacks_time {
+                if !self.machines[node].is_frozen {
                     self.machines[node].wall_offset_ms = jump_ms;
                 }
                 let full = self.rng.u8(..8) == 0;
@@ -104,9 +104,9 @@ impl World {
             }
             Fault::HandOver => self.hand_over(node),
             Fault::Forgery => self.forge(node),
-            Fault::CutClient => {
+            Fault::DisconnectClient => {
                 let client = self.rng.usize(..self.clients.len());
-                self.cut_client(client);
+                self.disconnect_client(client);
             }
         }
     }
@@ -170,7 +170,7 @@ impl World {
         let machine = &mut self.machines[node];
         if self.rng.bool() {
             machine.disk.delete_directory(&directory().join("heads"));
-            machine.headless = true;
+            machine.lost_snapshots = true;
         } else {
             machine.disk.delete_directory(&directory().join("log"));
             machine.durable = arakoon::paxos::DurableState::default();
@@ -203,7 +203,7 @@ impl World {
         if self.healed || !self.chance(self.plan.head_interrupts) {
             return false;
         }
-        self.note(node, "FAULT head interrupted", (0, 0));
+        self.note(node, "FAULT snapshot transfer interrupted", (0, 0));
         match self.rng.u8(..3) {
             0 => self.crash(node, false),
             1 => self.crash(node, true),
@@ -228,7 +228,7 @@ impl World {
     pub fn may_lose(&self, node: usize) -> bool {
         let votes = |seat: usize| {
             let machine = &self.machines[seat];
-            seat != node && machine.durable.voting && !machine.damaged && !machine.headless
+            seat != node && machine.durable.voting && !machine.damaged && !machine.lost_snapshots
         };
         let others: Vec<usize> = (0..self.plan.seats).filter(|seat| votes(*seat)).collect();
         others.len() > self.plan.seats / 2
@@ -237,11 +237,11 @@ impl World {
     /// Returns whether a node may lose its store: either its snapshots can rebuild it, or the node
     /// may lose its whole disk.
     fn may_lose_store(&self, node: usize) -> bool {
-        !self.machines[node].headless || self.may_lose(node)
+        !self.machines[node].lost_snapshots || self.may_lose(node)
     }
 
     /// Corrupts the synced part of the log, by flipping a bit or truncating a segment.
-    fn damage_log(&mut self, node: usize) {
+    fn corrupt_log(&mut self, node: usize) {
         // A corrupt log is left alone, because a second flip of the same bit would repair it.
         if self.machines[node].damaged || !self.may_lose(node) {
             return;
@@ -272,7 +272,7 @@ impl World {
             false => disk.flip_bit(&segments[chosen], offset, bit),
         };
         self.machines[node].damaged |= done;
-        self.note(node, "log damaged", (offset, u64::from(bit)));
+        self.note(node, "log corrupted", (offset, u64::from(bit)));
     }
 
     fn partition(&mut self, node: usize) {
@@ -322,8 +322,8 @@ impl World {
         self.ending = true;
         let ends = machine.process.take().map(|process| process.sessions.ends);
         let mut ends: Vec<usize> = ends.into_iter().flatten().map(|(end, _)| end).collect();
-        machine.life += 1;
-        machine.paused_lately_us = self.now_us;
+        machine.generation += 1;
+        machine.last_pause_end_us = self.now_us;
         machine.disk.crash(power);
         machine.engine.lose_unflushed(kept);
         if power {
@@ -335,18 +335,18 @@ impl World {
                 _ => {}
             }
         }
-        let life = machine.life;
-        self.settle_answers(node);
+        let generation = machine.generation;
+        self.process_outcomes(node);
         self.ending = false;
         // A machine without power may not reset its connections. Those clients have to time out.
         ends.retain(|_| !power || self.rng.bool());
         self.end_connections(ends);
-        self.note(node, "ended", (u64::from(power), life));
+        self.note(node, "ended", (u64::from(power), generation));
         let delay_us = match self.healed {
             true => 1_000,
             false => self.delay_us(self.plan.restart_us_max),
         };
-        self.after(delay_us, Event::Start { node, life });
+        self.after(delay_us, Event::Start { node, generation });
     }
 
     pub fn start(&mut self, node: usize) {
@@ -359,38 +359,38 @@ impl World {
         };
         let seed = self.rng.u64(..);
         let machine = &mut self.machines[node];
-        machine.life += 1;
-        let life = machine.life;
+        machine.generation += 1;
+        let generation = machine.generation;
         let damaged = machine.damaged;
         match machine.start(&self.plan, fresh, seed, self.now_us) {
             Ok(()) if damaged => {
-                let what = format!("n{} started on a log with damage in its middle", node + 1);
-                self.violate("damage is refused", what);
+                let what = format!("n{} started although its synced log is corrupt", node + 1);
+                self.violate("corruption is detected", what);
             }
-            Ok(()) => self.started(node, life),
+            Ok(()) => self.started(node, generation),
             Err(StartError::Log(LogError::Damaged { .. })) if damaged => {
                 machine.wipe();
-                self.note(node, "refuses damaged log", (0, 0));
-                self.after(1_000, Event::Start { node, life });
+                self.note(node, "refused corrupt log", (0, 0));
+                self.after(1_000, Event::Start { node, generation });
             }
-            Err(StartError::NoHead { .. }) if machine.headless => {
+            Err(StartError::NoHead { .. }) if machine.lost_snapshots => {
                 machine.wipe();
-                self.note(node, "has no head left", (0, 0));
-                self.after(1_000, Event::Start { node, life });
+                self.note(node, "no snapshot to start from", (0, 0));
+                self.after(1_000, Event::Start { node, generation });
             }
             Err(error) if is_disk_failure(&error.to_string()) => {
                 // An injected disk failure occurred during startup.
                 machine.disk.crash(false);
-                self.after(50_000, Event::Start { node, life });
+                self.after(50_000, Event::Start { node, generation });
             }
             Err(error) => {
-                let what = format!("n{} does not start: {error}", node + 1);
+                let what = format!("n{} failed to start: {error}", node + 1);
                 self.violate("start", what);
             }
         }
     }
 
-    fn started(&mut self, node: usize, life: u64) {
+    fn started(&mut self, node: usize, generation: u64) {
         let Some(process) = &self.machines[node].process else { return };
         let log = process.log.reader();
         let (base, last) = (log.base().index.0, log.last().index.0);
@@ -401,9 +401,9 @@ impl World {
         let incarnation = process.incarnation;
         self.incarnations.insert(incarnation.0);
         self.note(node, "started", (last, incarnation.0));
-        self.after(0, Event::Tick { node, life });
+        self.after(0, Event::Tick { node, generation });
         let delay_us = self.delay_us(100_000);
-        self.after(delay_us, Event::Drain { node, life });
+        self.after(delay_us, Event::Drain { node, generation });
     }
 
     /// Stops a node that has reported a fatal error. An error that no injected fault explains is a
@@ -417,18 +417,18 @@ impl World {
             {
                 self.violate("storage", format!("n{} failed: {why}", node + 1));
             }
-            self.note(node, "stopped by its disk", (0, 0));
+            self.note(node, "stopped after a storage error", (0, 0));
             let power = self.rng.u8(..4) == 0;
             self.crash(node, power);
         }
     }
 
     /// Restarts a node with a higher incarnation if the cluster knows a later one than its own.
-    pub fn restart_if_outlived(&mut self, node: usize) {
+    pub fn restart_if_superseded(&mut self, node: usize) {
         let outlived = self.process(node).and_then(|process| process.driver.outlived());
-        if let Some(above) = outlived {
-            self.note(node, "outlived", (above.0, 0));
-            self.machines[node].above = above;
+        if let Some(incarnation_floor) = outlived {
+            self.note(node, "incarnation superseded", (incarnation_floor.0, 0));
+            self.machines[node].incarnation_floor = incarnation_floor;
             self.crash(node, false);
         }
     }
@@ -438,14 +438,17 @@ impl World {
         let Some(process) = self.process(node) else { return };
         if process.driver.stopped() {
             let durable = process.driver.replica().durable();
-            let view_held = !process.heading.is_empty();
+            let view_held = !process.snapshot_jobs.is_empty();
             if !view_held && let Err(error) = process.store.close(durable.0) {
                 let damaged = error.to_string().contains("damaged");
                 if !damaged {
-                    self.violate("storage", format!("n{} does not close: {error}", node + 1));
+                    self.violate(
+                        "storage",
+                        format!("n{} failed to close its store: {error}", node + 1),
+                    );
                 }
             }
-            self.note(node, "stopped in order", (0, 0));
+            self.note(node, "stopped gracefully", (0, 0));
             self.crash(node, false);
         }
     }
@@ -461,7 +464,7 @@ impl World {
         for node in 0..self.plan.seats {
             self.blocked_until_us[node].fill([0; CHANNELS]);
             self.end_pause(node);
-            if self.machines[node].lacks_time {
+            if self.machines[node].is_frozen {
                 self.step(node);
             }
             let machine = &mut self.machines[node];
@@ -471,8 +474,8 @@ impl World {
             machine.wall_offset_ms = 0;
             if machine.process.is_none() {
                 machine.disk.crash(false);
-                let life = machine.life;
-                self.after(1_000, Event::Start { node, life });
+                let generation = machine.generation;
+                self.after(1_000, Event::Start { node, generation });
             } else {
                 self.input(node, Input::DiskNearlyFull(false));
             }
@@ -518,17 +521,17 @@ fn name(fault: Fault) -> &'static str {
         Fault::Wipe => "FAULT wipe",
         Fault::EmptyStore => "FAULT store emptied",
         Fault::FlipStoreBit => "FAULT store bit flipped",
-        Fault::DamageLog => "FAULT log damage",
+        Fault::CorruptLog => "FAULT log corruption",
         Fault::Pause => "FAULT pause",
-        Fault::StandStill => "FAULT machine stands still",
+        Fault::Freeze => "FAULT machine frozen",
         Fault::Partition => "FAULT partition",
         Fault::WallJump => "FAULT wall clock jump",
         Fault::DiskStall => "FAULT disk stall",
         Fault::SlowDisk => "FAULT slow disk",
         Fault::FullDisk => "FAULT full disk",
         Fault::LoseDirectory => "FAULT directory lost",
-        Fault::HandOver => "FAULT hand over",
-        Fault::CutClient => "FAULT client cut off",
-        Fault::Forgery => "FAULT forgery",
+        Fault::HandOver => "FAULT handover",
+        Fault::DisconnectClient => "FAULT client disconnected",
+        Fault::Forgery => "FAULT forged message",
     }
 }

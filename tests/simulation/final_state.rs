@@ -4,7 +4,7 @@ use arakoon::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
 use bytes::Bytes;
 
 use crate::checker::Violation;
-use crate::checker::consumers::{End, GROUP, Id, STREAM};
+use crate::checker::consumers::{FinalStream, GROUP, Id, STREAM};
 use crate::checker::operation::{QueueShape, elements, list_key, queue_key, queue_shape};
 use crate::checker::workload::QUEUES;
 use crate::world::World;
@@ -31,20 +31,20 @@ impl World {
             self.history.final_list(key, list)?;
         }
         for queue in 0..QUEUES {
-            let mut left = Vec::new();
+            let mut remaining = Vec::new();
             let read = view.find(&queue_key(queue)).and_then(|stored| {
                 let Some(stored) = stored else { return Ok(()) };
                 let queued = view.elements(&stored)?;
                 queued.scan(0, false, &mut |found| {
                     let score_bytes = if queue_shape(queue) == QueueShape::List { 0 } else { 8 };
-                    left.push(found.name.slice(score_bytes..));
+                    remaining.push(found.name.slice(score_bytes..));
                     Ok(true)
                 })
             });
             read.map_err(|error| damaged(error.of_unlimited()))?;
             let numbers: Option<Vec<usize>> =
-                left.iter().map(|it| elements(&it[..8])?.pop()).collect();
-            self.history.queues.left(queue, &numbers.unwrap_or_default())?;
+                remaining.iter().map(|it| elements(&it[..8])?.pop()).collect();
+            self.history.queues.remaining(queue, &numbers.unwrap_or_default())?;
         }
         let end = read_stream(&view).map_err(|error| damaged(error.of_unlimited()))?;
         self.history.consumers.end = Some(end);
@@ -56,8 +56,8 @@ fn id(id: StreamId) -> Id {
     (id.ms, id.sequence)
 }
 
-fn read_stream(view: &View) -> Result<End, ReadError> {
-    let mut end = End::default();
+fn read_stream(view: &View) -> Result<FinalStream, ReadError> {
+    let mut end = FinalStream::default();
     let Some(stored) = view.find(STREAM.as_bytes())? else { return Ok(end) };
     let stream: Elements = view.elements(&stored)?;
     stream.range(StreamId::MIN..=StreamId::MAX, false, &mut |(at, fields)| {

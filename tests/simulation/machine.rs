@@ -47,15 +47,15 @@ pub struct BootClock {
     /// million.
     slew_ppm: i64,
     /// The total duration of all freezes except the latest.
-    stood_still_us: u64,
+    frozen_total_us: u64,
     /// The start and end of the latest freeze.
-    still_us: (u64, u64),
+    freeze_us: (u64, u64),
 }
 
 impl BootClock {
     pub fn new(booted_at_us: u64, start_us: u64, ppm: i64, slew_ppm: i64) -> BootClock {
-        let (stood_still_us, still_us) = (0, (booted_at_us, booted_at_us));
-        BootClock { booted_at_us, start_us, ppm, slew_ppm, stood_still_us, still_us }
+        let (frozen_total_us, freeze_us) = (0, (booted_at_us, booted_at_us));
+        BootClock { booted_at_us, start_us, ppm, slew_ppm, frozen_total_us, freeze_us }
     }
 
     /// Returns the clock of the same machine after a reboot.
@@ -64,22 +64,22 @@ impl BootClock {
     }
 
     /// Freezes the clocks from `now_us` to `until_us`.
-    pub fn stand_still(&mut self, now_us: u64, until_us: u64) {
-        self.go_on(now_us);
-        self.stood_still_us += self.still_us.1 - self.still_us.0;
-        self.still_us = (now_us, until_us);
+    pub fn freeze(&mut self, now_us: u64, until_us: u64) {
+        self.unfreeze(now_us);
+        self.frozen_total_us += self.freeze_us.1 - self.freeze_us.0;
+        self.freeze_us = (now_us, until_us);
     }
 
     /// Ends the current freeze, if there is one.
-    pub fn go_on(&mut self, now_us: u64) {
-        self.still_us.1 = self.still_us.1.min(now_us).max(self.still_us.0);
+    pub fn unfreeze(&mut self, now_us: u64) {
+        self.freeze_us.1 = self.freeze_us.1.min(now_us).max(self.freeze_us.0);
     }
 
     /// Returns the time that the node reads at the given real time.
     pub fn now_us(&self, true_us: u64) -> u64 {
-        let (from_us, until_us) = self.still_us;
-        let still_us = self.stood_still_us + true_us.clamp(from_us, until_us) - from_us;
-        let passed_us = (true_us - self.booted_at_us - still_us) as i64;
+        let (from_us, until_us) = self.freeze_us;
+        let freeze_us = self.frozen_total_us + true_us.clamp(from_us, until_us) - from_us;
+        let passed_us = (true_us - self.booted_at_us - freeze_us) as i64;
         let raw_us = self.start_us as i64 + passed_us + passed_us * self.ppm / 1_000_000;
         let monotonic_us = raw_us + passed_us * self.slew_ppm / 1_000_000;
         Reading { raw_us, monotonic_us, boot_us: monotonic_us }.elapsed_us()
@@ -99,26 +99,26 @@ pub struct Machine {
     pub process: Option<Process>,
     /// Changes whenever a process starts or ends, so that events for an earlier process can be
     /// dropped.
-    pub life: u64,
+    pub generation: u64,
     pub paused_until_us: u64,
     /// Whether the machine was frozen and the node has not read its clocks since.
-    pub lacks_time: bool,
+    pub is_frozen: bool,
     /// The events that arrived during a pause, with their sequence numbers.
-    pub held: Vec<(u64, Event)>,
+    pub deferred_events: Vec<(u64, Event)>,
     pub stalled_until_us: u64,
     pub slow_until_us: u64,
     /// The directory to which the store spills memtables.
     spill_directory: Option<PathBuf>,
-    pub paused_lately_us: u64,
+    pub last_pause_end_us: u64,
     /// The chosen and applied indexes, and the last time on the node's clock at which they advanced
     /// or every entry was chosen.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
-    pub above: Incarnation,
+    pub incarnation_floor: Incarnation,
     /// The Paxos state that would survive a power cut.
     pub durable: DurableState,
     pub damaged: bool,
     /// Whether the node has lost its snapshots, which may prevent it from starting.
-    pub headless: bool,
+    pub lost_snapshots: bool,
     /// The highest cluster version that the installed program supports.
     pub version: u16,
 }
@@ -155,14 +155,14 @@ pub struct Process {
     pub inbox: VecDeque<Input>,
     pub woken: bool,
     /// No writes are admitted until this time, which simulates a write stall.
-    pub held_until_us: u64,
+    pub write_stall_until_us: u64,
     /// Saves that are queued for the log thread and not written yet. A kill loses them.
     pub queued: Vec<Save>,
     /// Saves that are written but not synced. A power cut may lose them.
     pub saves: VecDeque<PendingSave>,
     pub syncing: bool,
     pub applying: VecDeque<ApplyWork>,
-    pub heading: VecDeque<HeadWork>,
+    pub snapshot_jobs: VecDeque<HeadWork>,
     pub head_busy: bool,
     pub status: Arc<Status>,
     pub standstill: Standstill,
@@ -190,19 +190,19 @@ impl Machine {
             boots: 1,
             wall_offset_ms: rng.i64(-2_000..2_000),
             process: None,
-            life: 0,
+            generation: 0,
             paused_until_us: 0,
-            lacks_time: false,
-            held: Vec::new(),
+            is_frozen: false,
+            deferred_events: Vec::new(),
             stalled_until_us: 0,
             slow_until_us: 0,
             spill_directory: None,
-            paused_lately_us: 0,
+            last_pause_end_us: 0,
             progress: Default::default(),
-            above: Incarnation(0),
+            incarnation_floor: Incarnation(0),
             durable: DurableState::default(),
             damaged: false,
-            headless: false,
+            lost_snapshots: false,
             version: CLUSTER_VERSION,
         }
     }
@@ -224,9 +224,9 @@ impl Machine {
         self.journal.set(None);
         self.trust.set(None);
         self.durable = DurableState::default();
-        self.above = Incarnation(0);
+        self.incarnation_floor = Incarnation(0);
         self.damaged = false;
-        self.headless = false;
+        self.lost_snapshots = false;
     }
 
     /// Opens the node's log, snapshots and store, running the usual startup recovery.
@@ -239,7 +239,7 @@ impl Machine {
     ) -> Result<OpenedNode, StartError> {
         let ingests = plan.ingests && (self.node as u64 + plan.seed) % 2 == 1;
         self.engine.set_ingests(ingests.then_some(60_000));
-        let place = StorePlace {
+        let location = StorePlace {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
             trust: Box::new(self.trust.clone()),
@@ -251,7 +251,16 @@ impl Machine {
         settings.versions.highest = self.version;
         settings.store.spill_directory.clone_from(&self.spill_directory);
         let now_us = self.clock.now_us(now_us);
-        recovery::open(&disk, &directory(), place, settings, fresh, self.above, seed, now_us)
+        recovery::open(
+            &disk,
+            &directory(),
+            location,
+            settings,
+            fresh,
+            self.incarnation_floor,
+            seed,
+            now_us,
+        )
     }
 
     /// Starts a process on the machine's current persistent state.
@@ -281,12 +290,12 @@ impl Machine {
             incarnation,
             inbox: VecDeque::new(),
             woken: false,
-            held_until_us: 0,
+            write_stall_until_us: 0,
             queued: Vec::new(),
             saves: VecDeque::new(),
             syncing: false,
             applying: VecDeque::new(),
-            heading: VecDeque::new(),
+            snapshot_jobs: VecDeque::new(),
             head_busy: false,
             status,
             standstill: Standstill::new(plan.lease_us),
@@ -359,13 +368,13 @@ pub enum Effect {
 }
 
 /// An `Environment` that records the effects of one driver step, in order.
-pub struct Collector {
+pub struct EffectRecorder {
     pub wall_ms: u64,
     pub stood_still: bool,
     pub over_bound: bool,
     /// Whether writes are throttled: after an entry of writes is proposed, the next one has to
     /// wait.
-    pub keeps_pace: bool,
+    pub throttles_writes: bool,
     /// Whether writes are currently stalled by that throttle.
     pub held: Cell<bool>,
     /// Whether an entry of writes was proposed in this step.
@@ -375,7 +384,7 @@ pub struct Collector {
     pub effects: Vec<Effect>,
 }
 
-impl Environment for Collector {
+impl Environment for EffectRecorder {
     fn over_bound(&self) -> bool {
         self.over_bound
     }
@@ -384,7 +393,7 @@ impl Environment for Collector {
     }
     fn updates_proposed(&self) {
         self.proposed.set(true);
-        self.held.set(self.keeps_pace);
+        self.held.set(self.throttles_writes);
     }
     fn save(&mut self, saves: Vec<Save>) {
         self.effects.push(Effect::Save(saves));

@@ -33,30 +33,30 @@ const SEEDS: std::ops::Range<u64> = 0..300;
 
 /// Seeds that once failed, with the cause. A change to the simulator changes what a seed does, so
 /// each of these bugs is also covered in another way; see `docs/testing.md`.
-const ONCE_FAILED: [(u64, &str); 16] = [
-    (8539, "a life number was had twice"),
-    (8577, "a life below one that was never admitted was not told so"),
-    (35, "a new master's wall clock, half an hour wrong, became the log's"),
-    (14, "a wiped node with a lower number than its earlier life was never told so"),
-    (21, "a flipped bit in the store's first row stopped the start"),
+const REGRESSION_SEEDS: [(u64, &str); 16] = [
+    (8539, "an incarnation number was used twice"),
+    (8577, "a node was not told of a higher incarnation that was never admitted"),
+    (35, "a new master's wall clock, half an hour off, became the log clock"),
+    (14, "a wiped node was never told that its previous incarnation was higher"),
+    (21, "a flipped bit in the store's first row prevented startup"),
     (23, "a lost probe was never repeated"),
-    (31, "a heartbeat's answer made up for a lost Accepted, but not for its vote"),
-    (84, "a restarted follower of an idle leader did not learn what is chosen"),
-    (173, "a repeated part of a head ended the node"),
-    (291, "a node joined by what one said that did not know its latest life"),
-    (312, "a tail came back over which zeros had been written, but not synced"),
-    (281, "entries were applied as they were in the log before a save that still waited"),
-    (393, "a view from before the mastership was answered once it had begun"),
-    (149, "a handover by force to a node that was not there held updates back for ever"),
-    (5526, "the check of the log's clock counted time that nodes kept under a later leader"),
+    (31, "a heartbeat reply replaced a lost Accepted, but was not counted as a vote"),
+    (84, "a restarted follower of an idle leader did not learn the chosen index"),
+    (173, "a duplicate snapshot chunk stopped the node"),
+    (291, "a node joined based on a peer that did not know its latest incarnation"),
+    (312, "a truncated log tail reappeared because its zeroing was not synced"),
+    (281, "entries were applied from the log while a queued save was replacing them"),
+    (393, "a new master served a read from a view taken before its leadership"),
+    (149, "a forced handover to a node that was down blocked writes forever"),
+    (5526, "the log clock check counted nodes that had the clock from a later leader"),
     (719, "the checker expected a group although XGROUP CREATE had not been acknowledged"),
 ];
 
 #[test]
-fn seeds_that_once_failed() {
-    for (seed, why) in ONCE_FAILED {
+fn regression_seeds_pass() {
+    for (seed, why) in REGRESSION_SEEDS {
         let done = run(Plan::new(seed));
-        assert!(done.failure.is_none(), "once: {why}\n{}", done.report());
+        assert!(done.failure.is_none(), "earlier cause: {why}\n{}", done.report());
     }
 }
 
@@ -70,11 +70,14 @@ fn many_seeds() {
             let range = text
                 .split_once("..")
                 .and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
-            range.unwrap_or_else(|| panic!("ARAKOON_SEEDS is {text:?}, not like 1000..2000"))
+            range.unwrap_or_else(|| {
+                panic!("ARAKOON_SEEDS is {text:?}, expected a range like 1000..2000")
+            })
         }
     };
     let seconds = std::env::var("ARAKOON_SECONDS").ok().map(|text| {
-        let seconds = text.parse().unwrap_or_else(|_| panic!("ARAKOON_SECONDS is {text:?}"));
+        let seconds =
+            text.parse().unwrap_or_else(|_| panic!("ARAKOON_SECONDS is {text:?}, not a number"));
         std::time::Duration::from_secs(seconds)
     });
     let seeds = if seconds.is_some() { seeds.start..u64::MAX } else { seeds };
@@ -99,7 +102,9 @@ fn one_plan(seed: u64) -> Plan {
 fn one_seed() {
     let seed = match std::env::var("ARAKOON_SEED") {
         Err(_) => 4711,
-        Ok(text) => text.parse().unwrap_or_else(|_| panic!("ARAKOON_SEED is {text:?}")),
+        Ok(text) => {
+            text.parse().unwrap_or_else(|_| panic!("ARAKOON_SEED is {text:?}, not a number"))
+        }
     };
     let done = run_traced(one_plan(seed), std::env::var("ARAKOON_TRACE").is_ok());
     println!("seed {seed}: {}", done.summary());
@@ -115,5 +120,5 @@ fn the_same_seed_gives_the_same_trace() {
     }
     let hashes: std::collections::BTreeSet<u64> =
         (0..3).map(|seed| run(Plan::new(seed)).trace_hash).collect();
-    assert_eq!(hashes.len(), 3, "different seeds, different runs");
+    assert_eq!(hashes.len(), 3, "different seeds must give different traces");
 }

@@ -73,25 +73,25 @@ impl World {
             return;
         }
         let machine = &mut self.machines[node];
-        let (life, stalled_until_us) = (machine.life, machine.stalled_until_us);
+        let (generation, stalled_until_us) = (machine.generation, machine.stalled_until_us);
         let Some(process) = &mut machine.process else { return };
         process.syncing = true;
         let count = process.saves.len();
         let max_us = if machine.slow_until_us > now_us { max_us.max(100_000) } else { max_us };
         let delay_us = self.delay_us(max_us);
-        self.at(stalled_until_us.max(now_us) + delay_us, Event::Synced { node, life, count });
+        self.at(stalled_until_us.max(now_us) + delay_us, Event::Synced { node, generation, count });
     }
 
     pub fn synced(&mut self, node: usize, count: usize) {
         let machine = &self.machines[node];
         if machine.stalled_until_us > self.now_us {
-            let (at_us, life) = (machine.stalled_until_us, machine.life);
-            return self.at(at_us, Event::Synced { node, life, count });
+            let (at_us, generation) = (machine.stalled_until_us, machine.generation);
+            return self.at(at_us, Event::Synced { node, generation, count });
         }
         let Some(process) = &machine.process else { return };
         let promises = process.saves.iter().take(count).any(|save| save.state.is_some());
         if promises && !self.healed && self.chance(self.plan.promise_interrupts) {
-            self.note(node, "FAULT power before a promise is on disk", (0, 0));
+            self.note(node, "FAULT power cut before promise sync", (0, 0));
             return self.crash(node, true);
         }
         let Some(process) = self.process(node) else { return };
@@ -125,14 +125,14 @@ impl World {
             return;
         };
         let numbers = (to as u64 + 1, 0);
-        let (mut channel, mut asks) = (0, false);
+        let (mut channel, mut is_prepare) = (0, false);
         if let NodeMessage::Stamp { .. }
         | NodeMessage::Paxos(Message::Heartbeat { .. } | Message::HeartbeatReply { .. }) =
             message
         {
             channel = 1;
         } else if let NodeMessage::Paxos(Message::Prepare { .. }) = message {
-            asks = true;
+            is_prepare = true;
         }
         if self.blocked_until_us[from][to][channel] > self.now_us || self.chance(network.loss) {
             return self.note(from, "lost", numbers);
@@ -141,7 +141,7 @@ impl World {
             0 => match NodeMessage::decode(&message.encode()) {
                 Some(read) if read == message => read,
                 read => {
-                    return self.violate("codec", format!("{message:?} came back as {read:?}"));
+                    return self.violate("codec", format!("{message:?} was decoded as {read:?}"));
                 }
             },
             _ => message,
@@ -155,7 +155,7 @@ impl World {
             if self.chance(network.late) {
                 delay_us += self.rng.u64(..=network.late_us_max);
             }
-            if asks && self.chance(self.plan.late_questions) {
+            if is_prepare && self.chance(self.plan.late_prepares) {
                 delay_us += self.rng.u64(..10_000_000);
             }
             let message = message.clone();
@@ -194,12 +194,12 @@ impl World {
     }
 
     fn queue_apply_work(&mut self, node: usize, work: ApplyWork) {
-        let (max_us, life) = (self.plan.apply_us_max, self.machines[node].life);
+        let (max_us, generation) = (self.plan.apply_us_max, self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
         process.applying.push_back(work);
         if process.applying.len() == 1 {
             let delay_us = self.delay_us(max_us);
-            self.after(delay_us, Event::Apply { node, life });
+            self.after(delay_us, Event::Apply { node, generation });
         }
     }
 
@@ -212,7 +212,7 @@ impl World {
             ApplyWork::Install(name) => self.install(node, name),
             ApplyWork::Freeze(position) => match process.applier.freeze(position) {
                 Some(frozen) => {
-                    process.heading.push_back(HeadWork::Write(Box::new(frozen)));
+                    process.snapshot_jobs.push_back(HeadWork::Write(Box::new(frozen)));
                     self.begin_head(node);
                 }
                 None => self.input(node, Input::HeadFailed(position.index)),
@@ -220,18 +220,18 @@ impl World {
         }
         // After a store failure, the process may drop callbacks without calling them.
         self.ending = self.process(node).is_some_and(|process| process.failed.is_some());
-        self.settle_answers(node);
+        self.process_outcomes(node);
         self.ending = false;
         self.end_if_failed(node);
         if more {
-            let (max_us, life) = (self.plan.apply_us_max, self.machines[node].life);
+            let (max_us, generation) = (self.plan.apply_us_max, self.machines[node].generation);
             let delay_us = self.delay_us(max_us);
-            self.after(delay_us, Event::Apply { node, life });
+            self.after(delay_us, Event::Apply { node, generation });
         }
     }
 
     fn apply(&mut self, node: usize, mut job: ApplyJob) {
-        assert_eq!(job.entries.len(), 1, "an event for each entry");
+        assert_eq!(job.entries.len(), 1, "each apply job holds one entry");
         let Some((entry, waiters)) = job.entries.pop() else { return };
         if let Some(error) = self.too_old_for(node, &entry) {
             return self.fail(node, error);
@@ -255,8 +255,8 @@ impl World {
         let (applied, deferred) = (process.applier.applied(), process.applier.take_deferred());
         for frozen in frozen {
             // A newer snapshot replaces one that is still queued.
-            process.heading.retain(|work| !matches!(work, HeadWork::Write(_)));
-            process.heading.push_back(HeadWork::Write(Box::new(frozen)));
+            process.snapshot_jobs.retain(|work| !matches!(work, HeadWork::Write(_)));
+            process.snapshot_jobs.push_back(HeadWork::Write(Box::new(frozen)));
         }
         self.begin_head(node);
         if new {
@@ -273,15 +273,18 @@ impl World {
         let mut hasher = DefaultHasher::new();
         postcard::to_stdvec(&entry.value).expect("writing to memory cannot fail").hash(&mut hasher);
         let mine = (entry.ballot, hasher.finish());
-        let place = entry.index.0 as usize - 1;
-        if place == self.applied.len() {
+        let offset = entry.index.0 as usize - 1;
+        if offset == self.applied.len() {
             self.applied.push(mine);
         }
-        match self.applied.get(place) {
+        match self.applied.get(offset) {
             Some(known) if *known == mine => {}
             known => {
-                let what =
-                    format!("n{} applied {mine:?} at {}, another {known:?}", node + 1, entry.index);
+                let what = format!(
+                    "n{} applied {mine:?} at {}, but another node {known:?}",
+                    node + 1,
+                    entry.index
+                );
                 self.violate("chosen once", what);
             }
         }
@@ -290,8 +293,8 @@ impl World {
     /// Delivers the outcomes of an applied entry, after checking that an acknowledged entry is
     /// durable on an accept quorum.
     fn acknowledge(&mut self, node: usize, entry: &Entry) {
-        let answered = self.outcomes.take();
-        if answered.iter().any(|(_, outcome)| matches!(outcome, Some(Ok(_)))) {
+        let completed = self.outcomes.take();
+        if completed.iter().any(|(_, outcome)| matches!(outcome, Some(Ok(_)))) {
             let holds = |seat: &u8| {
                 self.durable[usize::from(*seat)].get(&entry.index.0) == Some(&entry.ballot)
             };
@@ -305,8 +308,8 @@ impl World {
                 self.violate("durable before acknowledged", what);
             }
         }
-        for (ticket, outcome) in answered {
-            self.take_answer(node, ticket, outcome);
+        for (ticket, outcome) in completed {
+            self.process_outcome(node, ticket, outcome);
         }
     }
 
@@ -318,8 +321,8 @@ impl World {
         let done = process.applier.install(&process.heads, name);
         match done {
             Ok(installed) => {
-                self.note(node, "head installed", (name.index.0, 0));
-                self.machines[node].headless &= installed.is_none();
+                self.note(node, "snapshot installed", (name.index.0, 0));
+                self.machines[node].lost_snapshots &= installed.is_none();
                 self.input(node, Input::HeadInstalled(installed));
             }
             Err(error) => self.fail(node, error.to_string()),
@@ -333,25 +336,25 @@ impl World {
             _ => {}
         }
         let Some(process) = self.process(node) else { return };
-        process.heading.push_back(HeadWork::Job(job));
+        process.snapshot_jobs.push_back(HeadWork::Job(job));
         self.begin_head(node);
     }
 
     /// Schedules the first job in the snapshot queue, unless one is running.
     fn begin_head(&mut self, node: usize) {
-        let (max_us, life) = (self.plan.head_us_max, self.machines[node].life);
+        let (max_us, generation) = (self.plan.head_us_max, self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
-        if process.heading.is_empty() || std::mem::replace(&mut process.head_busy, true) {
+        if process.snapshot_jobs.is_empty() || std::mem::replace(&mut process.head_busy, true) {
             return;
         }
         let delay_us = self.delay_us(max_us);
-        self.after(delay_us, Event::Head { node, life });
+        self.after(delay_us, Event::Head { node, generation });
     }
 
     pub fn head_next(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         process.head_busy = false;
-        let Some(work) = process.heading.pop_front() else { return };
+        let Some(work) = process.snapshot_jobs.pop_front() else { return };
         if let Err(error) = self.do_head_work(node, work) {
             self.fail(node, error.to_string());
         }
@@ -368,9 +371,9 @@ impl World {
         match work {
             HeadWork::Write(frozen) => match process.heads.write(&frozen, |_| Ok(())) {
                 Ok(info) => {
-                    self.note(node, "head written", (info.name.index.0, info.size.file_bytes));
+                    self.note(node, "snapshot written", (info.name.index.0, info.size.file_bytes));
                     let size = info.size;
-                    self.machines[node].headless = false;
+                    self.machines[node].lost_snapshots = false;
                     self.input(node, Input::HeadWritten { name: info.name, size });
                 }
                 Err(HeadFileError::Store(StoreError::Replaced)) => {
@@ -398,7 +401,7 @@ impl World {
                 self.input(node, Input::HeadChunkKept { name, kept_bytes, size_bytes });
             }
             HeadWork::Job(HeadJob::Install(_) | HeadJob::Write(_)) => {
-                unreachable!("goes to the apply queue")
+                unreachable!("these jobs go to the apply queue")
             }
         }
         Ok(())
@@ -431,7 +434,7 @@ impl World {
     /// Runs one round of the flush thread, which does more work and runs more often when memory is
     /// filling up.
     pub fn drain(&mut self, node: usize) {
-        let life = self.machines[node].life;
+        let generation = self.machines[node].generation;
         let (steps, choice) = (self.rng.u8(..6), self.rng.u8(..20));
         let bound_bytes = self.plan.layers_bytes_max;
         let Some(process) = self.process(node) else { return };
@@ -453,9 +456,9 @@ impl World {
             self.fail(node, error.to_string());
             return self.end_if_failed(node);
         }
-        self.note(node, "drained", (steps.into(), full.into()));
+        self.note(node, "flushed", (steps.into(), full.into()));
         let delay_us = self.delay_us(if full { 20_000 } else { 200_000 });
-        self.after(delay_us, Event::Drain { node, life });
+        self.after(delay_us, Event::Drain { node, generation });
     }
 
     /// Reads every row of every store, because a flipped bit is only detected on a read, and
@@ -501,7 +504,7 @@ impl World {
         let Some(process) = &self.machines[first].process else { return };
         let verified = verify(&process.store.read());
         if let Err(error) = verified {
-            return self.violate("rows that agree", error.to_string());
+            return self.violate("consistent rows", error.to_string());
         }
         let read = self.read_final_lists(first);
         if let Err(violation) = read.and_then(|()| self.history.check()) {

@@ -13,45 +13,45 @@ pub struct Ticket {
     /// The submission time on the node's boot clock.
     pub read_at_us: u64,
     /// The submission time in simulated real time.
-    pub asked_at_us: u64,
+    pub submitted_at_us: u64,
 }
 
 /// A submission and its outcome. `None` means that the callback was dropped without being called.
-type Given = (Ticket, Option<Outcome>);
+type Completion = (Ticket, Option<Outcome>);
 
 /// The outcomes that drivers and appliers have reported and the simulator has not processed yet.
 #[derive(Clone, Default)]
-pub struct Answers {
-    list: Arc<Mutex<Vec<Given>>>,
+pub struct Outcomes {
+    list: Arc<Mutex<Vec<Completion>>>,
 }
 
 struct Responder {
     ticket: Ticket,
-    outcomes: Answers,
-    answered: bool,
+    outcomes: Outcomes,
+    completed: bool,
 }
 
 impl Drop for Responder {
     fn drop(&mut self) {
-        if !self.answered {
+        if !self.completed {
             self.outcomes.push(self.ticket, None);
         }
     }
 }
 
-impl Answers {
+impl Outcomes {
     fn push(&self, ticket: Ticket, outcome: Option<Outcome>) {
-        self.list.lock().expect("no holder panics").push((ticket, outcome));
+        self.list.lock().expect("the lock is not poisoned").push((ticket, outcome));
     }
 
     pub fn take(&self) -> Vec<(Ticket, Option<Outcome>)> {
-        std::mem::take(&mut self.list.lock().expect("no holder panics"))
+        std::mem::take(&mut self.list.lock().expect("the lock is not poisoned"))
     }
 
     pub fn respond(&self, ticket: Ticket) -> Respond {
-        let mut responder = Responder { ticket, outcomes: self.clone(), answered: false };
+        let mut responder = Responder { ticket, outcomes: self.clone(), completed: false };
         Box::new(move |outcome| {
-            responder.answered = true;
+            responder.completed = true;
             responder.outcomes.push(responder.ticket, Some(outcome));
         })
     }

@@ -31,11 +31,11 @@ pub enum Fault {
     /// A bit in the store flips, while the process is down or running.
     FlipStoreBit,
     /// A bit in the synced log flips, or a segment is truncated, while the process is down.
-    DamageLog,
+    CorruptLog,
     /// A process is paused, often for longer than the lease.
     Pause,
     /// A machine freezes together with its clocks, like a virtual machine during migration.
-    StandStill,
+    Freeze,
     /// The network is partitioned: a link or a node is cut off, or the cluster is split with or
     /// without a bridge node.
     Partition,
@@ -52,7 +52,7 @@ pub enum Fault {
     /// The operator starts or aborts a leadership handover.
     HandOver,
     /// A client's connection breaks.
-    CutClient,
+    DisconnectClient,
     /// A node receives a message about a ballot that the sender does not own, or from a sender that
     /// is not a member.
     Forgery,
@@ -68,7 +68,7 @@ pub const FAULTS: [Fault; 21] = [
     Fault::Wipe,
     Fault::EmptyStore,
     Fault::FlipStoreBit,
-    Fault::DamageLog,
+    Fault::CorruptLog,
     Fault::Pause,
     Fault::Partition,
     Fault::WallJump,
@@ -77,9 +77,9 @@ pub const FAULTS: [Fault; 21] = [
     Fault::FullDisk,
     Fault::LoseDirectory,
     Fault::HandOver,
-    Fault::CutClient,
+    Fault::DisconnectClient,
     Fault::Forgery,
-    Fault::StandStill,
+    Fault::Freeze,
 ];
 
 /// The network's fault probabilities and delays.
@@ -106,7 +106,7 @@ pub struct Plan {
     pub think_us: u64,
     pub stale_clients: usize,
     /// The number of additional clients that cache their reads with CLIENT TRACKING.
-    pub keeping_clients: usize,
+    pub caching_clients: usize,
     pub workload: Workload,
     /// The enabled faults in the order of [`FAULTS`], each with its cluster-wide rate per simulated
     /// second.
@@ -122,7 +122,7 @@ pub struct Plan {
     /// million.
     pub slew_ppm: i64,
     /// The probability that a Prepare message is delayed by up to ten seconds.
-    pub late_questions: f64,
+    pub late_prepares: f64,
     pub segment_bytes: u64,
     pub head_every_bytes: u64,
     pub kept_entries_max: u64,
@@ -131,7 +131,7 @@ pub struct Plan {
     pub layers_bytes_max: usize,
     /// The longest write stall after each entry of writes, which simulates a slow engine. 0
     /// disables it.
-    pub pace_us_max: u64,
+    pub write_stall_us_max: u64,
     pub chunk_bytes: usize,
     pub window_bytes: usize,
     pub window_messages: usize,
@@ -182,7 +182,7 @@ impl Plan {
             clients: rng.usize(2..12),
             think_us: [3_000, 20_000, 60_000][rng.usize(..3)],
             stale_clients: [0, 1, 2][rng.usize(..3)],
-            keeping_clients: [0, 1, 2][rng.usize(..3)],
+            caching_clients: [0, 1, 2][rng.usize(..3)],
             workload: Workload { lists: rng.u32(2..6), ranges: rng.u8(..8) == 0 },
             rates: Vec::new(),
             network: Network {
@@ -199,13 +199,13 @@ impl Plan {
             stall_us_max: 4_000_000,
             clock_ppm_max: [0, 250, 250][rng.usize(..3)],
             slew_ppm: [0, 100_000][(seed % 2) as usize],
-            late_questions: [0.0, 0.3][(seed / 2 % 2) as usize],
+            late_prepares: [0.0, 0.3][(seed / 2 % 2) as usize],
             segment_bytes: [16 << 10, 32 << 10, 64 << 10][rng.usize(..3)],
             head_every_bytes: [8 << 10, 24 << 10, 64 << 10][rng.usize(..3)],
             kept_entries_max: [0, 20, 400][rng.usize(..3)],
             layer_bytes: [1 << 10, 4 << 10, 32 << 10][rng.usize(..3)],
             layers_bytes_max: 8 << 20,
-            pace_us_max: [0, 0, 0, 20_000, 500_000][(seed % 5) as usize],
+            write_stall_us_max: [0, 0, 0, 20_000, 500_000][(seed % 5) as usize],
             window_messages: if (seed / 2).is_multiple_of(2) { 3 } else { 256 },
             chunk_bytes: [1, 300, 4 << 10, 1 << 20][rng.usize(..4)],
             window_bytes: [500, 8 << 10, 8 << 20][rng.usize(..3)],
@@ -242,9 +242,9 @@ impl Plan {
         for fault in FAULTS {
             if rng.f64() < share {
                 let usual = match fault {
-                    Fault::KillAll | Fault::PowerAll | Fault::Wipe | Fault::DamageLog => 0.1,
+                    Fault::KillAll | Fault::PowerAll | Fault::Wipe | Fault::CorruptLog => 0.1,
                     Fault::LoseDirectory => 0.1,
-                    Fault::Partition | Fault::CutClient => 0.5,
+                    Fault::Partition | Fault::DisconnectClient => 0.5,
                     _ => 0.25,
                 };
                 self.rates.push((fault, usual * [0.5, 1.0, 3.0][rng.usize(..3)]));

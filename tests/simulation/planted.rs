@@ -95,7 +95,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     // that forget their votes.
     plan.seats = 3;
     plan.window_messages = 256;
-    plan.pace_us_max = 0;
+    plan.write_stall_us_max = 0;
     plan.disaster = false;
     // When saves are queued, the log rarely holds entries that are not synced.
     plan.saves_wait = false;
@@ -140,7 +140,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.network.repeat = 0.2;
             plan
         }
-        Bug::DamageTakenForTornEnd => plan.at_least(Fault::DamageLog, 1.0),
+        Bug::DamageTakenForTornEnd => plan.at_least(Fault::CorruptLog, 1.0),
         Bug::AcceptsLowerBallot
         | Bug::AdoptsOwnLog
         | Bug::MinorityElects
@@ -153,7 +153,11 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.clients = 12;
             plan.think_us = 20_000;
             plan.lease_us = 200_000;
-            plan.only(&[(Fault::Partition, 1.0), (Fault::Pause, 1.0), (Fault::CutClient, 20.0)])
+            plan.only(&[
+                (Fault::Partition, 1.0),
+                (Fault::Pause, 1.0),
+                (Fault::DisconnectClient, 20.0),
+            ])
         }
         Bug::ClockSlewsAtOnce => plan.at_least(Fault::WallJump, 1.0),
         Bug::NewMasterTakesItsWallTime => {
@@ -255,7 +259,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         }
         Bug::FirstChangeTold | Bug::ReadsOfLogUntracked => {
             plan.clients = 7;
-            plan.keeping_clients = 2;
+            plan.caching_clients = 2;
             plan.think_us = 3_000;
             plan
         }
@@ -301,7 +305,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
 /// Returns the plan of a seed for the bug with this name.
 pub fn of(seed: u64, name: &str) -> Plan {
     let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
-    plan(seed, bug.unwrap_or_else(|| panic!("no bug is called {name}")))
+    plan(seed, bug.unwrap_or_else(|| panic!("no planted bug is named {name}")))
 }
 
 /// Returns the seed at which the search starts. Rare bugs start near a seed that is known to find
@@ -327,28 +331,32 @@ fn search(bug: Bug) -> Option<(u64, Violation)> {
         let found = run(plan(seed, bug)).failure.filter(wanted)?;
         // The same run must pass without the bug. Otherwise the adjusted plan caused the failure.
         let without = run(Plan { planted: None, ..plan(seed, bug) });
-        assert!(without.failure.is_none(), "{bug:?}, not planted: {}", without.report());
+        assert!(
+            without.failure.is_none(),
+            "the run fails even without {bug:?}: {}",
+            without.report()
+        );
         Some((seed + 1, found))
     })
 }
 
 #[test]
-#[ignore = "takes minutes: .ci/test runs it apart from the others"]
+#[ignore = "takes minutes: .ci/test runs it separately"]
 fn planted_bugs_are_found() {
     let wanted = std::env::var("ARAKOON_BUG").ok();
     let chosen = |bug: &Bug| wanted.as_ref().is_none_or(|name| *name == format!("{bug:?}"));
     let bugs: VecDeque<Bug> = BUGS.iter().copied().filter(chosen).collect();
-    assert!(!bugs.is_empty(), "no bug is called {wanted:?}");
-    std::panic::set_hook(Box::new(|_| ())); // An assertion in the node is a way to be found.
+    assert!(!bugs.is_empty(), "no planted bug is named {wanted:?}");
+    std::panic::set_hook(Box::new(|_| ())); // Planted bugs are expected to cause panics.
     let (left, missed) = (Mutex::new(bugs), Mutex::new(Vec::new()));
     let work = || {
-        while let Some(bug) = { left.lock().expect("no holder panics").pop_front() } {
+        while let Some(bug) = { left.lock().expect("the lock is not poisoned").pop_front() } {
             match search(bug) {
                 Some((seeds, Violation { check, what })) => {
                     let what = what.lines().next().unwrap_or_default();
                     println!("| {bug:?} | {seeds} | {check} | {what:.90} |");
                 }
-                None => missed.lock().expect("no holder panics").push(bug),
+                None => missed.lock().expect("the lock is not poisoned").push(bug),
             }
         }
     };
@@ -361,6 +369,6 @@ fn planted_bugs_are_found() {
     for result in ended {
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
-    let missed = missed.into_inner().expect("no holder panics");
-    assert!(missed.is_empty(), "not found in {SEEDS_MAX} seeds: {missed:?}");
+    let missed = missed.into_inner().expect("the lock is not poisoned");
+    assert!(missed.is_empty(), "planted bugs not found in {SEEDS_MAX} seeds: {missed:?}");
 }

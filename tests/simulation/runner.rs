@@ -11,7 +11,7 @@ use crate::plan::Plan;
 use crate::world::World;
 
 /// The result and statistics of one run.
-pub struct Done {
+pub struct RunResult {
     pub seed: u64,
     pub failure: Option<Violation>,
     pub trace_hash: u64,
@@ -22,12 +22,12 @@ pub struct Done {
     /// The number of registers for which the linearizability search gave up.
     pub undecided: usize,
     pub scans: usize,
-    pub held: u64,
+    pub stalled_steps: u64,
     trace: String,
     plan: String,
 }
 
-impl Done {
+impl RunResult {
     pub fn summary(&self) -> String {
         format!(
             "{} events, {} operations, {} with a reply, {:.1} simulated s, trace {:016x}",
@@ -55,13 +55,13 @@ impl Done {
 }
 
 /// Runs one seed.
-pub fn run(plan: Plan) -> Done {
+pub fn run(plan: Plan) -> RunResult {
     run_traced(plan, false)
 }
 
 /// Runs one seed, printing each event as it happens if `live` is set. A panic in the node counts as
 /// a violation.
-pub fn run_traced(plan: Plan, live: bool) -> Done {
+pub fn run_traced(plan: Plan, live: bool) -> RunResult {
     let plan_text = format!("{plan:?}");
     #[cfg(feature = "planted-bugs")]
     arakoon::planted::plant(plan.planted);
@@ -71,11 +71,11 @@ pub fn run_traced(plan: Plan, live: bool) -> Done {
     if let Err(panic) = ended {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| text.to_string()));
-        let what = text.unwrap_or_else(|| "a panic".to_owned());
+        let what = text.unwrap_or_else(|| "a panic without a message".to_owned());
         world.violation = Some(Violation { check: "assertion in the node", what });
     }
     let replied = |op: &&Op| matches!(op.outcome, Outcome::Reply(_));
-    Done {
+    RunResult {
         seed: world.plan.seed,
         trace_hash: world.trace.hash(),
         events: world.trace.events(),
@@ -84,7 +84,7 @@ pub fn run_traced(plan: Plan, live: bool) -> Done {
         acknowledged: world.history.ops.iter().filter(replied).count(),
         undecided: world.history.registers.undecided,
         scans: world.history.scans.completed,
-        held: world.held,
+        stalled_steps: world.stalled_steps,
         trace: if world.violation.is_some() { world.trace.text() } else { String::new() },
         failure: world.violation.take(),
         plan: plan_text,
@@ -104,7 +104,7 @@ pub fn run_many(
     let simulated_us = AtomicU64::new(0);
     let operations = AtomicU64::new(0);
     let (undecided, scans) = (AtomicU64::new(0), AtomicU64::new(0));
-    let held = AtomicU64::new(0);
+    let stalled_steps = AtomicU64::new(0);
     let failed = Mutex::new(Vec::new());
     let work = || {
         while at_most.is_none_or(|at_most| started.elapsed() < at_most) {
@@ -117,10 +117,10 @@ pub fn run_many(
             operations.fetch_add(done.acknowledged as u64, Ordering::Relaxed);
             undecided.fetch_add(done.undecided as u64, Ordering::Relaxed);
             scans.fetch_add(done.scans as u64, Ordering::Relaxed);
-            held.fetch_add(done.held, Ordering::Relaxed);
+            stalled_steps.fetch_add(done.stalled_steps, Ordering::Relaxed);
             if done.failure.is_some() {
                 println!("{}", done.report());
-                failed.lock().expect("no holder panics").push(seed);
+                failed.lock().expect("the lock is not poisoned").push(seed);
             }
             let count = ended.fetch_add(1, Ordering::Relaxed) + 1;
             if count.is_multiple_of(100) {
@@ -135,19 +135,19 @@ pub fn run_many(
     let seconds = started.elapsed().as_secs_f64();
     let count = ended.into_inner();
     let minutes = simulated_us.into_inner() as f64 / 60e6;
-    let mut failed = failed.into_inner().expect("no holder panics");
+    let mut failed = failed.into_inner().expect("the lock is not poisoned");
     failed.sort_unstable();
     println!(
-        "{count} seeds from {} on: {} failed; {seconds:.0} s, {:.1} seeds/s, {:.0} simulated \
-         cluster-minutes per minute, {} operations with a reply, {} scans to their end, {} \
-         steps that held updates to a pace, {} registers undecided",
+        "{count} seeds starting at {}: {} failed; {seconds:.0} s, {:.1} seeds/s, {:.0} simulated \
+         cluster-minutes per minute, {} operations with a reply, {} completed scans, {} \
+         steps with stalled writes, {} registers undecided",
         seeds.start,
         failed.len(),
         count as f64 / seconds,
         minutes / (seconds / 60.0),
         operations.into_inner(),
         scans.into_inner(),
-        held.into_inner(),
+        stalled_steps.into_inner(),
         undecided.into_inner()
     );
     failed

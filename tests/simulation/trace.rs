@@ -26,12 +26,12 @@ pub struct Trace {
 impl Line {
     fn text(&self) -> String {
         let Line { at_us, node, what, numbers } = self;
-        let place = match node {
+        let source = match node {
             254.. => "--".to_owned(),
             node => format!("n{}", node + 1),
         };
         let seconds = *at_us as f64 / 1e6;
-        format!("{seconds:12.6} {place} {what} {} {}\n", numbers.0, numbers.1)
+        format!("{seconds:12.6} {source} {what} {} {}\n", numbers.0, numbers.1)
     }
 }
 

@@ -17,8 +17,8 @@ use fastrand::Rng;
 use crate::checker::{History, Role, Violation};
 use crate::clients::Client;
 use crate::connections::{Connection, EarlierView};
-use crate::machine::{Collector, Effect, Machine, Process};
-use crate::outcomes::Answers;
+use crate::machine::{Effect, EffectRecorder, Machine, Process};
+use crate::outcomes::Outcomes;
 use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
 use crate::upgrade::Upgrade;
@@ -36,37 +36,37 @@ pub enum Event {
     },
     Wake {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Tick {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Synced {
         node: usize,
-        life: u64,
+        generation: u64,
         count: usize,
     },
     Apply {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Head {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     LogRead {
         node: usize,
-        life: u64,
+        generation: u64,
         purpose: ReadPurpose,
     },
     Drain {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Start {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Fault(Fault),
     /// The next step of a rolling upgrade.
@@ -102,14 +102,14 @@ pub enum Event {
     /// A session gets a turn. With `earlier`, it reads from that older view.
     Serve {
         node: usize,
-        life: u64,
+        generation: u64,
         connection: usize,
         earlier: Option<Box<EarlierView>>,
     },
     /// The timeout of a parked session expires.
     ParkEnds {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     ToClient {
         connection: usize,
@@ -161,9 +161,9 @@ pub struct World {
     pub clients: Vec<Client>,
     pub connections: Vec<Connection>,
     pub history: History,
-    pub outcomes: Answers,
+    pub outcomes: Outcomes,
     /// The number of driver steps in which a simulated write stall kept writes waiting.
-    pub held: u64,
+    pub stalled_steps: u64,
     /// Whether a process is being ended, in which case it may drop callbacks without calling them.
     pub ending: bool,
     pub healed: bool,
@@ -186,7 +186,7 @@ pub struct World {
     pub reign_clock: Option<(Ballot, i64, i64)>,
     /// The ballots whose leader may set the log clock from its own wall clock, because none of its
     /// electors was tracking the log clock. The value is true once that leader is established.
-    pub timeless: std::collections::BTreeMap<Ballot, bool>,
+    pub clock_setters: std::collections::BTreeMap<Ballot, bool>,
     /// The ballot of each entry that has been synced and not truncated since, by member id and
     /// index.
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
@@ -211,10 +211,10 @@ impl World {
         }
         let role = |client| match client {
             _ if client < plan.stale_clients => Role::Stale,
-            _ if client < plan.stale_clients + plan.keeping_clients => Role::Keeping,
+            _ if client < plan.stale_clients + plan.caching_clients => Role::Caching,
             _ => Role::Main,
         };
-        let clients = (0..plan.clients + plan.stale_clients + plan.keeping_clients)
+        let clients = (0..plan.clients + plan.stale_clients + plan.caching_clients)
             .map(|client| Client::new(rng.usize(..plan.seats), role(client)))
             .collect();
         let mut world = World {
@@ -230,8 +230,8 @@ impl World {
             clients,
             connections: Vec::new(),
             history: History::default(),
-            outcomes: Answers::default(),
-            held: 0,
+            outcomes: Outcomes::default(),
+            stalled_steps: 0,
             ending: false,
             healed: false,
             upgrade: None,
@@ -243,7 +243,7 @@ impl World {
             clock_ms: 0,
             clock_base: None,
             reign_clock: None,
-            timeless: Default::default(),
+            clock_setters: Default::default(),
             incarnations: Default::default(),
             acknowledged_since_heal: 0,
             proposed_for_idle: 0,
@@ -253,7 +253,7 @@ impl World {
         };
         for node in 0..world.plan.seats {
             let after_us = world.rng.u64(..200_000);
-            world.after(after_us, Event::Start { node, life: 0 });
+            world.after(after_us, Event::Start { node, generation: 0 });
         }
         for client in 0..world.clients.len() {
             let after_us = world.rng.u64(..500_000);
@@ -261,7 +261,7 @@ impl World {
         }
         world.begin_upgrade();
         for (fault, rate) in world.plan.rates.clone() {
-            world.plan_fault(fault, rate);
+            world.schedule_fault(fault, rate);
         }
         world
     }
@@ -311,7 +311,10 @@ impl World {
         while self.acknowledged_since_heal < 5 && self.violation.is_none() {
             if self.now_us >= served_by_us {
                 let nodes = self.describe_nodes();
-                self.violate("liveness", format!("no service after all was healed\n{nodes}"));
+                self.violate(
+                    "liveness",
+                    format!("the cluster is unavailable after healing\n{nodes}"),
+                );
             }
             self.run_until(self.now_us + 50_000);
         }
@@ -320,7 +323,7 @@ impl World {
         for client in &mut self.clients {
             client.stopped = true;
         }
-        while self.violation.is_none() && !(self.quiet() && self.restart_damaged_stores()) {
+        while self.violation.is_none() && !(self.has_converged() && self.restart_damaged_stores()) {
             // A slow node may have many entries left to apply, so progress extends the deadline.
             let sum = self.applied_sum();
             if sum > std::mem::replace(&mut applied, sum) {
@@ -328,7 +331,10 @@ impl World {
             }
             if self.now_us >= equal_by_us {
                 let nodes = self.describe_nodes();
-                self.violate("liveness", format!("nodes stay different after healing\n{nodes}"));
+                self.violate(
+                    "liveness",
+                    format!("the nodes did not converge after healing\n{nodes}"),
+                );
             }
             self.run_until(self.now_us + 50_000);
         }
@@ -354,7 +360,7 @@ impl World {
             let Some(Reverse(scheduled)) = self.queue.pop() else { break };
             self.now_us = scheduled.at_us;
             self.current = scheduled.sequence;
-            self.happen(*scheduled.event);
+            self.handle_event(*scheduled.event);
         }
         self.now_us = self.now_us.max(end_us);
     }
@@ -367,15 +373,15 @@ impl World {
             Event::Connect { node, .. }
             | Event::ToServer { node, .. }
             | Event::ClosedToServer { node, .. } => Some((*node, None)),
-            Event::Wake { node, life }
-            | Event::Tick { node, life }
-            | Event::Synced { node, life, .. }
-            | Event::Apply { node, life }
-            | Event::Head { node, life }
-            | Event::LogRead { node, life, .. }
-            | Event::Drain { node, life }
-            | Event::ParkEnds { node, life }
-            | Event::Serve { node, life, .. } => Some((*node, Some(*life))),
+            Event::Wake { node, generation }
+            | Event::Tick { node, generation }
+            | Event::Synced { node, generation, .. }
+            | Event::Apply { node, generation }
+            | Event::Head { node, generation }
+            | Event::LogRead { node, generation, .. }
+            | Event::Drain { node, generation }
+            | Event::ParkEnds { node, generation }
+            | Event::Serve { node, generation, .. } => Some((*node, Some(*generation))),
             _ => None,
         }
     }
@@ -386,13 +392,13 @@ impl World {
         let machine = &mut self.machines[node];
         let until_us = machine.paused_until_us.max(self.now_us + us);
         machine.paused_until_us = until_us;
-        machine.paused_lately_us = until_us;
+        machine.last_pause_end_us = until_us;
         self.at(until_us, Event::PauseEnds { node });
     }
 
     /// Freezes a machine and its clocks for `us` microseconds. Afterwards its wall clock is correct
     /// again.
-    pub fn stand_still(&mut self, node: usize, us: u64) {
+    pub fn freeze(&mut self, node: usize, us: u64) {
         if self.machines[node].paused_until_us > self.now_us {
             return;
         }
@@ -400,8 +406,8 @@ impl World {
         self.step(node);
         self.pause(node, us);
         let machine = &mut self.machines[node];
-        machine.clock.stand_still(self.now_us, self.now_us + us);
-        machine.lacks_time = true;
+        machine.clock.freeze(self.now_us, self.now_us + us);
+        machine.is_frozen = true;
     }
 
     /// Ends a pause, possibly early. Deferred events keep their sequence numbers, so that they run
@@ -409,21 +415,21 @@ impl World {
     pub fn end_pause(&mut self, node: usize) {
         let at_us = self.now_us;
         self.machines[node].paused_until_us = 0;
-        self.machines[node].clock.go_on(at_us);
-        for (sequence, event) in std::mem::take(&mut self.machines[node].held) {
+        self.machines[node].clock.unfreeze(at_us);
+        for (sequence, event) in std::mem::take(&mut self.machines[node].deferred_events) {
             self.queue.push(Reverse(Scheduled { at_us, sequence, event: Box::new(event) }));
         }
     }
 
-    fn happen(&mut self, event: Event) {
-        if let Some((node, life)) = World::target(&event) {
+    fn handle_event(&mut self, event: Event) {
+        if let Some((node, generation)) = World::target(&event) {
             let machine = &self.machines[node];
-            let other = life.is_some_and(|life| life != machine.life);
+            let other = generation.is_some_and(|generation| generation != machine.generation);
             if machine.process.is_none() || other {
-                return self.miss(event);
+                return self.handle_without_process(event);
             }
             if machine.paused_until_us > self.now_us {
-                self.machines[node].held.push((self.current, event));
+                self.machines[node].deferred_events.push((self.current, event));
                 return;
             }
         }
@@ -443,14 +449,14 @@ impl World {
                 }
                 self.step(node);
             }
-            Event::Tick { node, life } => {
+            Event::Tick { node, generation } => {
                 self.step(node);
                 if let Some(process) = &self.machines[node].process {
                     let every_us = match process.driver.is_waiting() {
                         true => process.driver.tick_soon_us(),
                         false => process.driver.tick_every_us(),
                     };
-                    self.after(every_us, Event::Tick { node, life });
+                    self.after(every_us, Event::Tick { node, generation });
                 }
             }
             Event::Synced { node, count, .. } => self.synced(node, count),
@@ -458,17 +464,19 @@ impl World {
             Event::Head { node, .. } => self.head_next(node),
             Event::LogRead { node, purpose, .. } => self.read_log(node, purpose),
             Event::Drain { node, .. } => self.drain(node),
-            Event::Start { node, life } => {
-                if self.machines[node].life == life && self.machines[node].process.is_none() {
+            Event::Start { node, generation } => {
+                if self.machines[node].generation == generation
+                    && self.machines[node].process.is_none()
+                {
                     self.start(node);
                 }
             }
-            Event::Fault(fault) => self.strike(fault),
+            Event::Fault(fault) => self.inject_fault(fault),
             Event::Operator => self.operate(),
             Event::DiskFreed { node } => self.free_disk(node),
             Event::PauseEnds { node } if self.machines[node].paused_until_us <= self.now_us => {
                 self.end_pause(node);
-                if self.machines[node].lacks_time {
+                if self.machines[node].is_frozen {
                     // The log clock stopped with the master's clock, so its rate is measured again
                     // from here.
                     self.reign_clock = None;
@@ -476,8 +484,8 @@ impl World {
                 }
             }
             Event::PauseEnds { .. } => {}
-            Event::ClientNext { client } => self.next_ops(client),
-            Event::ClientTimeout { client, round } => self.client_gives_up(client, round),
+            Event::ClientNext { client } => self.start_round(client),
+            Event::ClientTimeout { client, round } => self.on_client_timeout(client, round),
             Event::Connect { node, connection } => self.accept(node, connection),
             Event::ToServer { node, connection, bytes } => {
                 self.receive_at_server(node, connection, &bytes);
@@ -491,7 +499,7 @@ impl World {
     }
 
     /// Handles an event for a process that is not running.
-    fn miss(&mut self, event: Event) {
+    fn handle_without_process(&mut self, event: Event) {
         match event {
             Event::Connect { connection, .. } | Event::ToServer { connection, .. } => {
                 self.refuse_connection(connection);
@@ -503,12 +511,12 @@ impl World {
     /// Adds an input to the driver's inbox and schedules a driver step.
     pub fn input(&mut self, node: usize, input: Input) {
         let machine = &mut self.machines[node];
-        let life = machine.life;
+        let generation = machine.generation;
         let Some(process) = &mut machine.process else { return };
         process.inbox.push_back(input);
         if !std::mem::replace(&mut process.woken, true) {
             let delay_us = self.delay_us(100);
-            self.after(delay_us, Event::Wake { node, life });
+            self.after(delay_us, Event::Wake { node, generation });
         }
     }
 
@@ -518,28 +526,28 @@ impl World {
         let now_us = self.now_us;
         let machine = &mut self.machines[node];
         let (clock_us, wall_ms) = (machine.clock.now_us(now_us), machine.wall_ms(now_us));
-        machine.lacks_time = false;
+        machine.is_frozen = false;
         let Some(process) = &mut machine.process else { return };
         let stood_still = process.standstill.look(clock_us, wall_ms * 1000);
         let inputs = std::mem::take(&mut process.inbox);
         let over_bound = process.store.undrained().is_full();
-        let pace_us_max = self.plan.pace_us_max;
-        let held = now_us < process.held_until_us;
-        let mut collector = Collector {
+        let write_stall_us_max = self.plan.write_stall_us_max;
+        let held = now_us < process.write_stall_until_us;
+        let mut recorder = EffectRecorder {
             wall_ms,
             stood_still,
             over_bound,
-            keeps_pace: pace_us_max > 0,
+            throttles_writes: write_stall_us_max > 0,
             held: Cell::new(held),
             proposed: Cell::new(false),
             peer_versions,
             effects: Vec::new(),
         };
-        process.driver.step(clock_us, inputs, &mut collector);
-        if pace_us_max > 0 && collector.proposed.get() {
-            process.held_until_us = now_us + self.rng.u64(..=pace_us_max);
+        process.driver.step(clock_us, inputs, &mut recorder);
+        if write_stall_us_max > 0 && recorder.proposed.get() {
+            process.write_stall_until_us = now_us + self.rng.u64(..=write_stall_us_max);
         }
-        self.held += u64::from(held && process.driver.status().queued > 0);
+        self.stalled_steps += u64::from(held && process.driver.status().queued > 0);
         let status = process.driver.status().clone();
         let indexes = (status.chosen, status.applied);
         if indexes != machine.progress.0 || status.chosen == status.last {
@@ -551,15 +559,15 @@ impl World {
         if elected {
             process.led = status.ballot;
             if process.driver.electors_time_ms() == 0 {
-                self.timeless.insert(status.ballot, false);
+                self.clock_setters.insert(status.ballot, false);
             }
         }
         let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
         // The leader has applied its first entry, so its value of the log clock now holds for all
         // nodes.
-        if leads && keeps_time && self.timeless.contains_key(&status.ballot) {
-            if self.timeless.insert(status.ballot, true) == Some(false) {
-                self.check_timeless(node, status.ballot);
+        if leads && keeps_time && self.clock_setters.contains_key(&status.ballot) {
+            if self.clock_setters.insert(status.ballot, true) == Some(false) {
+                self.check_clock_setter(node, status.ballot);
             }
             let (ahead_ms, now_ms) = (stamp_ms - (now_us / 1000) as i64, (now_us / 1000) as i64);
             let before_ms = self.clock_base.map_or(i64::MIN, |(before_ms, _)| before_ms);
@@ -569,7 +577,7 @@ impl World {
             self.check_clock(status.ballot, stamp_ms, clock_us);
         }
         self.trace.mix(status.last.0 << 20 ^ status.chosen.0 ^ status.ballot.round << 40);
-        for effect in collector.effects {
+        for effect in recorder.effects {
             self.perform(node, effect);
         }
         let chunk_bytes = self.plan.chunk_bytes.max(self.entry_bytes_max);
@@ -582,14 +590,17 @@ impl World {
             self.violate("one history", format!("n{} reports a conflict at {index}", node + 1));
         }
         if let Some((index, other)) = status.head_mismatch {
-            self.violate("head hashes", format!("n{} differs from {other} at {index}", node + 1));
+            self.violate(
+                "snapshot hashes",
+                format!("n{} differs from {other} at {index}", node + 1),
+            );
         }
-        self.settle_answers(node);
+        self.process_outcomes(node);
         self.wake_parked(node);
         self.check_masters();
         self.check_version_of_state(node);
         self.end_if_failed(node);
-        self.restart_if_outlived(node);
+        self.restart_if_superseded(node);
         self.end_if_stopped(node);
     }
 
@@ -600,17 +611,17 @@ impl World {
     /// paused after sending Prepare and has lost its followers. Nodes that have promised a later
     /// ballot are not counted: they may have the log clock from a later leader, elected before this
     /// one applied its first entry.
-    fn check_timeless(&mut self, node: usize, ballot: Ballot) {
+    fn check_clock_setter(&mut self, node: usize, ballot: Ballot) {
         let keeps = |machine: &&Machine| {
             let keeps = machine.process.as_ref().is_some_and(|it| {
                 it.driver.keeps_time() && it.driver.replica().state().promised <= ballot
             });
             machine.node != node && keeps
         };
-        let keepers = self.machines.iter().filter(keeps).count();
-        if keepers + self.plan.seats / 2 >= self.plan.seats {
-            let what = format!("{ballot} was elected as if nobody had kept time");
-            self.violate("the log's clock", what);
+        let tracking = self.machines.iter().filter(keeps).count();
+        if tracking + self.plan.seats / 2 >= self.plan.seats {
+            let what = format!("{ballot} reset the log clock although its electors knew it");
+            self.violate("log clock", what);
         }
     }
 
@@ -625,27 +636,29 @@ impl World {
             self.reign_clock = Some((ballot, stamp_ms, (clock_us / 1000) as i64));
         }
         let Some((_, first_ms, since_ms)) = self.reign_clock else { return };
-        let (passed_ms, gone_ms) = ((clock_us / 1000) as i64 - since_ms, stamp_ms - first_ms);
-        if (gone_ms - passed_ms).abs() > passed_ms / 8 + 20 {
-            let what = format!("it went {gone_ms} ms in {passed_ms} ms under {ballot}");
-            self.violate("the log's clock", what);
+        let (passed_ms, advanced_ms) = ((clock_us / 1000) as i64 - since_ms, stamp_ms - first_ms);
+        if (advanced_ms - passed_ms).abs() > passed_ms / 8 + 20 {
+            let what =
+                format!("the log clock advanced {advanced_ms} ms in {passed_ms} ms under {ballot}");
+            self.violate("log clock", what);
         }
         let Some((base_ms, since_ms)) = self.clock_base else { return };
         let limit_ms = base_ms + (now_ms - since_ms) / 8 + 1_000;
         if ahead_ms > limit_ms {
-            let what = format!("{ballot} has it {} ms too far", ahead_ms - limit_ms);
-            self.violate("the log's clock", what);
+            let what =
+                format!("the log clock of {ballot} is {} ms too far ahead", ahead_ms - limit_ms);
+            self.violate("log clock", what);
         }
     }
 
     fn perform(&mut self, node: usize, effect: Effect) {
-        let life = self.machines[node].life;
+        let generation = self.machines[node].generation;
         match effect {
             Effect::Save(saves) => self.save(node, saves),
             Effect::Send(to, message) => self.send(node, usize::from(to.0), message),
             Effect::Read(purpose) => {
                 let delay_us = self.delay_us(3_000);
-                self.after(delay_us, Event::LogRead { node, life, purpose });
+                self.after(delay_us, Event::LogRead { node, generation, purpose });
             }
             Effect::Apply(job) => self.queue_apply(node, job),
             Effect::Head(job) => self.queue_head(node, job),
@@ -672,17 +685,17 @@ impl World {
         let serving = self.machines.iter().filter(|machine| {
             let until_us = machine.process.as_ref().map_or(0, |p| p.status.serving_until_us);
             // A frozen node has not served any request since the freeze began.
-            machine.clock.now_us(now_us) < until_us && !machine.lacks_time
+            machine.clock.now_us(now_us) < until_us && !machine.is_frozen
         });
         let serving: Vec<usize> = serving.map(|machine| machine.node + 1).collect();
         if serving.len() > 1 {
-            self.violate("one master", format!("nodes {serving:?} serve at once"));
+            self.violate("one master", format!("nodes {serving:?} hold a lease at the same time"));
         }
     }
 
-    fn quiet(&mut self) -> bool {
+    fn has_converged(&mut self) -> bool {
         let now_us = self.now_us;
-        let busy = self.clients.iter().any(Client::waits) || !self.is_upgrade_complete();
+        let busy = self.clients.iter().any(Client::is_waiting) || !self.is_upgrade_complete();
         let mut applied = Vec::new();
         let mut masters = 0;
         for machine in &self.machines {
@@ -690,8 +703,9 @@ impl World {
             let status = &process.status;
             masters += usize::from(machine.clock.now_us(now_us) < status.serving_until_us);
             applied.push((status.applied, status.last));
-            let done =
-                process.heading.is_empty() && process.applying.is_empty() && !process.head_busy;
+            let done = process.snapshot_jobs.is_empty()
+                && process.applying.is_empty()
+                && !process.head_busy;
             if !done || status.applied != status.last || status.catch_up.is_some() {
                 return false;
             }
@@ -709,8 +723,8 @@ impl World {
             text += &match &machine.process {
                 None => format!("n{}: down\n", machine.node + 1),
                 Some(process) => format!(
-                    "n{}: clock {clock_us} applied by store {:?}, {} jobs wait, layers {} bytes, over \
-                     bound: {}, drained {} durable {:?}, heading {} {:?} {:?}\n",
+                    "n{}: clock {clock_us} applied by store {:?}, {} apply jobs, memtables {} bytes, \
+                     full: {}, flushed {} durable {:?}, {} snapshot jobs, {:?} {:?}\n",
                     machine.node + 1,
                     process.applier.applied(),
                     process.applying.len(),
@@ -718,7 +732,7 @@ impl World {
                     process.store.undrained().is_full(),
                     process.store.drained(),
                     process.driver.replica().durable(),
-                    process.heading.len(),
+                    process.snapshot_jobs.len(),
                     process.status,
                     process.driver.replica().state(),
                 ),
