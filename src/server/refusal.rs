@@ -60,6 +60,16 @@ impl Refusal {
         };
         Reply::Error(text)
     }
+
+    /// Returns the refusal for a command that changes nothing, whose outcome cannot be uncertain.
+    pub(super) fn for_read(self) -> Refusal {
+        match self {
+            Refusal::Uncertain => {
+                Refusal::ClusterDown("leadership was lost during the read".into())
+            }
+            other => other,
+        }
+    }
 }
 
 /// Valkey's redirect without a slot, for clients that say that they follow it.

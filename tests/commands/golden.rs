@@ -30,7 +30,7 @@ use std::sync::Arc;
 use arakoon::config::Allowed;
 use arakoon::node::News;
 use arakoon::server::blocking::queues::Respond;
-use arakoon::server::{Refusal, Session, Shared, Step};
+use arakoon::server::{Refusal, Session, Shared, Step, events};
 use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};
 use resp::{ReplyDecoder, Request};
@@ -106,10 +106,10 @@ impl Scripts {
                     }
                     let changed = std::mem::take(&mut self.node.0.lock().changed);
                     for (changed, keepers) in changed {
-                        self.shared.tell(News::Changed(changed, keepers));
+                        events::route(&self.shared, News::Changed(changed, keepers));
                     }
                     let published = std::mem::take(&mut self.node.0.lock().published);
-                    self.shared.tell(News::Published(published));
+                    events::route(&self.shared, News::Published(published));
                     session.complete(outcome, &mut out);
                 }
                 Step::Long => panic!("`turn` has already run the long read"),
@@ -222,7 +222,7 @@ impl Runner for Scripts {
             }
             "_publish" => {
                 let message = args.get(1).ok_or("missing message")?;
-                let heard = self.shared.publish_event(first, message);
+                let heard = self.shared.pubsub.publish_locally(first, message);
                 let text = format!("heard by {heard}\n");
                 return self.deliver(text);
             }

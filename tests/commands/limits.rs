@@ -93,7 +93,10 @@ fn a_key_is_not_deleted_after_a_refused_read_in_its_transaction() {
     let mut client = Client::new();
     client.run("RPUSH large a b c");
     let reads = std::iter::repeat_n("COMMAND DOCS", 200);
-    assert_error(&exec(&mut client, reads.chain(["DEL large"])), &["too long"]);
+    assert_error(
+        &exec(&mut client, reads.chain(["DEL large"])),
+        &["replies of this transaction are too large"],
+    );
     assert_eq!(client.run("LLEN large"), Reply::Integer(3));
 }
 

@@ -4,8 +4,9 @@ use bytes::Bytes;
 use criterion::{Criterion, Throughput};
 use resp::Reply;
 
+use arakoon::command::admission::{Action, Origin, admit};
 use arakoon::command::outcome::run_read;
-use arakoon::command::{Kind, find};
+
 use arakoon::keyspace::View;
 use arakoon::store::{EngineChoice, MemoryEngine, Store};
 
@@ -36,8 +37,9 @@ fn read(store: &Store, first: u64) {
     let [from, to] = [first, first + RANGE_KEYS].map(key_name);
     let arguments = ["AK.RANGE", &format!("[{from}"), &format!("({to}"), "WITHVALUES"]
         .map(|argument| Bytes::copy_from_slice(argument.as_bytes()));
-    let spec = find(b"ak.range").expect("the command exists");
-    let Kind::Read(range) = spec.kind else { unreachable!("AK.RANGE reads") };
+    let Ok(Action::Read(range)) = admit(&arguments, Origin::Log).map(|call| call.action()) else {
+        unreachable!("AK.RANGE is a read")
+    };
     let rows = store.read();
     let view = View::open(&rows, 0, 0, 1).expect("open a view");
     let Ok(Reply::Array(found)) = run_read(range, &view, &arguments) else {

@@ -280,7 +280,7 @@ impl Machine {
         let status = driver.status().clone();
         let sessions = Sessions::new(self.node, plan.seats, store.clone(), applier.counts(), seed);
         let shared = sessions.shared();
-        applier.tell_news(Arc::new(move |news| shared.tell(news)));
+        applier.tell_news(Arc::new(move |news| arakoon::server::events::route(&shared, news)));
         self.process = Some(Process {
             driver,
             log,

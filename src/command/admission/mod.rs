@@ -20,6 +20,7 @@
 
 mod client;
 mod script;
+pub mod sealed;
 
 use std::ops::Deref;
 
@@ -164,8 +165,8 @@ impl<'a> Admitted<'a> {
     /// Returns the functions that run the call.
     pub fn action(&self) -> Action {
         match self.spec.kind {
-            Kind::Read(read) => Action::Read(read),
-            Kind::Write { check, apply } => Action::Write { check, apply },
+            Kind::Read(read) => Action::Read(read.0),
+            Kind::Write { check, apply } => Action::Write { check, apply: apply.0 },
             Kind::Connection(command) => Action::Connection(command),
         }
     }
@@ -177,8 +178,12 @@ impl<'a> Admitted<'a> {
 
     /// Returns the message of a PUBLISH or SPUBLISH, and `None` for any other command.
     pub fn message(&self) -> Option<ChannelMessage> {
-        let Kind::Connection(command) = self.spec.kind else { return None };
-        command.message(self.args)
+        let sharded = match self.spec.kind {
+            Kind::Connection(Connection::Publish) => false,
+            Kind::Connection(Connection::SPublish) => true,
+            _ => return None,
+        };
+        Some(ChannelMessage::new(sharded, &self.args[1], &self.args[2]))
     }
 
     /// Returns the keys among the arguments.

@@ -20,11 +20,11 @@ pub(crate) static FAILED_AFTER_CHANGE: Spec = Spec {
     arity: 2,
     kind: Kind::Write {
         check: |_| Ok(()),
-        apply: |keyspace, args| {
+        apply: crate::command::admission::sealed::Sealed::new(|keyspace, args| {
             let old = keyspace.find(&args[1])?.map(|old| old.header);
             keyspace.put_string(&args[1], b"half", 0, old.as_ref())?;
             Ok(Reply::error("ERR refused"))
-        },
+        }),
     },
     cost: Cost::ARGUMENTS,
     keys: &[KeySpec::at(1, OVERWRITE)],

@@ -15,6 +15,7 @@ pub use self::category::{Category, Group};
 pub use self::cost::{Cost, Values};
 pub use self::flag::{Behaviour, Flag, Tip};
 pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, access};
+use super::admission::sealed::Sealed;
 use super::batch;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
@@ -25,13 +26,13 @@ use crate::keyspace::V1;
 #[derive(Clone, Copy)]
 pub enum Kind {
     /// Runs on a view of the applied state, normally on the master.
-    Read(Read),
+    Read(Sealed<Read>),
     /// Runs from the log on every node.
     Write {
         /// Validates the arguments before the command enters the log.
         check: Check,
         /// Applies the command.
-        apply: Apply,
+        apply: Sealed<Apply>,
     },
     /// Runs in the client's session, on this node only.
     Connection(Connection),
@@ -99,7 +100,7 @@ pub struct More {
     /// Marks an assertion, and validates its arguments before its transaction runs.
     pub assertion: Option<Check>,
     /// For a write that often changes nothing, tries it on a view so that it can skip the log.
-    pub dry_run: Option<DryRun>,
+    pub(super) dry_run: Option<DryRun>,
     /// For a blocking command, returns what a call blocks on. Where blocking is impossible, as in a
     /// transaction, the command returns null.
     pub waits: Option<WaitsOf>,
@@ -347,10 +348,12 @@ macro_rules! write_kind {
     ($parse:path, $run:path) => {
         $crate::command::spec::Kind::Write {
             check: |args| $parse(args).map(drop),
-            apply: |keyspace, args| match $parse(args) {
-                Ok(parsed) => $crate::command::outcome::settle($run(keyspace, parsed)),
-                Err(reply) => Ok(reply),
-            },
+            apply: $crate::command::admission::sealed::Sealed::new(|keyspace, args| {
+                match $parse(args) {
+                    Ok(parsed) => $crate::command::outcome::settle($run(keyspace, parsed)),
+                    Err(reply) => Ok(reply),
+                }
+            }),
         }
     };
 }
@@ -359,9 +362,9 @@ pub(crate) use write_kind;
 /// Builds a [`Kind::Read`] from a handler.
 macro_rules! read_kind {
     ($run:path) => {
-        $crate::command::spec::Kind::Read(|view, args| {
-            $crate::command::outcome::settle($run(view, args))
-        })
+        $crate::command::spec::Kind::Read($crate::command::admission::sealed::Sealed::new(
+            |view, args| $crate::command::outcome::settle($run(view, args)),
+        ))
     };
 }
 pub(crate) use read_kind;

@@ -21,10 +21,11 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::phases::{Access, Phases};
+use crate::command::admission::{Admitted, OwnedCall};
+use crate::command::batch;
 use crate::command::limits::held_replies_too_large;
 use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::{Group, Sharing, Spec};
-use crate::command::{batch, table};
 use crate::keyspace::{Filled, Type};
 use crate::node::{Answers, Keeper, Keepers, Then};
 use crate::planted::{Bug, plants};
@@ -59,7 +60,7 @@ struct Waiter {
     client: Option<Arc<Client>>,
     keeper: Option<Keeper>,
     db: u8,
-    args: Vec<Bytes>,
+    call: OwnedCall,
     keys: Vec<Bytes>,
     sharing: Sharing,
     /// The type of key that it waits for.
@@ -74,7 +75,7 @@ struct Waiter {
 }
 
 impl Waiter {
-    fn call(&self) {
+    fn wake(&self) {
         if let Some(client) = &self.client {
             client.call();
         }
@@ -82,9 +83,7 @@ impl Waiter {
 
     /// Whether its command neither looks elsewhere nor moves elements to another key, and waits whatever is there.
     fn has_one_key(&self) -> bool {
-        self.sharing == Sharing::Queue
-            && table::find_call(&self.args)
-                .is_some_and(|spec| spec.keys_of(&self.args).count() == 1)
+        self.sharing == Sharing::Queue && self.call.get().keys().count() == 1
     }
 }
 
@@ -150,27 +149,27 @@ impl Blocked {
         &self,
         (client, keeper): (Option<Arc<Client>>, Option<Keeper>),
         db: u8,
-        args: &[Bytes],
+        call: Admitted,
         (keys, sharing): (&[Bytes], Sharing),
     ) -> u64 {
         let mut lines = self.lines.lock();
         let number = lines.next;
         lines.next += 1;
-        let (args, keys) = (args.to_vec(), keys.to_vec());
+        let keys = keys.to_vec();
         for key in &keys {
             let lines = lines.by_key.entry((db, key.clone())).or_default();
             lines.entry(sharing.clone()).or_default().insert(number);
         }
-        let kind = match table::find_call(&args).map(|spec| spec.group) {
-            Some(Group::SortedSet) => Type::SortedSet,
-            Some(Group::Stream) => Type::Stream,
+        let kind = match call.spec().group {
+            Group::SortedSet => Type::SortedSet,
+            Group::Stream => Type::Stream,
             _ => Type::List,
         };
         let waiter = Waiter {
             client,
             keeper,
             db,
-            args,
+            call: OwnedCall::new(call),
             keys,
             sharing,
             kind,
@@ -219,7 +218,7 @@ impl Blocked {
     }
 
     /// What has become of it.
-    pub(in crate::server) fn look(&self, number: u64) -> Found {
+    pub(in crate::server) fn status(&self, number: u64) -> Found {
         let lines = self.lines.lock();
         lines.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
@@ -263,7 +262,7 @@ impl Blocked {
     /// Has all look again that only read.
     pub fn call_readers(&self) {
         let lines = self.lines.lock();
-        lines.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::call);
+        lines.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
     }
 
     /// Databases have changed places, or were emptied or replaced.
@@ -310,7 +309,7 @@ impl Blocked {
                         continue;
                     }
                     if *sharing == Sharing::Readers {
-                        waiter.call();
+                        waiter.wake();
                         continue;
                     }
                     if waiter.found != Found::Nothing && !plants(Bug::ServedTwice) {
@@ -331,9 +330,9 @@ impl Blocked {
         for (place, (number, _)) in served.iter().enumerate() {
             let waiter = waiters.get_mut(number).expect("it was there under this lock");
             waiter.passed_over = false;
-            let spec = table::find_call(&waiter.args).expect("it was found before it waited");
-            batch::encode_level(&mut items, spec.level(&waiter.args));
-            batch::encode_command(&mut items, waiter.db, &waiter.args);
+            let call = waiter.call.get();
+            batch::encode_level(&mut items, call.spec().level(call.args()));
+            batch::encode_command(&mut items, waiter.db, call.args());
             if let Some(keeper) = waiter.keeper {
                 keepers.push(place as u32, 1, keeper);
             }
@@ -395,7 +394,7 @@ impl Blocked {
                 again.push((number, meant));
             }
             // Also when there was nothing: only the session knows until when it waits.
-            waiter.call();
+            waiter.wake();
         }
         drop(lines);
         self.propose_for(again, &left, then);
@@ -405,6 +404,7 @@ impl Blocked {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command::admission::{Origin, admit};
 
     type Proposed = Arc<Mutex<Vec<(u32, Respond)>>>;
 
@@ -420,7 +420,8 @@ mod tests {
     fn enter(blocked: &Blocked, keys: &str) -> u64 {
         let args: Vec<Bytes> =
             format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
-        blocked.enter((None, None), 0, &args, (&args[1..args.len() - 1], Sharing::Queue))
+        let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
+        blocked.enter((None, None), 0, call, (&args[1..args.len() - 1], Sharing::Queue))
     }
 
     fn fill(blocked: &Arc<Blocked>, key: &'static str, elements: u64) {
@@ -453,19 +454,19 @@ mod tests {
         let (blocked, proposed) = blocked();
         let [first, second, third] = [(); 3].map(|()| enter(&blocked, "a"));
         fill(&blocked, "a", 1);
-        assert_eq!(blocked.look(first), Found::Proposed);
-        assert_eq!(blocked.look(second), Found::Nothing);
+        assert_eq!(blocked.status(first), Found::Proposed);
+        assert_eq!(blocked.status(second), Found::Nothing);
         fill(&blocked, "a", 1);
-        assert_eq!(blocked.look(second), Found::Proposed);
+        assert_eq!(blocked.status(second), Found::Proposed);
         answer(&proposed, &[Some("a")]);
         answer(&proposed, &[None]);
-        assert!(matches!(blocked.look(first), Found::Answer(_)));
-        assert_eq!(blocked.look(second), Found::Nothing, "it goes on waiting");
+        assert!(matches!(blocked.status(first), Found::Answer(_)));
+        assert_eq!(blocked.status(second), Found::Nothing, "it goes on waiting");
         fill(&blocked, "b", 9);
         assert!(proposed.lock().is_empty(), "nobody waits there");
         fill(&blocked, "a", 9);
         answer(&proposed, &[Some("a"), Some("a")]);
-        assert!(matches!(blocked.look(third), Found::Answer(_)));
+        assert!(matches!(blocked.status(third), Found::Answer(_)));
         for number in [first, second, third] {
             assert!(blocked.leave(number).is_some());
         }
@@ -478,7 +479,7 @@ mod tests {
         let one = enter(&blocked, "a");
         fill(&blocked, "a", 1);
         refuse(&proposed);
-        assert_eq!(blocked.look(one), Found::Nothing);
+        assert_eq!(blocked.status(one), Found::Nothing);
         assert!(proposed.lock().is_empty());
     }
 
@@ -489,9 +490,9 @@ mod tests {
         fill(&blocked, "a", 1);
         let (_, respond) = proposed.lock().remove(0);
         respond(Ok(Answers { replies: vec![held_replies_too_large()], ..Answers::default() }));
-        assert_eq!(blocked.look(waiter), Found::Proposed);
+        assert_eq!(blocked.status(waiter), Found::Proposed);
         answer(&proposed, &[Some("a")]);
-        assert!(matches!(blocked.look(waiter), Found::Answer(Reply::Array(_))));
+        assert!(matches!(blocked.status(waiter), Found::Answer(Reply::Array(_))));
     }
 
     #[test]
@@ -500,8 +501,8 @@ mod tests {
         let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
         fill(&blocked, "b", 1);
         refuse(&proposed);
-        assert_eq!(blocked.look(both), Found::Answer(WRONG_TYPE));
-        assert_eq!(blocked.look(one), Found::Proposed);
+        assert_eq!(blocked.status(both), Found::Answer(WRONG_TYPE));
+        assert_eq!(blocked.status(one), Found::Proposed);
     }
 
     #[test]
@@ -511,10 +512,10 @@ mod tests {
         fill(&blocked, "b", 1);
         // Meanwhile there was something at the key that it asks for first.
         answer(&proposed, &[Some("a")]);
-        assert!(matches!(blocked.look(both), Found::Answer(_)));
-        assert_eq!(blocked.look(one), Found::Proposed);
+        assert!(matches!(blocked.status(both), Found::Answer(_)));
+        assert_eq!(blocked.status(one), Found::Proposed);
         answer(&proposed, &[Some("b")]);
-        assert!(matches!(blocked.look(one), Found::Answer(_)));
+        assert!(matches!(blocked.status(one), Found::Answer(_)));
     }
 
     #[test]
@@ -526,9 +527,9 @@ mod tests {
             // One entry has another client's pop, this one's, and a push. Pushes are told before replies.
             fill(&blocked, key, 1);
             answer(&proposed, &[None]);
-            assert_eq!(blocked.look(one), Found::Proposed);
+            assert_eq!(blocked.status(one), Found::Proposed);
             answer(&proposed, &[None]);
-            assert_eq!(blocked.look(one), Found::Nothing, "nothing came meanwhile");
+            assert_eq!(blocked.status(one), Found::Nothing, "nothing came meanwhile");
         }
     }
 
@@ -543,7 +544,7 @@ mod tests {
             answer(&proposed, &[None]);
         }
         assert!(proposed.lock().is_empty());
-        assert_eq!(both.map(|number| blocked.look(number)), [Found::Nothing, Found::Nothing]);
+        assert_eq!(both.map(|number| blocked.status(number)), [Found::Nothing, Found::Nothing]);
     }
 
     #[test]
@@ -583,7 +584,7 @@ mod tests {
         let (gone, there) = (enter(&blocked, "a"), enter(&blocked, "a"));
         assert_eq!(blocked.leave(gone), Some(Found::Nothing));
         fill(&blocked, "a", 1);
-        assert_eq!(blocked.look(there), Found::Proposed);
+        assert_eq!(blocked.status(there), Found::Proposed);
         answer(&proposed, &[Some("a")]);
     }
 }

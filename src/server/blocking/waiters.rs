@@ -39,7 +39,7 @@ pub(in crate::server) struct Waiters {
 struct Waiting {
     /// So that news cost next to nothing while nobody waits for them.
     count: AtomicUsize,
-    /// A call of [`Waiters::tell`] is queued.
+    /// A call of [`Waiters::wake`] is queued.
     is_scheduled: AtomicBool,
     clients: Mutex<BTreeMap<u64, Arc<Client>>>,
 }
@@ -54,12 +54,12 @@ impl Waiting {
 
 impl Waiters {
     /// From now on this client is called. It has to look afterwards, since it was not called before.
-    pub fn enter(&self, awaited: Awaited, client: &Arc<Client>) {
+    pub fn add(&self, awaited: Awaited, client: &Arc<Client>) {
         self.awaited[awaited.number()].change(|all| drop(all.insert(client.id(), client.clone())));
     }
 
     /// It is not called any more.
-    pub fn leave(&self, awaited: Awaited, client: &Arc<Client>) {
+    pub fn remove(&self, awaited: Awaited, client: &Arc<Client>) {
         self.awaited[awaited.number()].change(|all| drop(all.remove(&client.id())));
     }
 
@@ -69,7 +69,7 @@ impl Waiters {
         self.awaited.iter().map(|waiting| waiting.clients.lock().len()).sum()
     }
 
-    /// Returns whether the caller has to queue a call of [`Waiters::tell`]: clients wait, and none is queued yet.
+    /// Returns whether the caller has to queue a call of [`Waiters::wake`]: clients wait, and none is queued yet.
     pub fn schedule(&self, awaited: Awaited) -> bool {
         let waiting = &self.awaited[awaited.number()];
         waiting.count.load(Ordering::SeqCst) > 0
@@ -77,7 +77,7 @@ impl Waiters {
     }
 
     /// Calls all who wait for this.
-    pub fn tell(&self, awaited: Awaited) {
+    pub fn wake(&self, awaited: Awaited) {
         let waiting = &self.awaited[awaited.number()];
         waiting.is_scheduled.store(false, Ordering::SeqCst);
         if waiting.count.load(Ordering::SeqCst) > 0 {

@@ -12,10 +12,22 @@ use resp::Reply;
 
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::Client;
-use crate::server::pubsub::subscriptions::Kind;
 
 /// What a message takes beside its bytes.
 const MESSAGE_BYTES: usize = 64;
+
+/// What may be subscribed to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::server) enum Kind {
+    Channel,
+    /// All channels whose names match, but no shard channels.
+    Pattern,
+    ShardChannel,
+}
+
+impl Kind {
+    pub const COUNT: usize = 3;
+}
 
 /// One for each client.
 #[derive(Debug, Default)]
@@ -45,9 +57,9 @@ pub(in crate::server) enum Posted {
     /// The client gets nothing more.
     Lost,
     /// It waits, and the connection knows that something does.
-    Waits,
+    Queued,
     /// It waits, and this connection is to be called: it then takes all.
-    Calls(Arc<Client>),
+    NeedsWake(Arc<Client>),
 }
 
 impl Mailbox {
@@ -63,7 +75,7 @@ impl Mailbox {
     }
 
     /// Whether the client has subscribed to anything.
-    pub fn is_in_use(&self) -> bool {
+    pub fn has_subscriptions(&self) -> bool {
         self.count.load(Ordering::Relaxed) > 0
     }
 
@@ -96,8 +108,8 @@ impl Mailbox {
     pub fn post(&self, push: &Arc<Reply>, bytes: usize) -> bool {
         match self.put(push, bytes) {
             Posted::Lost => false,
-            Posted::Waits => true,
-            Posted::Calls(connection) => {
+            Posted::Queued => true,
+            Posted::NeedsWake(connection) => {
                 connection.call();
                 true
             }
@@ -128,8 +140,8 @@ impl Mailbox {
         waiting.bytes = all;
         waiting.pushes.push_back(push.clone());
         match (waiting.pushes.len(), self.connection.get()) {
-            (1, Some(connection)) => Posted::Calls(connection.clone()),
-            _ => Posted::Waits,
+            (1, Some(connection)) => Posted::NeedsWake(connection.clone()),
+            _ => Posted::Queued,
         }
     }
 

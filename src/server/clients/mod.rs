@@ -1,7 +1,87 @@
-//! The connected clients of a node: their connections, their state and their limits.
+//! The connected clients of a node.
+//!
+//! A client has two shared records with the same id. [`registry`] has its connection: buffer sizes,
+//! idle time, and the means to wake or close it. `state` has what its commands have set, such as
+//! the database and READONLY mode. The simulator runs sessions without connections.
 
 pub mod cursors;
 pub mod limits;
 pub(super) mod mailbox;
 pub(super) mod pause;
 pub mod registry;
+pub(super) mod state;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use self::registry::ClientRegistry;
+use self::state::{ClientFlag, ClientState};
+
+/// All clients that have a session, by id.
+#[derive(Default)]
+pub struct Clients {
+    /// The driver's thread takes this lock, so it is held only for a lookup or a copy.
+    by_id: Mutex<BTreeMap<u64, Arc<ClientState>>>,
+    registry: OnceLock<Arc<ClientRegistry>>,
+}
+
+impl Clients {
+    pub(super) fn set_registry(&self, registry: Arc<ClientRegistry>) {
+        assert!(self.registry.set(registry).is_ok(), "the registry is already set");
+    }
+
+    /// Returns the registry of connections; `None` until the node listens, and in tests.
+    pub(super) fn registry(&self) -> Option<&ClientRegistry> {
+        self.registry.get().map(|registry| &**registry)
+    }
+
+    pub(super) fn insert(&self, client: Arc<ClientState>) {
+        let id = client.id();
+        assert!(self.by_id.lock().insert(id, client).is_none(), "client id {id} is already in use");
+    }
+
+    pub(super) fn remove(&self, id: u64) {
+        self.by_id.lock().remove(&id);
+    }
+
+    pub(super) fn get(&self, id: u64) -> Option<Arc<ClientState>> {
+        self.by_id.lock().get(&id).cloned()
+    }
+
+    /// Returns all clients in the order of their ids.
+    pub(super) fn all(&self) -> Vec<Arc<ClientState>> {
+        self.by_id.lock().values().cloned().collect()
+    }
+
+    /// Returns the number of clients, without those that CLIENT KILL has marked.
+    pub fn connected(&self) -> usize {
+        self.by_id.lock().values().filter(|client| !client.is_killed()).count()
+    }
+
+    /// Returns the number of clients that are blocked, in BLPOP or WAIT for example.
+    pub(super) fn blocked(&self) -> usize {
+        self.by_id.lock().values().filter(|client| client.is_blocked()).count()
+    }
+
+    /// Closes the connections that need the master, after this node has lost its leadership.
+    /// Subscribers, monitors and clients in READONLY mode stay connected.
+    pub fn close_master_clients(&self) {
+        let Some(registry) = self.registry() else { return };
+        let may_stay =
+            |client: Arc<ClientState>| client.has(ClientFlag::ReadOnly) || client.is_listener();
+        registry.close_clients(|connection| !self.get(connection.id()).is_some_and(may_stay));
+    }
+
+    /// Closes the connections that have been idle for longer than `timeout`, except those of
+    /// subscribers and monitors.
+    pub(super) fn close_idle(&self, timeout: Duration) {
+        let Some(registry) = self.registry() else { return };
+        let is_listener = |id| self.get(id).is_some_and(|client| client.is_listener());
+        registry.close_clients(|connection| {
+            connection.idle() > timeout && !is_listener(connection.id())
+        });
+    }
+}

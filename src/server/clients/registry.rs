@@ -9,7 +9,7 @@ use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
 use atomic_waker::AtomicWaker;
-use bytes::Bytes;
+
 use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
@@ -28,9 +28,7 @@ pub struct Client {
     created: Instant,
     /// By [`coarse_ms`].
     last_used_ms: AtomicU64,
-    name: Mutex<Bytes>,
-    readonly: AtomicBool,
-    listens: AtomicBool,
+
     /// STAY, FINISH or KILL; only grows.
     leaving: AtomicU8,
     /// Something waits for it that it did not ask for just now.
@@ -68,40 +66,6 @@ impl Client {
         let last_used_ms = self.last_used_ms.load(Ordering::Relaxed);
         // The coarse clock is a little behind the other.
         Duration::from_millis(coarse_ms().saturating_sub(last_used_ms)).min(self.age())
-    }
-
-    /// As given by CLIENT SETNAME; empty: none.
-    pub fn name(&self) -> Bytes {
-        self.name.lock().clone()
-    }
-
-    /// See [`Client::name`].
-    pub fn set_name(&self, name: Bytes) {
-        *self.name.lock() = name;
-    }
-
-    /// In READONLY mode, or a subscriber or monitor: it may stay when this node is not the master.
-    pub fn is_readonly(&self) -> bool {
-        self.readonly.load(Ordering::Relaxed)
-    }
-
-    /// See [`Client::is_readonly`].
-    pub fn set_readonly(&self, readonly: bool) {
-        if self.is_readonly() != readonly {
-            self.readonly.store(readonly, Ordering::Relaxed);
-        }
-    }
-
-    /// A subscriber or monitor: it has nothing to say, however long it stays.
-    pub fn listens(&self) -> bool {
-        self.listens.load(Ordering::Relaxed)
-    }
-
-    /// See [`Client::listens`].
-    pub fn set_listens(&self, listens: bool) {
-        if self.listens() != listens {
-            self.listens.store(listens, Ordering::Relaxed);
-        }
     }
 
     /// Ends the connection once what was begun is answered; requests not begun are dropped.
@@ -257,9 +221,7 @@ impl ClientRegistry {
             address,
             created: Instant::now(),
             last_used_ms: AtomicU64::new(coarse_ms()),
-            name: Mutex::default(),
-            readonly: AtomicBool::new(false),
-            listens: AtomicBool::new(false),
+
             leaving: AtomicU8::new(STAY),
             called: AtomicBool::new(false),
             received_bytes: AtomicUsize::new(0),

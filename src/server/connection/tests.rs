@@ -296,9 +296,9 @@ async fn closing_selected_clients_lets_started_requests_finish() {
     waiting.send(&[b"ECHO", b"never begun"]).await;
     let mut readonly = TestClient::connect(&server).await;
     wait_for(|| registry.count() == 2).await;
-    registry.list()[1].set_readonly(true);
+    let kept = registry.list()[1].id();
 
-    assert_eq!(registry.close_clients(|client| !client.is_readonly()), 1);
+    assert_eq!(registry.close_clients(|client| client.id() != kept), 1);
     server
         .shared
         .waiting

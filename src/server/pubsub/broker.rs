@@ -43,8 +43,8 @@ struct OtherNodes {
 
 /// The way of messages through a node.
 #[derive(Default)]
-pub struct Publishing {
-    pub(in crate::server) subscriptions: Subscriptions,
+pub struct Broker {
+    subscriptions: Subscriptions,
     /// `None`: there are none, or not yet.
     others: OnceLock<OtherNodes>,
     sent: Mutex<Sent>,
@@ -111,16 +111,34 @@ pub(in crate::server) enum Received {
     /// So many subscribers got it.
     By(u64),
     /// Others may still answer.
-    Waits,
+    Pending,
     /// It has not reached a majority of the nodes in time. So many subscribers are known to have got it.
     Unconfirmed(u64),
 }
 
-impl Publishing {
+impl Broker {
     /// `seed` should differ from start to start: then answers to the node's last life count for nothing.
-    pub fn new(seed: u64) -> Publishing {
+    pub fn new(seed: u64) -> Broker {
         let sent = Mutex::new(Sent { next: seed, ..Sent::default() });
-        Publishing { sent, ..Publishing::default() }
+        Broker { sent, ..Broker::default() }
+    }
+
+    pub(in crate::server) fn subscriptions(&self) -> &Subscriptions {
+        &self.subscriptions
+    }
+
+    /// Publishes to this node's subscribers only. Returns the number of deliveries.
+    pub fn publish_locally(&self, channel: &str, message: &str) -> u64 {
+        self.subscriptions.deliver(&ChannelMessage::new(
+            false,
+            channel.as_bytes(),
+            message.as_bytes(),
+        ))
+    }
+
+    /// Wakes the subscribers of large channels in batches. It never returns, and must run on an I/O thread.
+    pub async fn wake_subscribers(&self) {
+        self.subscriptions.wake_queue().run().await;
     }
 
     /// These are the other nodes. To be called once.
@@ -140,7 +158,7 @@ impl Publishing {
     }
 
     /// Publishes what an entry has, in order.
-    pub(in crate::server) fn tell(&self, published: &[Published]) {
+    pub(in crate::server) fn publish_applied(&self, published: &[Published]) {
         let _in_order = self.sent.lock();
         for it in published {
             match it {
@@ -149,7 +167,7 @@ impl Publishing {
                     self.subscriptions.deliver(message);
                 }
                 // Most nodes have nobody who listens.
-                Published::Event(_) if self.subscriptions.are_none() => (),
+                Published::Event(_) if self.subscriptions.is_empty() => (),
                 Published::Event(event) => event.messages().for_each(|message| {
                     self.subscriptions.deliver(&message);
                 }),
@@ -157,7 +175,7 @@ impl Publishing {
         }
     }
 
-    /// Publishes, and remembers who gets it until [`Publishing::forget`]. `publisher` is called when that is known.
+    /// Publishes, and remembers who gets it until [`Broker::forget`]. `publisher` is called when that is known.
     ///
     /// # Errors
     /// The window is full and nothing was published. `publisher` is called when there is room, and is to try again
@@ -205,7 +223,7 @@ impl Publishing {
         match receipt.is_complete(self.majority(), &sent.silent) {
             true => Received::By(receipt.receivers),
             false if is_over => Received::Unconfirmed(receipt.receivers),
-            false => Received::Waits,
+            false => Received::Pending,
         }
     }
 
@@ -256,89 +274,89 @@ mod tests {
     use super::*;
 
     /// The other nodes of three, of which the test decides who can be reached, and what they were sent.
-    fn publishing(reached: &'static [u8]) -> (Publishing, Arc<Mutex<Vec<NodeMessage>>>) {
-        let (publishing, frames) = (Publishing::new(7), Arc::<Mutex<Vec<_>>>::default());
+    fn broker(reached: &'static [u8]) -> (Broker, Arc<Mutex<Vec<NodeMessage>>>) {
+        let (broker, frames) = (Broker::new(7), Arc::<Mutex<Vec<_>>>::default());
         let log = frames.clone();
         let send = move |node: NodeId, frame: Bytes| {
             log.lock().push(NodeMessage::decode(&frame).expect("a message"));
             reached.contains(&node.0)
         };
-        publishing.connect(vec![NodeId(1), NodeId(2)], Box::new(send));
-        (publishing, frames)
+        broker.connect(vec![NodeId(1), NodeId(2)], Box::new(send));
+        (broker, frames)
     }
 
     fn message() -> ChannelMessage {
         ChannelMessage::new(false, b"news", b"hello")
     }
 
-    fn publish(publishing: &Publishing) -> u64 {
-        publishing.publish(&message(), None, 0).expect("there is room").number
+    fn publish(broker: &Broker) -> u64 {
+        broker.publish(&message(), None, 0).expect("there is room").number
     }
 
     #[test]
     fn publishers_wait_until_the_window_is_answered_or_overdue() {
-        let (publishing, _) = publishing(&[1, 2]);
+        let (broker, _) = broker(&[1, 2]);
         let large = ChannelMessage::new(false, b"news", &vec![0; WINDOW_BYTES]);
-        let first = publishing.publish(&large, None, 0).expect("there is room");
-        answer(&publishing, 1, first.number, 0);
-        assert_eq!(publishing.publish(&message(), None, 0).err(), Some(first.until_us));
-        answer(&publishing, 2, first.number, 0);
-        let second = publishing.publish(&large, None, 0).expect("the first is answered");
-        assert!(publishing.publish(&message(), None, second.until_us - 1).is_err());
-        assert!(publishing.publish(&message(), None, second.until_us).is_ok());
+        let first = broker.publish(&large, None, 0).expect("there is room");
+        answer(&broker, 1, first.number, 0);
+        assert_eq!(broker.publish(&message(), None, 0).err(), Some(first.until_us));
+        answer(&broker, 2, first.number, 0);
+        let second = broker.publish(&large, None, 0).expect("the first is answered");
+        assert!(broker.publish(&message(), None, second.until_us - 1).is_err());
+        assert!(broker.publish(&message(), None, second.until_us).is_ok());
     }
 
-    fn answer(publishing: &Publishing, node: u8, number: u64, receivers: u64) {
-        publishing.hear(NodeId(node), NodeMessage::Received { number, receivers });
+    fn answer(broker: &Broker, node: u8, number: u64, receivers: u64) {
+        broker.hear(NodeId(node), NodeMessage::Received { number, receivers });
     }
 
     #[test]
     fn subscribers_of_all_nodes_count_once() {
-        let (publishing, _) = publishing(&[1, 2]);
-        let number = publish(&publishing);
-        answer(&publishing, 1, number, 3);
-        answer(&publishing, 1, number, 3);
-        answer(&publishing, 2, number + 1, 50);
-        assert_eq!(publishing.received(number, false), Received::Waits);
-        answer(&publishing, 2, number, 4);
-        assert_eq!(publishing.received(number, false), Received::By(7));
-        publishing.forget(number);
-        assert!(publishing.sent.lock().receipts.is_empty());
+        let (broker, _) = broker(&[1, 2]);
+        let number = publish(&broker);
+        answer(&broker, 1, number, 3);
+        answer(&broker, 1, number, 3);
+        answer(&broker, 2, number + 1, 50);
+        assert_eq!(broker.received(number, false), Received::Pending);
+        answer(&broker, 2, number, 4);
+        assert_eq!(broker.received(number, false), Received::By(7));
+        broker.forget(number);
+        assert!(broker.sent.lock().receipts.is_empty());
     }
 
     #[test]
     fn a_silent_node_is_waited_for_once() {
-        let (publishing, _) = publishing(&[1, 2]);
-        let number = publish(&publishing);
-        answer(&publishing, 1, number, 3);
-        assert_eq!(publishing.received(number, false), Received::Waits);
-        assert_eq!(publishing.received(number, true), Received::By(3));
-        let next = publish(&publishing);
-        assert_eq!(publishing.received(next, false), Received::Waits, "for a majority");
-        answer(&publishing, 1, next, 3);
-        assert_eq!(publishing.received(next, false), Received::By(3));
+        let (broker, _) = broker(&[1, 2]);
+        let number = publish(&broker);
+        answer(&broker, 1, number, 3);
+        assert_eq!(broker.received(number, false), Received::Pending);
+        assert_eq!(broker.received(number, true), Received::By(3));
+        let next = publish(&broker);
+        assert_eq!(broker.received(next, false), Received::Pending, "for a majority");
+        answer(&broker, 1, next, 3);
+        assert_eq!(broker.received(next, false), Received::By(3));
         // It is back, however late.
-        answer(&publishing, 2, number, 4);
-        let last = publish(&publishing);
-        answer(&publishing, 1, last, 3);
-        assert_eq!(publishing.received(last, false), Received::Waits);
+        answer(&broker, 2, number, 4);
+        let last = publish(&broker);
+        answer(&broker, 1, last, 3);
+        assert_eq!(broker.received(last, false), Received::Pending);
     }
 
     #[test]
     fn without_a_majority_nobody_knows() {
-        let (publishing, _) = publishing(&[]);
-        let number = publish(&publishing);
-        assert_eq!(publishing.received(number, false), Received::Waits);
-        assert_eq!(publishing.received(number, true), Received::Unconfirmed(0));
+        let (broker, _) = broker(&[]);
+        let number = publish(&broker);
+        assert_eq!(broker.received(number, false), Received::Pending);
+        assert_eq!(broker.received(number, true), Received::Unconfirmed(0));
     }
 
     #[test]
     fn a_message_of_another_node_is_answered_if_it_asks() {
-        let (publishing, frames) = publishing(&[1, 2]);
+        let (broker, frames) = broker(&[1, 2]);
         for number in [Some(5), None] {
             let (channel, payload) = (Bytes::from("news"), Bytes::from("hello"));
             let message = NodeMessage::Publish { number, sharded: false, channel, payload };
-            publishing.hear(NodeId(2), message);
+            broker.hear(NodeId(2), message);
         }
         assert_eq!(*frames.lock(), [NodeMessage::Received { number: 5, receivers: 0 }]);
     }

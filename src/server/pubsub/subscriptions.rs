@@ -12,25 +12,12 @@ use resp::Reply;
 
 use crate::command::glob;
 use crate::keyspace::ChannelMessage;
-use crate::server::clients::mailbox::{Mailbox, Posted};
-use crate::server::pubsub::wake_queue::{AT_ONCE, Crowd};
+use crate::server::clients::mailbox::{Kind, Mailbox, Posted};
+use crate::server::pubsub::wake_queue::{AT_ONCE, WakeQueue};
 
 /// A pattern is tried on each channel that is published to, and on all of its bytes: one that is longer than this
 /// matches nothing, nor does any match a channel whose name is.
 const MATCHED_BYTES_MAX: usize = 1024;
-
-/// What may be subscribed to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::server) enum Kind {
-    Channel,
-    /// All channels whose names match, but no shard channels.
-    Pattern,
-    ShardChannel,
-}
-
-impl Kind {
-    pub const COUNT: usize = 3;
-}
 
 /// By the numbers of the clients.
 type Subscribers = BTreeMap<u64, Arc<Mailbox>>;
@@ -41,10 +28,14 @@ pub(in crate::server) struct Subscriptions {
     /// By kind, then by name. Nobody's name is there.
     index: Mutex<[BTreeMap<Bytes, Subscribers>; Kind::COUNT]>,
     /// Whose mailboxes have something, and who are to be called later.
-    pub crowd: Crowd,
+    wake_queue: WakeQueue,
 }
 
 impl Subscriptions {
+    pub fn wake_queue(&self) -> &WakeQueue {
+        &self.wake_queue
+    }
+
     /// From now on the client gets what is published there.
     pub fn subscribe(&self, kind: Kind, name: &[u8], client: u64, mailbox: &Arc<Mailbox>) {
         // A copy, so that the request's whole buffer is not kept.
@@ -107,19 +98,19 @@ impl Subscriptions {
         for mailbox in subscribers.values() {
             match mailbox.put(&push, bytes) {
                 Posted::Lost => continue,
-                Posted::Waits => {}
-                Posted::Calls(connection) => calls.push(connection),
+                Posted::Queued => {}
+                Posted::NeedsWake(connection) => calls.push(connection),
             }
             delivered += 1;
         }
         let later = calls.split_off(calls.len().min(AT_ONCE));
         calls.iter().for_each(|connection| connection.call());
-        self.crowd.add(later);
+        self.wake_queue.add(later);
         delivered
     }
 
     /// Whether no channel has a subscriber, shard channels aside.
-    pub fn are_none(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         let index = self.index.lock();
         index[Kind::Channel as usize].is_empty() && index[Kind::Pattern as usize].is_empty()
     }
@@ -196,7 +187,7 @@ mod tests {
             assert_eq!(mailbox.take().len() as u64, times, "{message:?}");
         }
         subscriptions.unsubscribe_all(1, &mailbox);
-        assert!(!mailbox.is_in_use());
+        assert!(!mailbox.has_subscriptions());
         assert!(subscriptions.index.lock().iter().all(BTreeMap::is_empty));
     }
 

@@ -18,8 +18,8 @@ use resp::Reply;
 use crate::keyspace::{Changed, Touched};
 use crate::node::Keepers;
 use crate::planted::{Bug, plants};
-use crate::server::pubsub::subscriptions::Kind;
-use crate::server::shared::Signals;
+use crate::server::clients::mailbox::Kind;
+use crate::server::clients::state::{ClientFlag, ClientState};
 
 /// Keys that are noted. Beyond that the client of another one is told that it has changed.
 pub(in crate::server) const KEYS_MAX: usize = 1_000_000;
@@ -35,9 +35,9 @@ const CHANNEL: &[u8] = b"__redis__:invalidate";
 /// Who is told, and about which keys.
 struct Tracker {
     /// Of the connection that gets the messages.
-    target: Weak<Signals>,
+    target: Weak<ClientState>,
     /// If that is another one: the client's own connection, and the other one's number.
-    redirected: Option<(Weak<Signals>, u64)>,
+    redirected: Option<(Weak<ClientState>, u64)>,
     /// `Some`: of all keys that begin so, read or not.
     prefixes: Option<Vec<Bytes>>,
 }
@@ -89,14 +89,13 @@ impl Tracking {
     /// From now on the client hears of changes.
     pub fn begin(
         &self,
-        client: u64,
-        own: &Arc<Signals>,
-        redirect: Option<(Arc<Signals>, u64)>,
+        own: &Arc<ClientState>,
+        redirect: Option<&Arc<ClientState>>,
         prefixes: Option<Vec<Bytes>>,
     ) {
         let mut table = self.table.lock();
-        let target = Arc::downgrade(redirect.as_ref().map_or(own, |(target, _)| target));
-        let redirected = redirect.map(|(_, target)| (Arc::downgrade(own), target));
+        let (client, target) = (own.id(), Arc::downgrade(redirect.unwrap_or(own)));
+        let redirected = redirect.map(|target| (Arc::downgrade(own), target.id()));
         table.keys_of.entry(client).or_default();
         table.by_client.insert(client, Tracker { target, redirected, prefixes });
         self.clients.store(table.by_client.len(), Ordering::SeqCst);
@@ -131,7 +130,7 @@ impl Tracking {
     /// The client has read these keys in a state that is no longer the last one, and may have missed changes: it is to
     /// forget them. Before it is answered.
     /// `None`: all keys.
-    pub fn distrust(&self, client: u64, keys: Option<&[Bytes]>) {
+    pub fn invalidate_for(&self, client: u64, keys: Option<&[Bytes]>) {
         let table = self.table.lock();
         if let Some(tracker) = table.by_client.get(&client) {
             match keys {
@@ -162,7 +161,7 @@ impl Tracking {
             let keeper = item.and_then(|item| keepers.of(item));
             if !read {
                 let by = keeper.filter(|keeper| keeper.no_loop).map(|keeper| keeper.client);
-                table.tell(key, by);
+                table.invalidate(key, by);
                 changes.push((key, by));
             } else if let Some(keeper) = keeper.filter(|keeper| keeper.reads) {
                 table.note(keeper.client, key);
@@ -195,7 +194,7 @@ impl Table {
             || self.by_key.len() >= KEYS_MAX && !self.by_key.contains_key(key)
         {
             let others: Vec<Bytes> = self.by_key.keys().take(EVICTED_AT_ONCE).cloned().collect();
-            others.iter().for_each(|other| self.tell(other, None));
+            others.iter().for_each(|other| self.invalidate(other, None));
         }
         // A copy, so that the request's whole buffer is not kept. Both maps share it.
         let known = self.by_key.get_key_value(key).map(|(key, _)| key.clone());
@@ -214,7 +213,7 @@ impl Table {
     }
 
     /// All but the client that changed it itself. That one has to hear of the next change.
-    fn tell(&mut self, key: &Bytes, by: Option<u64>) {
+    fn invalidate(&mut self, key: &Bytes, by: Option<u64>) {
         let Some((kept, mut clients)) = self.by_key.remove_entry(key) else { return };
         if let Some(by) = by.filter(|by| clients.remove(by)) {
             self.by_key.insert(kept, BTreeSet::from([by]));
@@ -241,22 +240,22 @@ impl Tracker {
         let keys = keys.map_or(Reply::NullArray, |keys| {
             Reply::Array(keys.iter().map(|key| Reply::Bulk(Bytes::clone(key))).collect())
         });
-        let parts = match target.speaks_resp3.load(Ordering::SeqCst) {
+        let parts = match target.has(ClientFlag::Resp3) {
             true => vec![Reply::bulk("invalidate"), keys],
-            false if target.mailbox.names(Kind::Channel).iter().any(|name| name == CHANNEL) => {
+            false if target.mailbox().names(Kind::Channel).iter().any(|name| name == CHANNEL) => {
                 vec![Reply::bulk("message"), Reply::bulk(CHANNEL), keys]
             }
             false => return,
         };
-        target.mailbox.post(&Arc::new(Reply::Push(parts)), bytes);
+        target.mailbox().post(&Arc::new(Reply::Push(parts)), bytes);
     }
 
     /// The client itself hears that nobody gets its messages.
     fn miss_target(&self) {
         let Some((own, target)) = &self.redirected else { return };
-        if let Some(own) = own.upgrade().filter(|own| own.speaks_resp3.load(Ordering::SeqCst)) {
+        if let Some(own) = own.upgrade().filter(|own| own.has(ClientFlag::Resp3)) {
             let parts = vec![Reply::bulk("tracking-redir-broken"), Reply::Integer(*target as i64)];
-            own.mailbox.post(&Arc::new(Reply::Push(parts)), 0);
+            own.mailbox().post(&Arc::new(Reply::Push(parts)), 0);
         }
     }
 }

@@ -15,32 +15,32 @@ pub(in crate::server) const AT_ONCE: usize = 100;
 
 /// Those whose turn comes later.
 #[derive(Debug, Default)]
-pub(in crate::server) struct Crowd {
+pub(in crate::server) struct WakeQueue {
     waiting: Mutex<VecDeque<Arc<Client>>>,
-    news: Notify,
+    added: Notify,
 }
 
-impl Crowd {
+impl WakeQueue {
     /// They are called in this order, after those who wait already.
     pub fn add(&self, connections: Vec<Arc<Client>>) {
         if !connections.is_empty() {
             self.waiting.lock().extend(connections);
-            self.news.notify_one();
+            self.added.notify_one();
         }
     }
 
     /// Calls them, for ever. Other connections of the same thread get their turn in between.
-    pub async fn call_all(&self) {
+    pub async fn run(&self) {
         loop {
-            self.news.notified().await;
-            while self.call_some() {
+            self.added.notified().await;
+            while self.wake_some() {
                 yield_now().await;
             }
         }
     }
 
     /// Whether there were any.
-    fn call_some(&self) -> bool {
+    fn wake_some(&self) -> bool {
         let mut waiting = self.waiting.lock();
         let count = waiting.len().min(AT_ONCE);
         let next: Vec<_> = waiting.drain(..count).collect();

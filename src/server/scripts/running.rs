@@ -55,9 +55,9 @@ impl Slot {
 }
 
 /// A script is listed until this is dropped.
-pub struct Listed<'a>(&'a Slot);
+pub struct RunningGuard<'a>(&'a Slot);
 
-impl Drop for Listed<'_> {
+impl Drop for RunningGuard<'_> {
     fn drop(&mut self) {
         self.0.set(None);
     }
@@ -77,11 +77,11 @@ impl Running {
     }
 
     /// Lists the script that is about to run on this view, and lets it be killed.
-    pub fn begin_on_view(&self, call: LuaCall, view: &View, now_us: u64) -> Listed<'_> {
+    pub fn begin_on_view(&self, call: LuaCall, view: &View, now_us: u64) -> RunningGuard<'_> {
         let killed = Arc::new(AtomicBool::new(false));
         view.set_kill_flag(killed.clone());
         self.on_view.set(Some(Run { call, began_us: now_us, killed: Some(killed) }));
-        Listed(&self.on_view)
+        RunningGuard(&self.on_view)
     }
 
     /// The first answer that a script has, beginning with the one that can be killed.

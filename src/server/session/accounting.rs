@@ -1,336 +1,274 @@
-//! What a session's commands count for: INFO's statistics, SLOWLOG, LATENCY.
+//! Counts and times a session's commands for INFO, SLOWLOG and LATENCY.
 //!
-//! Looking at the clock and adding to shared counters for every command would be felt, so the
-//! commands of a pipeline are counted in runs: equal commands that follow each other, if each is of
-//! the kind that Redis flags `fast` and has few arguments. All others are measured one by one; so is
-//! everything while SLOWLOG is asked for short times.
+//! Reading the clock and updating shared counters for every command would be costly. So consecutive
+//! calls of the same command are counted as one run, if the command has Redis' `fast` flag and few
+//! arguments. All other commands are timed one by one, and so is every command while the SLOWLOG
+//! threshold is low.
 //!
-//! A command that goes through the log took from being taken up until its outcome came: the log, the
-//! disks, the other nodes. A transaction's time is EXEC's; the commands within count as called.
+//! A write is timed until its outcome arrives, which includes the disks and the other nodes. The
+//! time of a transaction is counted for EXEC; its commands count only as calls.
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::transaction::Layout;
-use super::{Gathered, Session, Submission};
+use super::context::Context;
+use super::pipeline::Pending;
+use crate::command::admission::Resolved;
 use crate::command::batch::{Item, Items};
-use crate::command::spec::{Flag, Spec};
+use crate::command::spec::Flag;
 use crate::command::table;
+use crate::server::clients::state::ClientState;
+use crate::server::statistics::counters::Counters;
+use crate::server::{Shared, Submission};
 
-/// A fast command with more arguments is measured by itself.
+/// A fast command with more arguments than this is timed on its own.
 const ARGUMENTS_MAX: usize = 16;
-/// Below this SLOWLOG's threshold needs exact times.
+/// With a SLOWLOG threshold below this, every command is timed on its own.
 const EXACT_BELOW_US: i64 = 1000;
 
-/// How the request at hand counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// It is no command.
+/// How the current request is counted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Status {
+    /// It is not counted for any command.
+    #[default]
     Unknown,
-    /// It was run, and answered no error.
+    /// It ran without an error.
     Ran,
-    /// It was run, and answered an error.
+    /// It ran and returned an error.
     Failed,
-    /// It was refused before it was run.
+    /// It was refused before it ran.
     Rejected,
-    /// It waits in a transaction.
+    /// It was queued in a transaction, and is counted with EXEC.
     Queued,
-    /// It is counted later: when its outcome is there, or with its transaction.
-    Later,
+    /// It goes through the log, and is counted when its outcome arrives.
+    Batched,
 }
 
-/// What was not yet added to the shared counters.
-pub(super) struct Account {
-    pub(super) fate: Fate,
-    /// Of the request at hand.
-    place: usize,
-    exact: bool,
-    /// The place of the last command that was begun, whatever part of it was asked for.
-    command_place: usize,
-    /// The command of the run, how many there are, and since when.
-    run_place: usize,
+/// The counts that have not yet been added to the shared counters. An index identifies a command,
+/// see [`Resolved::stats_index`].
+#[derive(Default)]
+pub struct Accounting {
+    status: Status,
+    /// The command of the current request.
+    index: usize,
+    /// The current request is not part of a longer run.
+    is_timed_alone: bool,
+    /// The command of the current run, and the number of its calls.
+    run_index: usize,
     run_count: u64,
-    /// 0: the clock was not looked at since the last run.
+    /// When the run began; 0 if the clock has not been read in this turn.
     since_us: u64,
-    /// `since_us` is when the request at hand began.
+    /// `since_us` is also the time at which the current request began.
     is_fresh: bool,
-    /// Keys that reads found and missed.
-    pub(super) hits: u64,
-    pub(super) misses: u64,
-    /// When the first item of the submission at hand was gathered.
+    /// When the first item of the current submission was batched; 0 if there is none.
     submission_us: u64,
 }
 
-impl Account {
-    pub(super) fn new() -> Account {
-        Account {
-            fate: Fate::Unknown,
-            place: 0,
-            exact: false,
-            command_place: 0,
-            run_place: 0,
-            run_count: 0,
-            since_us: 0,
-            is_fresh: false,
-            hits: 0,
-            misses: 0,
-            submission_us: 0,
+impl Accounting {
+    pub fn is_timed_alone(&self) -> bool {
+        self.is_timed_alone
+    }
+
+    /// Returns whether the current request has run or has been batched for the log.
+    pub fn was_run(&self) -> bool {
+        matches!(self.status, Status::Ran | Status::Failed | Status::Batched)
+    }
+
+    pub fn begin_turn(&mut self) {
+        self.since_us = 0;
+    }
+
+    pub fn end_turn(&mut self, cx: Context) {
+        self.end_run(cx, None);
+    }
+
+    pub fn begin_request(&mut self) {
+        self.status = Status::Unknown;
+    }
+
+    /// Starts to time a command, or adds it to the current run.
+    pub fn begin_command(&mut self, cx: Context, call: Resolved) {
+        let (index, has_few_arguments) = (call.stats_index(), call.args().len() <= ARGUMENTS_MAX);
+        (self.index, self.status, self.is_fresh) = (index, Status::Ran, false);
+        if self.run_count > 0
+            && !self.is_timed_alone
+            && self.run_index == index
+            && has_few_arguments
+        {
+            return;
+        }
+        let is_fast = call.spec().has(Flag::Fast) && has_few_arguments;
+        // A negative threshold turns SLOWLOG off.
+        let threshold_us = cx.shared.parameters.slowlog_slower_than_us();
+        self.is_timed_alone = !is_fast || (0..EXACT_BELOW_US).contains(&threshold_us);
+        if self.is_timed_alone || self.run_index != index {
+            self.end_run(cx, None);
+        }
+        self.run_index = index;
+        if self.since_us == 0 {
+            (self.since_us, self.is_fresh) = (cx.now_us(), true);
         }
     }
 
-    /// The request at hand is measured by itself.
-    pub(super) fn is_exact(&self) -> bool {
-        self.exact
+    /// Sets the start of a request that began in an earlier turn.
+    pub fn set_start(&mut self, us: u64) {
+        self.since_us = us;
     }
 
-    /// The place of the request at hand, to be kept with what is counted later.
-    pub(super) fn place(&self) -> usize {
-        self.place
+    pub fn mark_rejected(&mut self, call: Resolved) {
+        (self.index, self.status) = (call.stats_index(), Status::Rejected);
+    }
+
+    pub fn mark_queued(&mut self) {
+        self.status = Status::Queued;
+    }
+
+    pub fn mark_batched(&mut self, shared: &Shared) {
+        self.status = Status::Batched;
+        if self.submission_us == 0 {
+            self.submission_us = if self.is_fresh { self.since_us } else { shared.clock.now_us() };
+        }
+    }
+
+    /// Counts the reply to the current request, if it is an error.
+    pub fn count_reply(&mut self, counters: &Counters, reply: &Reply) {
+        let Reply::Error(text) = reply else { return };
+        counters.error(text);
+        if self.status == Status::Ran {
+            self.status = if is_refusal(text) { Status::Rejected } else { Status::Failed };
+        }
+    }
+
+    /// Counts a request that has ended. `is_last`: no other request is queued.
+    pub fn end_command(&mut self, cx: Context, args: &[Bytes], is_last: bool) {
+        let counters = cx.shared.stats.counters();
+        match self.status {
+            Status::Ran | Status::Failed => {
+                if self.status == Status::Failed {
+                    counters.failed(self.index);
+                }
+                self.run_count += 1;
+                if self.is_timed_alone || is_last {
+                    self.end_run(cx, Some(args));
+                }
+            }
+            Status::Rejected => counters.rejected(self.index),
+            Status::Unknown | Status::Queued | Status::Batched => (),
+        }
+    }
+
+    /// Adds the current run to the shared counters. `args` are those of its last command.
+    fn end_run(&mut self, cx: Context, args: Option<&[Bytes]>) {
+        if self.run_count == 0 {
+            return;
+        }
+        let now_us = cx.now_us();
+        let us = now_us.saturating_sub(self.since_us);
+        let timed = cx.shared.parameters.latency_tracking();
+        cx.shared.stats.counters().ran(self.run_index, self.run_count, us, timed);
+        if let (1, Some(args)) = (self.run_count, args) {
+            record_if_slow(cx.shared, cx.client, us, self.run_index, args);
+        }
+        (self.since_us, self.run_count) = (now_us, 0);
+    }
+
+    /// Counts the items of a submission, given their replies or the error that refused all of them.
+    pub fn count_outcome(
+        &mut self,
+        shared: &Shared,
+        client: &ClientState,
+        pending: &[Pending],
+        outcome: Result<&[Reply], &str>,
+        submission: &Submission,
+    ) {
+        let us = shared.clock.now_us().saturating_sub(std::mem::take(&mut self.submission_us));
+        let (counters, timed) = (shared.stats.counters(), shared.parameters.latency_tracking());
+        let (mut run_index, mut run_count) = (0, 0);
+        let items = pending.iter().filter(|it| !matches!(it, Pending::Known(_)));
+        for (position, item) in items.enumerate() {
+            let (Pending::Command(index) | Pending::Transaction(_, index)) = *item else {
+                continue;
+            };
+            let reply = outcome.and_then(|replies| match &replies[position] {
+                Reply::Error(text) => Err(&**text),
+                reply => Ok(reply),
+            });
+            if let Err(text) = reply {
+                counters.error(text);
+                if is_refusal(text) {
+                    counters.rejected(index);
+                    continue;
+                }
+                counters.failed(index);
+            }
+            if let (Pending::Transaction(layout, _), Ok(Reply::Array(replies))) = (item, reply) {
+                layout.count_applied(counters, replies);
+            }
+            if index != run_index && run_count > 0 {
+                counters.ran(run_index, run_count, us * run_count, timed);
+                run_count = 0;
+            }
+            (run_index, run_count) = (index, run_count + 1);
+        }
+        if run_count > 0 {
+            counters.ran(run_index, run_count, us * run_count, timed);
+            record_submission_if_slow(shared, client, us, submission);
+        }
     }
 }
 
-/// Whether an error says that the command was not run, because this node may not run it now.
+/// Returns whether an error means that the command did not run because this node cannot run it now.
 fn is_refusal(text: &str) -> bool {
     let words = ["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "NOAUTH", "NOPERM"];
     words.contains(&text.split(' ').next().unwrap_or_default())
 }
 
-impl Session {
-    /// A turn begins.
-    pub(super) fn begin_account(&mut self) {
-        self.account.since_us = 0;
-    }
+/// Returns whether a duration reaches the thresholds of SLOWLOG and of the latency monitor.
+fn reached_thresholds(shared: &Shared, us: u64) -> (bool, bool) {
+    let slowlog_us = shared.parameters.slowlog_slower_than_us();
+    let latency_ms = shared.parameters.latency_threshold_ms();
+    (slowlog_us >= 0 && us >= slowlog_us as u64, latency_ms > 0 && us / 1000 >= latency_ms as u64)
+}
 
-    /// A request is about to be run.
-    pub(super) fn begin_command(&mut self, place: usize, spec: &Spec, args: &[Bytes]) {
-        let account = &mut self.account;
-        account.is_fresh = false;
-        let goes_on = account.run_count > 0 && !account.exact && account.command_place == place;
-        if goes_on && args.len() <= ARGUMENTS_MAX {
-            (account.place, account.fate) = (account.run_place, Fate::Ran);
-            return;
-        }
-        account.command_place = place;
-        let fast = spec.has(Flag::Fast) && args.len() <= ARGUMENTS_MAX;
-        let exact = !fast || self.slowlog_threshold_us() < EXACT_BELOW_US;
-        if self.account.run_count > 0 && (exact || self.account.run_place != place) {
-            self.end_run(None);
-        }
-        let account = &mut self.account;
-        (account.place, account.exact, account.fate) = (place, exact, Fate::Ran);
-        account.run_place = place;
-        if account.since_us == 0 {
-            (account.since_us, account.is_fresh) = (self.shared.now_us(), true);
-        }
+/// Records a command that took `us` in SLOWLOG and in the latency monitor, if it was slow enough.
+fn record_if_slow(shared: &Shared, client: &ClientState, us: u64, index: usize, args: &[Bytes]) {
+    let (for_slowlog, for_latency) = reached_thresholds(shared, us);
+    if for_slowlog {
+        let entries_max = shared.parameters.slowlog_entries_max();
+        let sender = (client.address().to_owned(), client.labels().name.clone());
+        shared.stats.slowlog().push(shared.clock.wall_s(), us, args, sender, entries_max);
     }
-
-    /// No threshold is as good as an endless one.
-    fn slowlog_threshold_us(&self) -> i64 {
-        match self.shared.parameters.slowlog_slower_than_us() {
-            ..0 => i64::MAX,
-            threshold => threshold,
-        }
+    if for_latency {
+        let is_fast = table::at(index).is_some_and(|spec| spec.has(Flag::Fast));
+        let event = if is_fast { "fast-command" } else { "command" };
+        shared.stats.latency().add(event, shared.clock.wall_s(), us / 1000);
     }
+}
 
-    /// The request at hand was begun earlier than this turn.
-    pub(super) fn began_at(&mut self, us: u64) {
-        self.account.since_us = us;
+/// Records every command of a slow submission, because they all waited for the same entry.
+fn record_submission_if_slow(
+    shared: &Shared,
+    client: &ClientState,
+    us: u64,
+    submission: &Submission,
+) {
+    if reached_thresholds(shared, us) == (false, false) {
+        return;
     }
-
-    /// A request is refused before it is run.
-    pub(super) fn count_rejected(&mut self, place: usize, spec: &Spec, args: &[Bytes]) {
-        let place = table::place_of_call(place, spec, args);
-        (self.account.place, self.account.fate) = (place, Fate::Rejected);
-    }
-
-    /// A request was run, gathered or refused. `last`: none is behind it.
-    pub(super) fn end_command(&mut self, args: &[Bytes], last: bool) {
-        let place = self.account.place;
-        match self.account.fate {
-            Fate::Ran | Fate::Failed => {
-                if self.account.fate == Fate::Failed {
-                    self.shared.counters.failed(place);
-                }
-                self.account.run_count += 1;
-                if self.account.exact || last {
-                    self.end_run(Some(args));
-                }
-            }
-            Fate::Rejected => self.shared.counters.rejected(place),
-            Fate::Unknown | Fate::Queued | Fate::Later => (),
-        }
-    }
-
-    /// Adds what has gathered; `args`: of the run's last command.
-    pub(super) fn end_run(&mut self, args: Option<&[Bytes]>) {
-        let Account { run_place, run_count, since_us, .. } = self.account;
-        if run_count > 0 {
-            let now_us = self.shared.now_us();
-            let us = now_us.saturating_sub(since_us);
-            let timed = self.shared.parameters.latency_tracking();
-            self.shared.counters.ran(run_place, run_count, us, timed);
-            if let (1, Some(args)) = (run_count, args) {
-                self.note_slow(us, run_place, args);
-            }
-            self.account.since_us = now_us;
-            self.account.run_count = 0;
-        }
-    }
-
-    /// A turn ends.
-    pub(super) fn end_account(&mut self) {
-        self.end_run(None);
-        let Account { hits, misses, .. } = self.account;
-        self.shared.counters.looked_up(hits, misses);
-        (self.account.hits, self.account.misses) = (0, 0);
-    }
-
-    /// Something took `us`: remembered where it took too long.
-    fn note_slow(&self, us: u64, place: usize, args: &[Bytes]) {
-        let parameters = &self.shared.parameters;
-        let threshold_us = parameters.slowlog_slower_than_us();
-        if threshold_us >= 0 && us >= threshold_us as u64 {
-            let keep = parameters.slowlog_entries_max();
-            let who = self.shared.address_and_name(self.id);
-            self.shared.slowlog.push(self.shared.wall_s(), us, args, who, keep);
-        }
-        let threshold_ms = parameters.latency_threshold_ms();
-        if threshold_ms > 0 && us / 1000 >= threshold_ms as u64 {
-            let fast = table::at(place).is_some_and(|spec| spec.has(Flag::Fast));
-            let event = if fast { "fast-command" } else { "command" };
-            self.shared.latency.add(event, self.shared.wall_s(), us / 1000);
-        }
-    }
-
-    /// The request at hand answered this.
-    pub(super) fn count_reply(&mut self, reply: &Reply) {
-        if let Reply::Error(text) = reply {
-            self.count_error(text);
-        }
-    }
-
-    fn count_error(&mut self, text: &str) {
-        self.shared.counters.error(text);
-        if self.account.fate == Fate::Ran {
-            self.account.fate = if is_refusal(text) { Fate::Rejected } else { Fate::Failed };
-        }
-    }
-
-    /// The request at hand is counted when its outcome is there.
-    pub(super) fn count_later(&mut self) {
-        self.account.fate = Fate::Later;
-        if self.account.submission_us == 0 {
-            // The time at which the run before it ended is not always known.
-            self.account.submission_us = match self.account.is_fresh {
-                true => self.account.since_us,
-                false => self.shared.now_us(),
-            };
-        }
-    }
-
-    /// Counts what a submission's items were, by their replies.
-    pub(super) fn count_outcome(
-        &mut self,
-        gathered: &[Gathered],
-        outcome: &Result<&[Reply], &str>,
-        submission: &Submission,
-    ) {
-        let now_us = self.shared.now_us();
-        let us = now_us.saturating_sub(std::mem::take(&mut self.account.submission_us));
-        let timed = self.shared.parameters.latency_tracking();
-        let (mut run_place, mut run_count) = (0, 0);
-        let mut items = 0;
-        for waiting in gathered {
-            let reply = match waiting {
-                Gathered::Known(_) => continue,
-                Gathered::Clock => {
-                    items += 1;
-                    continue;
-                }
-                Gathered::Item(_) | Gathered::Transaction(..) => {
-                    items += 1;
-                    match outcome {
-                        Ok(replies) => match &replies[items - 1] {
-                            Reply::Error(text) => Err(&**text),
-                            reply => Ok(Some(reply)),
-                        },
-                        Err(text) => Err(*text),
-                    }
-                }
-            };
-            let place = match waiting {
-                Gathered::Transaction(_, place) | Gathered::Item(place) => *place,
-                Gathered::Known(_) | Gathered::Clock => continue,
-            };
-            let mut ran = true;
-            if let Err(text) = reply {
-                self.shared.counters.error(text);
-                ran = !is_refusal(text);
-                match ran {
-                    true => self.shared.counters.failed(place),
-                    false => self.shared.counters.rejected(place),
-                }
-            }
-            if let (Gathered::Transaction(layout, _), Ok(Some(Reply::Array(replies)))) =
-                (waiting, &reply)
-            {
-                self.count_within(layout, replies);
-            }
-            if !ran {
-                continue;
-            }
-            if place != run_place && run_count > 0 {
-                self.shared.counters.ran(run_place, run_count, us * run_count, timed);
-                run_count = 0;
-            }
-            (run_place, run_count) = (place, run_count + 1);
-        }
-        if run_count > 0 {
-            self.shared.counters.ran(run_place, run_count, us * run_count, timed);
-            self.note_slow_submission(us, submission);
-        }
-    }
-
-    /// A command of a transaction was run, in the time of EXEC.
-    pub(super) fn count_in_transaction(&self, place: usize, reply: &Reply) {
-        self.shared.counters.ran(place, 1, 0, false);
-        if let Reply::Error(text) = reply {
-            self.shared.counters.error(text);
-            self.shared.counters.failed(place);
-        }
-    }
-
-    /// The commands of a transaction that was applied: called, in the time of EXEC.
-    fn count_within(&self, layout: &Layout, replies: &[Reply]) {
-        for (place, reply) in layout.applied_places().zip(replies) {
-            self.count_in_transaction(place, reply);
-        }
-    }
-
-    /// All commands of a submission waited for the same: each is as slow as the others.
-    fn note_slow_submission(&self, us: u64, submission: &Submission) {
-        let parameters = &self.shared.parameters;
-        let (slow_us, slow_ms) =
-            (parameters.slowlog_slower_than_us(), parameters.latency_threshold_ms());
-        let slow = slow_us >= 0 && us >= slow_us as u64;
-        if !slow && (slow_ms <= 0 || us / 1000 < slow_ms as u64) {
-            return;
-        }
-        let mut items = Items::new(submission.items.clone(), submission.count);
-        let mut left = parameters.slowlog_entries_max().max(1);
-        while let Ok(Some(item)) = items.next_item()
-            && left > 0
-        {
-            let calls = match item {
-                Item::Command(call) => vec![call],
-                Item::Transaction { calls, .. } => calls,
-                _ => continue,
-            };
-            for call in calls.into_iter().take(left) {
-                left -= 1;
-                let place = table::find_place(&call.args[0]).map_or(0, |(place, _)| place);
-                self.note_slow(us, place, &call.args);
-            }
+    let mut items = Items::new(submission.items.clone(), submission.count);
+    let mut left = shared.parameters.slowlog_entries_max().max(1);
+    while let Ok(Some(item)) = items.next_item()
+        && left > 0
+    {
+        let calls = match item {
+            Item::Command(call) => vec![call],
+            Item::Transaction { calls, .. } => calls,
+            _ => continue,
+        };
+        for call in calls.into_iter().take(left) {
+            left -= 1;
+            let index = table::find_place(&call.args[0]).map_or(0, |(index, _)| index);
+            record_if_slow(shared, client, us, index, &call.args);
         }
     }
 }

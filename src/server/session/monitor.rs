@@ -1,111 +1,72 @@
-//! MONITOR: to become a monitor, and to show monitors what this session runs.
+//! Reports a session's commands to MONITOR clients.
 //!
-//! As in Redis a command is shown once it was run, or handed to the log; one that was refused before
-//! that is not, and administrators' commands never are. A transaction's commands are shown with its
-//! EXEC, before it. Since the outcome of an update is known later, they are shown also when the log
-//! then finds a watched key changed. What a script calls is shown when it has run.
+//! As in Redis, a command is shown once it has run or has been batched for the log. Rejected and
+//! administrative commands are not shown. The commands of a transaction are shown just before its
+//! EXEC, even if the log later finds that a watched key has changed. The calls of a script are shown
+//! after it has run.
 
-use bytes::{Bytes, BytesMut};
-use resp::Reply;
+use std::ops::Range;
 
-use super::accounting::Fate;
-use super::{Session, Taken};
+use bytes::Bytes;
+
+use super::context::Context;
+use super::transaction::TransactionState;
 use crate::command::connection::Connection;
-use crate::command::describe;
 use crate::command::parse::{is, parse_db};
+use crate::command::scripting::trace;
 use crate::command::spec::{Kind, Spec};
-use crate::command::table;
+use crate::command::{describe, table};
 use crate::server::statistics::monitors;
 
-/// A command to be shown if it is run: the database, and the words.
-pub(super) type Shown = (u8, Vec<Bytes>);
+/// A command with the database in which it runs.
+type Shown = (u8, Vec<Bytes>);
 
-impl Session {
-    /// MONITOR. Nothing may be gathered: lines and replies share the connection.
-    pub(super) fn begin_monitor(&mut self, out: &mut BytesMut) -> Taken {
-        if !self.gathered.is_empty() {
-            return Taken::Later;
+/// Returns the commands to show if this request runs: for EXEC, also those of the transaction.
+pub fn commands_to_show(mut db: u8, transaction: &TransactionState, args: &[Bytes]) -> Vec<Shown> {
+    let mut shown = Vec::new();
+    let Some(spec) = args.first().and_then(|name| table::find(name)) else { return shown };
+    let mut add = |db: u8, spec: &'static Spec, args: &[Bytes]| {
+        if !describe::is_administration(spec, args) {
+            shown.push((db, args.to_vec()));
         }
-        if self.monitor.is_none() {
-            let connection = self.shared.update(self.id, |client| {
-                client.monitors = true;
-                client.connection.clone()
-            });
-            self.monitor = Some(self.shared.monitors.enter(connection));
-        }
-        self.emit(Reply::OK, out)
-    }
-
-    pub(super) fn end_monitor(&mut self) {
-        self.monitor = None;
-    }
-
-    /// It is sent what others run.
-    pub fn is_monitor(&self) -> bool {
-        self.monitor.is_some()
-    }
-
-    /// What is to be shown of a request if it is run. Asked before: EXEC takes the transaction.
-    pub(super) fn to_show(&self, args: &[Bytes]) -> Vec<Shown> {
-        let mut shown = Vec::new();
-        let Some((_, spec)) = args.first().and_then(|name| table::find_place(name)) else {
-            return shown;
-        };
-        let mut db = self.db;
-        let mut add = |db: u8, spec: &'static Spec, args: &[Bytes]| {
-            if !describe::is_administration(spec, args) {
-                shown.push((db, args.to_vec()));
-            }
-        };
-        let is_exec = matches!(spec.kind, Kind::Connection(Connection::Exec));
-        for (spec, args) in self.queued_calls().filter(|_| is_exec) {
-            add(db, spec, args);
-            if matches!(spec.kind, Kind::Connection(Connection::Select)) {
-                db = parse_db(&args[1]).unwrap_or(db);
+    };
+    if matches!(spec.kind, Kind::Connection(Connection::Exec)) {
+        for (_, call) in transaction.calls(db) {
+            // A SELECT is shown in the database that it leaves.
+            add(db, call.spec(), call.args());
+            if matches!(call.spec().kind, Kind::Connection(Connection::Select)) {
+                db = parse_db(&call.args()[1]).unwrap_or(db);
             }
         }
-        add(db, spec, args);
-        shown
     }
-
-    /// A request was taken up: shows it, unless it was refused or queued.
-    pub(super) fn show(&mut self, shown: Vec<Shown>) {
-        // A script that went to the log is run again there.
-        let mut calls = std::mem::take(&mut self.script_calls);
-        calls.retain(|_| self.count == 0);
-        if matches!(self.account.fate, Fate::Unknown | Fate::Rejected | Fate::Queued) {
-            return;
-        }
-        let (address, _) = self.shared.address_and_name(self.id);
-        let at_us = self.shared.wall_us();
-        let last = shown.len();
-        for (number, (db, args)) in (1..).zip(shown) {
-            if number == last && last > 1 {
-                // Within the transaction, before its EXEC.
-                self.shared.show_script_calls(std::mem::take(&mut calls));
-            }
-            let from = hidden_from(&args);
-            let hidden = |place: usize| from.is_some_and(|(from, to)| (from..to).contains(&place));
-            self.shared.monitors.tell(monitors::line(at_us, db, &address, &args, hidden));
-        }
-        self.shared.show_script_calls(calls);
-    }
+    add(db, spec, args);
+    shown
 }
 
-/// The words of a call that are names and passwords.
-fn hidden_from(args: &[Bytes]) -> Option<(usize, usize)> {
+/// Sends the commands of a request, and the calls of its scripts, to all monitors.
+pub fn show(cx: Context, commands: Vec<Shown>, mut script_calls: trace::Calls) {
+    let (stats, wall_us) = (&cx.shared.stats, || cx.shared.clock.wall_us());
+    let (at_us, count) = (wall_us(), commands.len());
+    for (number, (db, args)) in (1..).zip(commands) {
+        if number == count && count > 1 {
+            // The scripts ran inside the transaction, so their calls come before EXEC.
+            stats.monitor_script_calls(std::mem::take(&mut script_calls), wall_us);
+        }
+        let secrets = credentials(&args);
+        let is_hidden = |index: usize| secrets.as_ref().is_some_and(|it| it.contains(&index));
+        stats.monitors().tell(monitors::line(at_us, db, cx.client.address(), &args, is_hidden));
+    }
+    stats.monitor_script_calls(script_calls, wall_us);
+}
+
+/// Returns the indexes of the arguments that are user names and passwords.
+fn credentials(args: &[Bytes]) -> Option<Range<usize>> {
     match table::find(&args[0])?.kind {
-        Kind::Connection(Connection::Auth) => Some((1, args.len())),
+        Kind::Connection(Connection::Auth) => Some(1..args.len()),
         Kind::Connection(Connection::Hello) => {
             let option = args.iter().skip(2).position(|option| is(option, "AUTH"))?;
-            Some((option + 3, option + 5))
+            Some(option + 3..option + 5)
         }
         _ => None,
     }
-}
-
-/// What a monitor hears if it asks for data.
-pub(super) fn monitor_may_not(spec: &Spec) -> Option<Reply> {
-    let data = matches!(spec.kind, Kind::Read(_) | Kind::Write { .. });
-    data.then(|| Reply::error("ERR Replica can't interact with the keyspace"))
 }

@@ -11,6 +11,7 @@ use crate::node::runtime::Fatal;
 use crate::node::{PeerOutbox, Surroundings};
 use crate::paxos::NodeId;
 use crate::server::backend::node::NodeBackend;
+use crate::server::events;
 use crate::server::{Backend, Shared};
 
 /// Returns the settings and callbacks that the node's threads are started with.
@@ -38,11 +39,7 @@ pub(super) fn for_node(
         },
         close_clients: {
             let shared = shared.clone();
-            Arc::new(move || {
-                if let Some(registry) = shared.registry() {
-                    registry.close_clients(|client| !client.is_readonly());
-                }
-            })
+            Arc::new(move || shared.clients.close_master_clients())
         },
         master_changed: {
             let events = master_events.clone();
@@ -52,7 +49,7 @@ pub(super) fn for_node(
         disk_reserve_bytes: cluster.disk_reserve_bytes,
         on_news: {
             let shared = shared.clone();
-            Arc::new(move |news| shared.tell(news))
+            Arc::new(move |news| events::route(&shared, news))
         },
         events_at_first: cluster.events,
         fatal: host.fatal.clone(),
@@ -96,7 +93,7 @@ impl MasterEvents {
         state.master = master;
         if let Some((backend, shared)) = &state.target {
             backend.master_changed(master);
-            shared.publish_events(backend.events());
+            events::publish_sentinel_events(shared, backend.events());
         }
     }
 
@@ -105,7 +102,7 @@ impl MasterEvents {
         // The lock keeps the events in the order in which they were detected.
         let state = self.0.lock();
         let Some((backend, shared)) = state.target.clone() else { return };
-        shared.publish_events(backend.events());
+        events::publish_sentinel_events(&shared, backend.events());
         // The driver takes this lock, so it must not be held while waiting for another one.
         drop(state);
         if backend.follows().is_err() {

@@ -35,7 +35,7 @@ use crate::server::backend::node::{NodeBackend, NodeServices};
 use crate::server::connection::listener::ClientListener;
 use crate::server::limits::ConnectionLimits;
 use crate::server::outcomes::Outcomes;
-use crate::server::session_handler::SessionHandler;
+use crate::server::session::handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
 use crate::server::status::trouble_log;
 use crate::server::threads::io_threads::IoThreads;
@@ -242,6 +242,6 @@ fn accept_clients(
     let listener = listener.context("cannot listen for clients")?;
     shared.set_registry(listener.registry().clone());
     let shared = shared.clone();
-    threads.clients()[0].spawn(async move { shared.call_crowd().await });
+    threads.clients()[0].spawn(async move { shared.pubsub.wake_subscribers().await });
     Ok(listener)
 }

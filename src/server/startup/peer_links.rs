@@ -79,7 +79,7 @@ pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
     Arc::new(move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
         Some(message) if message.is_for_subscribers() => {
             let receiver = shared.clone();
-            let deliver = move || receiver.publishing.hear(from, message);
+            let deliver = move || receiver.pubsub.hear(from, message);
             shared.relay.run_for_message(frame.len(), deliver);
         }
         Some(message) => inbox.push(Input::Message { from, incarnation, message }),
@@ -95,5 +95,5 @@ pub(super) fn connect_publishing(
 ) {
     let peers = peers.clone();
     let send = move |to, frame| peers.send_to_subscribers(to, frame);
-    shared.publishing.connect(membership.other_ids().collect(), Box::new(send));
+    shared.pubsub.connect(membership.other_ids().collect(), Box::new(send));
 }

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::{absent_fields, info_fields};
 use crate::command::parse::is;
 use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
+use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
-use crate::server::pubsub::subscriptions::Kind;
 use crate::server::{NodeInfo, Shared, info};
 use crate::store::{Rows, StoreError};
 
@@ -142,13 +142,13 @@ fn server(facts: &Facts, add: Add) {
     let (host, port) = info::host_and_port(&node.address);
     add("tcp_port", &port);
     add("listener0", &format!("name=tcp,bind={host},port={port}"));
-    add("server_time_usec", &shared.wall_us());
+    add("server_time_usec", &shared.clock.wall_us());
     add("uptime_in_seconds", &(node.uptime_ms / 1000));
     add("uptime_in_days", &(node.uptime_ms / 86_400_000));
     add("hz", &shared.parameters.hz());
     add("configured_hz", &shared.parameters.hz());
     // Seconds, as far as 24 bits go.
-    add("lru_clock", &(shared.wall_s() & 0xff_ffff));
+    add("lru_clock", &(shared.clock.wall_s() & 0xff_ffff));
     let executable = std::env::current_exe();
     add("executable", &executable.map_or(String::new(), |path| path.display().to_string()));
 }
@@ -163,10 +163,11 @@ fn run_id(node: &NodeInfo) -> String {
 
 fn clients(facts: &Facts, add: Add) {
     let Facts { node, shared, .. } = facts;
-    let clients_max = shared.registry().map_or(node.clients_max, |it| it.clients_max() as u64);
-    add("connected_clients", &shared.clients_connected());
+    let clients_max =
+        shared.clients.registry().map_or(node.clients_max, |it| it.clients_max() as u64);
+    add("connected_clients", &shared.clients.connected());
     add("maxclients", &clients_max);
-    add("blocked_clients", &shared.clients_blocked());
+    add("blocked_clients", &shared.clients.blocked());
     add("tracking_clients", &shared.tracking.count());
     let (keys, of_groups) = shared.blocked.keys();
     add("total_blocking_keys", &keys);
@@ -241,24 +242,27 @@ fn persistence(facts: &Facts, add: Add) {
 
 fn stats(facts: &Facts, add: Add) {
     let Facts { node, shared, .. } = facts;
-    let counters = &shared.counters;
-    let rates = shared.rates.each_second();
+    let counters = shared.stats.counters();
+    let rates = shared.stats.rates().each_second();
     let (bytes_read, bytes_written) = counters.bytes();
     let (hits, misses) = counters.hits_and_misses();
     let (reads, writes) = counters.reads_and_writes();
     let kib = |bytes: u64| format!("{:.2}", bytes as f64 / 1024.0);
-    add("total_connections_received", &shared.clients_ever());
-    add("total_commands_processed", &shared.commands());
+    add("total_connections_received", &shared.stats.connections());
+    add("total_commands_processed", &shared.stats.commands());
     add("instantaneous_ops_per_sec", &rates.commands);
     add("total_net_input_bytes", &bytes_read);
     add("total_net_output_bytes", &bytes_written);
     add("instantaneous_input_kbps", &kib(rates.bytes_read));
     add("instantaneous_output_kbps", &kib(rates.bytes_written));
-    add("rejected_connections", &shared.registry().map_or(0, |registry| registry.refused()));
+    add(
+        "rejected_connections",
+        &shared.clients.registry().map_or(0, |registry| registry.refused()),
+    );
     add("expired_keys", &node.expired_keys);
     add("keyspace_hits", &hits);
     add("keyspace_misses", &misses);
-    let subscriptions = &shared.publishing.subscriptions;
+    let subscriptions = shared.pubsub.subscriptions();
     add("pubsub_channels", &subscriptions.count(Kind::Channel));
     add("pubsub_patterns", &subscriptions.count(Kind::Pattern));
     add("pubsubshard_channels", &subscriptions.count(Kind::ShardChannel));
@@ -266,7 +270,7 @@ fn stats(facts: &Facts, add: Add) {
     add("tracking_total_keys", &tracked.keys);
     add("tracking_total_items", &tracked.items);
     add("tracking_total_prefixes", &tracked.prefixes);
-    add("acl_access_denied_auth", &shared.acl_log.denied());
+    add("acl_access_denied_auth", &shared.stats.acl_log().denied());
     add("total_error_replies", &counters.errors_total());
     add("total_reads_processed", &reads);
     add("total_writes_processed", &writes);
@@ -279,7 +283,7 @@ fn cpu(facts: &Facts, add: Add) {
 }
 
 fn commandstats(facts: &Facts, add: Add) {
-    for (name, count) in facts.shared.counters.commands() {
+    for (name, count) in facts.shared.stats.counters().commands() {
         let each = count.us as f64 / count.calls.max(1) as f64;
         let value = format!(
             "calls={},usec={},usec_per_call={each:.2},rejected_calls={},failed_calls={}",
@@ -290,7 +294,7 @@ fn commandstats(facts: &Facts, add: Add) {
 }
 
 fn errorstats(facts: &Facts, add: Add) {
-    for (word, count) in facts.shared.counters.errors() {
+    for (word, count) in facts.shared.stats.counters().errors() {
         // Redis shows these as other characters too: they would end the name.
         let word = word.replace([':', ','], "_");
         add(&format!("errorstat_{word}"), &format!("count={count}"));
@@ -302,7 +306,7 @@ fn latencystats(facts: &Facts, add: Add) {
         return;
     }
     let percentiles = facts.shared.parameters.percentiles();
-    for (name, histogram) in facts.shared.counters.histograms() {
+    for (name, histogram) in facts.shared.stats.counters().histograms() {
         let value = percentiles.iter().map(|percent| {
             let us = histogram.percentile(*percent);
             format!("p{percent}={us}.000")

@@ -21,20 +21,17 @@ pub async fn run(shared: Arc<Shared>, tell_events: impl Fn() + Send + 'static) {
         let pause_us = 1_000_000 / shared.parameters.hz().max(1);
         tokio::time::sleep(Duration::from_micros(pause_us)).await;
         tell_events();
-        shared.sample_rates();
-        let now_us = shared.now_us();
+        shared.stats.sample_rates(shared.clock.now_us());
+        let now_us = shared.clock.now_us();
         if now_us >= looked_at_us + LOOKED_AT_EVERY_US
-            && let Some(registry) = shared.registry()
+            && let Some(registry) = shared.clients.registry()
         {
             looked_at_us = now_us;
             let_rest(registry);
         }
         let timeout_s = shared.parameters.timeout_s();
-        if timeout_s > 0
-            && let Some(registry) = shared.registry()
-        {
-            let longest = Duration::from_secs(timeout_s);
-            registry.close_clients(|client| !client.listens() && client.idle() > longest);
+        if timeout_s > 0 {
+            shared.clients.close_idle(Duration::from_secs(timeout_s));
         }
     }
 }

@@ -1,91 +1,91 @@
-//! The replies of an EXEC whose transaction went through the log: some are the log's, others the session's own.
+//! Assembles the reply of an EXEC that went through the log. Some of its parts come from the log,
+//! and the session computes the others.
+
+use std::borrow::Cow;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::super::own_replies::{OwnReplies, TOO_LONG};
-use super::super::{Session, local, subscribing};
-use super::{Queued, Transaction};
+use super::Transaction;
+use super::reply_budget::{ReplyBudget, TOO_LARGE};
+use crate::command::admission::OwnedCall;
 use crate::command::connection::Connection;
 use crate::command::limits::reposition;
 use crate::command::spec::{Behaviour, Kind};
 use crate::keyspace::ChannelMessage;
-use crate::server::Backend;
+use crate::server::Shared;
+use crate::server::clients::state::ClientState;
+use crate::server::session::commands::{self, subscribe};
+use crate::server::session::context::Context;
+use crate::server::session::data::{ClientTracking, scan};
+use crate::server::statistics::counters::Counters;
 
-/// Where each reply of an EXEC comes from.
-pub(in super::super) struct Layout {
-    /// In order; empty: all from the log.
+/// A call for the log, with its database.
+type LoggedCall<'a> = (u8, Cow<'a, [Bytes]>);
+
+/// Where each part of EXEC's reply comes from.
+pub struct Layout {
+    /// One for each command, in order. It is empty if all replies come from the log.
     sources: Vec<Source>,
+    /// The database that was selected before the transaction.
     db_before: u8,
-    /// Where the commands from the log are counted, in order.
-    places: Vec<usize>,
-}
-
-impl Layout {
-    /// All replies are the log's; the commands are counted at these places.
-    pub(super) fn of_log(db_before: u8, places: Vec<usize>) -> Layout {
-        Layout { sources: Vec::new(), db_before, places }
-    }
-
-    /// See `places`.
-    pub(in super::super) fn applied_places(&self) -> impl Iterator<Item = usize> {
-        self.places.iter().copied()
-    }
-
-    /// Whether the session refused one of its own replies for their size.
-    pub(super) fn is_too_long(&self) -> bool {
-        self.sources
-            .iter()
-            .any(|source| matches!(source, Source::Known(reply) if *reply == TOO_LONG))
-    }
-
-    /// Whether the transaction begins or ends subscriptions.
-    pub(in super::super) fn subscribes(&self) -> bool {
-        self.sources.iter().any(|source| matches!(source, Source::Subscription { .. }))
-    }
+    /// The statistics indexes of the commands that the log runs, in order.
+    logged: Vec<usize>,
+    /// The time of the entry, in milliseconds since the epoch; 0 until it is applied.
+    time_ms: u64,
 }
 
 enum Source {
-    Applied,
-    /// SCAN's place has to become a cursor.
-    AppliedScan,
-    /// How many of this node's subscribers got such a message.
-    Received(ChannelMessage),
-    /// It begins or ends a subscription once the transaction has happened. Its place is where it is counted.
-    Subscription {
-        command: Connection,
-        args: Vec<Bytes>,
-        place: usize,
-    },
-    /// TIME, which is the time of the entry so that it agrees with the stream ids and scripts around it.
+    Log,
+    /// A SCAN from the log, whose position still has to become a cursor.
+    LogScan,
+    /// A PUBLISH from the log. Its reply is the number of this node's subscribers to that channel.
+    Publish(ChannelMessage),
+    /// A change of subscriptions, which takes effect only if the transaction is applied.
+    Subscription(OwnedCall),
+    /// TIME returns the entry's time, so that it agrees with stream ids and scripts around it.
     Time,
     Known(Reply),
 }
 
-impl Session {
-    /// Separates what the log runs from what the session answers.
-    pub(super) fn lay_out(
-        &mut self,
-        transaction: Transaction,
-        backend: &dyn Backend,
-    ) -> (Layout, Vec<(u8, Vec<Bytes>)>) {
-        let mut layout = Layout { sources: Vec::new(), db_before: self.db, places: Vec::new() };
-        let mut calls = Vec::new();
-        let mut own = OwnReplies::default();
-        for Queued { spec, place, args } in transaction.queue {
-            layout.sources.push(match spec.kind {
-                Kind::Connection(command) if subscribing::is_subscription(spec) => {
-                    Source::Subscription { command, args, place }
-                }
-                Kind::Connection(command) => match command.message(&args) {
+impl Source {
+    fn is_logged(&self) -> bool {
+        matches!(self, Source::Log | Source::LogScan | Source::Publish(_))
+    }
+}
+
+impl Layout {
+    /// Returns the layout of a transaction that has only writes.
+    pub(super) fn of_writes(db: u8, transaction: &Transaction) -> Layout {
+        let logged = transaction.calls().map(|call| call.stats_index()).collect();
+        Layout { sources: Vec::new(), db_before: db, logged, time_ms: 0 }
+    }
+
+    /// Runs the commands that the session handles itself, and returns the calls for the log. Fails
+    /// if the session's replies are too large.
+    pub(super) fn split<'a>(
+        cx: Context,
+        tracking: &mut ClientTracking,
+        transaction: &'a Transaction,
+    ) -> Result<(Layout, Vec<LoggedCall<'a>>), Reply> {
+        let mut layout = Layout {
+            sources: Vec::new(),
+            db_before: cx.client.db(),
+            logged: Vec::new(),
+            time_ms: 0,
+        };
+        let (mut calls, mut budget) = (Vec::new(), ReplyBudget::default());
+        for call in transaction.calls() {
+            let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
+            let source = match spec.kind {
+                _ if spec.changes_subscriptions() => Source::Subscription(OwnedCall::new(call)),
+                Kind::Connection(command) => match call.message() {
                     Some(message) => {
-                        layout.places.push(place);
-                        calls.push((self.db, args));
-                        Source::Received(ChannelMessage { payload: Bytes::new(), ..message })
+                        Source::Publish(ChannelMessage { payload: Bytes::new(), ..message })
                     }
                     None => {
-                        let reply = own.bound(self.local_reply(command, &args, backend));
-                        self.count_in_transaction(place, &reply);
+                        let reply = budget.take(commands::reply(cx, tracking, call));
+                        count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
                         if command == Connection::Time {
                             Source::Time
                         } else {
@@ -93,64 +93,94 @@ impl Session {
                         }
                     }
                 },
-                Kind::Read(_) if spec.does(Behaviour::HasCursor) => match self.with_place(&args) {
-                    Ok(args) => {
-                        layout.places.push(place);
-                        calls.push((self.db, args));
-                        Source::AppliedScan
+                Kind::Read(_) if spec.does(Behaviour::HasCursor) => {
+                    match scan::resolve_cursor(cx.shared, call.args()) {
+                        Ok(resolved) => {
+                            args = Cow::Owned(resolved);
+                            Source::LogScan
+                        }
+                        Err(error) => Source::Known(error),
                     }
-                    Err(reply) => Source::Known(reply),
-                },
-                Kind::Read(_) | Kind::Write { .. } => {
-                    layout.places.push(place);
-                    calls.push((self.db, args));
-                    Source::Applied
                 }
-            });
+                Kind::Read(_) | Kind::Write { .. } => Source::Log,
+            };
+            if source.is_logged() {
+                layout.logged.push(call.stats_index());
+                calls.push((cx.client.db(), args));
+            }
+            layout.sources.push(source);
         }
-        (layout, calls)
+        if layout.sources.iter().any(|it| matches!(it, Source::Known(reply) if *reply == TOO_LARGE))
+        {
+            layout.restore_db(cx.client);
+            return Err(TOO_LARGE);
+        }
+        Ok((layout, calls))
     }
 
-    /// Nothing of the transaction was run, so nothing was selected. One that only writes holds no
-    /// SELECT, and a later one may have been answered already.
-    pub(in super::super) fn unselect(&mut self, layout: &Layout) {
-        if !layout.sources.is_empty() {
-            self.select(layout.db_before);
+    /// Sets the time of the entry that has applied the transaction.
+    pub fn applied_at(self, time_ms: u64) -> Layout {
+        Layout { time_ms, ..self }
+    }
+
+    pub fn changes_subscriptions(&self) -> bool {
+        self.sources.iter().any(|source| matches!(source, Source::Subscription(_)))
+    }
+
+    /// Counts the commands that the log has run, given their replies.
+    pub fn count_applied(&self, counters: &Counters, replies: &[Reply]) {
+        for (index, reply) in self.logged.iter().zip(replies) {
+            count_call(counters, *index, reply);
         }
     }
 
-    /// The reply of an EXEC whose transaction was applied.
-    pub(in super::super) fn finish_transaction(&mut self, layout: Layout, reply: Reply) -> Reply {
+    /// Undoes the SELECT commands of a transaction that did not run. One with only writes has none,
+    /// and a SELECT after its EXEC may have taken effect already.
+    pub fn restore_db(&self, client: &ClientState) {
+        if !self.sources.is_empty() {
+            client.select(self.db_before);
+        }
+    }
+
+    /// Returns EXEC's reply, given the reply from the log.
+    pub fn finish(self, shared: &Shared, client: &ClientState, reply: Reply) -> Reply {
         let Reply::Array(applied) = reply else {
-            // A watched key had changed, or an assertion failed: nothing was run or selected.
-            self.unselect(&layout);
-            // The log numbers only its own commands.
-            let mut logged = layout.sources.iter().enumerate().filter(|(_, source)| {
-                matches!(source, Source::Applied | Source::AppliedScan | Source::Received(_))
-            });
+            // Nothing ran, because a watched key had changed or the transaction was rolled back.
+            self.restore_db(client);
+            // An error names a command by its position, and the log counts only its own commands.
+            let mut logged =
+                self.sources.iter().enumerate().filter(|(_, source)| source.is_logged());
             return reposition(reply, |position| logged.nth(position).map(|(queued, _)| queued));
         };
-        if layout.sources.is_empty() {
+        if self.sources.is_empty() {
             return Reply::Array(applied);
         }
         let mut applied = applied.into_iter();
-        let mut next = || applied.next().expect("one reply for each command of the transaction");
-        let replies = layout.sources.into_iter().map(|source| match source {
+        let mut next = || applied.next().expect("the log returns one reply for each command");
+        let replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
-            Source::Time => local::time(self.entry_time_ms),
-            Source::Applied => next(),
-            Source::AppliedScan => self.with_cursor(next()),
-            Source::Received(message) => {
+            Source::Time => commands::time(self.time_ms),
+            Source::Log => next(),
+            Source::LogScan => scan::assign_cursor(shared, next()),
+            Source::Publish(message) => {
                 next();
-                let count = self.shared.publishing.subscriptions.count_receivers(&message);
-                Reply::Integer(count as i64)
+                Reply::Integer(shared.pubsub.subscriptions().count_receivers(&message) as i64)
             }
-            Source::Subscription { command, args, place } => {
-                let reply = self.subscription_in_transaction(command, &args);
-                self.count_in_transaction(place, &reply);
+            Source::Subscription(call) => {
+                let reply = subscribe::change_in_transaction(&shared.pubsub, client, call.get());
+                count_call(shared.stats.counters(), call.get().stats_index(), &reply);
                 reply
             }
         });
         Reply::Array(replies.collect())
+    }
+}
+
+/// Counts a command of a transaction. Its time is counted for EXEC.
+pub(super) fn count_call(counters: &Counters, index: usize, reply: &Reply) {
+    counters.ran(index, 1, 0, false);
+    if let Reply::Error(text) = reply {
+        counters.error(text);
+        counters.failed(index);
     }
 }

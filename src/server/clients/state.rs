@@ -1,0 +1,267 @@
+//! The state of one client that both its session and other threads read.
+//!
+//! This is the only copy. Only the session writes it, except for CLIENT KILL, CLIENT UNBLOCK and the
+//! mailbox. Everything that a command reads on the fast path is an atomic.
+
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::{Mutex, MutexGuard};
+use resp::Protocol;
+
+use super::limits::SharedOutputLimits;
+use super::mailbox::Mailbox;
+use super::registry::Client;
+use crate::command::table;
+
+/// A setting of a connection that is on or off. RESET turns all of them off.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::server) enum ClientFlag {
+    /// HELLO 3.
+    Resp3,
+    /// READONLY: reads may use this node's state even if it is stale.
+    ReadOnly,
+    /// CLIENT CAPA REDIRECT: the client understands REDIRECT errors.
+    FollowsRedirect,
+    Monitor,
+    NoEvict,
+    NoTouch,
+}
+
+/// How CLIENT UNBLOCK ends a blocking command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::server) enum Unblock {
+    /// As if its timeout had passed.
+    Timeout = 2,
+    /// With an UNBLOCKED error.
+    Error = 3,
+}
+
+const NOT_BLOCKED: u8 = 0;
+const BLOCKED: u8 = 1;
+
+/// The texts from CLIENT SETNAME and CLIENT SETINFO. An empty one is not set.
+#[derive(Clone, Debug, Default)]
+pub(in crate::server) struct Labels {
+    pub name: String,
+    pub library_name: String,
+    pub library_version: String,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::server) struct ClientState {
+    id: u64,
+    address: String,
+    local_address: String,
+    connection: OnceLock<Arc<Client>>,
+    mailbox: Arc<Mailbox>,
+    labels: Mutex<Labels>,
+    /// One bit for each [`ClientFlag`].
+    flags: AtomicU8,
+    db: AtomicU8,
+    /// The lowest log index that reads may see (AK.ATLEAST).
+    min_index: AtomicU64,
+    /// Set by CLIENT KILL. The session closes at its next turn, and a long read stops.
+    killed: AtomicBool,
+    /// [`NOT_BLOCKED`], [`BLOCKED`] or an [`Unblock`].
+    blocked: AtomicU8,
+    /// One more than the number of commands queued in MULTI; 0 outside of a transaction.
+    queued: AtomicUsize,
+    /// One more than the last command's index in the command table; 0 before the first command.
+    last_command: AtomicUsize,
+}
+
+impl ClientState {
+    pub fn new(id: u64, address: String, local_address: String) -> ClientState {
+        ClientState { id, address, local_address, ..ClientState::default() }
+    }
+
+    /// Attaches the client's connection. It must be called at most once.
+    pub fn connect(&self, connection: Arc<Client>, limits: Arc<SharedOutputLimits>) {
+        self.mailbox.connect(connection.clone(), limits);
+        assert!(self.connection.set(connection).is_ok(), "the connection is already set");
+    }
+
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// Returns the client's address, as `host:port`.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// Returns the address that the client connected to.
+    pub fn local_address(&self) -> &str {
+        &self.local_address
+    }
+
+    pub fn connection(&self) -> Option<&Arc<Client>> {
+        self.connection.get()
+    }
+
+    pub fn mailbox(&self) -> &Arc<Mailbox> {
+        &self.mailbox
+    }
+
+    pub fn labels(&self) -> MutexGuard<'_, Labels> {
+        self.labels.lock()
+    }
+
+    pub fn has(&self, flag: ClientFlag) -> bool {
+        self.flags.load(Ordering::SeqCst) & (1 << flag as u8) != 0
+    }
+
+    pub fn set(&self, flag: ClientFlag, is_on: bool) {
+        match is_on {
+            true => self.flags.fetch_or(1 << flag as u8, Ordering::SeqCst),
+            false => self.flags.fetch_and(!(1 << flag as u8), Ordering::SeqCst),
+        };
+    }
+
+    pub fn protocol(&self) -> Protocol {
+        if self.has(ClientFlag::Resp3) { Protocol::Resp3 } else { Protocol::Resp2 }
+    }
+
+    pub fn db(&self) -> u8 {
+        self.db.load(Ordering::Relaxed)
+    }
+
+    pub fn select(&self, db: u8) {
+        self.db.store(db, Ordering::Relaxed);
+    }
+
+    pub fn min_index(&self) -> u64 {
+        self.min_index.load(Ordering::Relaxed)
+    }
+
+    pub fn set_min_index(&self, index: u64) {
+        self.min_index.store(index, Ordering::Relaxed);
+    }
+
+    /// Restores the settings of a new connection, for RESET. The library's name and version stay.
+    pub fn reset(&self) {
+        self.flags.store(0, Ordering::SeqCst);
+        self.select(0);
+        self.set_min_index(0);
+        self.labels().name.clear();
+    }
+
+    pub fn is_subscribed(&self) -> bool {
+        self.mailbox.has_subscriptions()
+    }
+
+    /// Returns whether the client is limited to the commands of subscribers. In RESP2 it could not
+    /// distinguish other replies from messages.
+    pub fn is_resp2_subscriber(&self) -> bool {
+        self.is_subscribed() && !self.has(ClientFlag::Resp3)
+    }
+
+    /// Returns whether the client is a subscriber or a monitor, which may stay silent for ever.
+    pub fn is_listener(&self) -> bool {
+        self.is_subscribed() || self.has(ClientFlag::Monitor)
+    }
+
+    pub fn is_killed(&self) -> bool {
+        self.killed.load(Ordering::SeqCst)
+    }
+
+    /// Returns the flag that stops a long read when the client is killed.
+    pub fn kill_flag(&self) -> &AtomicBool {
+        &self.killed
+    }
+
+    /// Closes the client on behalf of the client `by`. A client that kills itself still gets the
+    /// reply. Returns false if it had been killed before.
+    pub fn kill(&self, by: u64) -> bool {
+        let was_killed = self.killed.swap(true, Ordering::SeqCst);
+        match self.connection() {
+            Some(connection) if self.id == by => connection.finish(),
+            Some(connection) => connection.kill(),
+            None => (),
+        }
+        !was_killed
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.blocked.load(Ordering::Relaxed) != NOT_BLOCKED
+    }
+
+    /// Marks the client as blocked. If it was blocked already and CLIENT UNBLOCK has arrived since,
+    /// returns how the command must end.
+    pub fn block(&self) -> Option<Unblock> {
+        let before =
+            self.blocked.compare_exchange(NOT_BLOCKED, BLOCKED, Ordering::SeqCst, Ordering::SeqCst);
+        [Unblock::Timeout, Unblock::Error].into_iter().find(|how| before == Err(*how as u8))
+    }
+
+    pub fn clear_blocked(&self) {
+        self.blocked.store(NOT_BLOCKED, Ordering::SeqCst);
+    }
+
+    /// Implements CLIENT UNBLOCK. Returns whether the client was blocked.
+    pub fn unblock(&self, how: Unblock) -> bool {
+        let before =
+            self.blocked.compare_exchange(BLOCKED, how as u8, Ordering::SeqCst, Ordering::SeqCst);
+        if let Some(connection) = self.connection().filter(|_| before.is_ok()) {
+            connection.call();
+        }
+        before.is_ok()
+    }
+
+    /// Records the number of queued commands for CLIENT LIST; `None` outside of a transaction.
+    pub fn set_queued(&self, count: Option<usize>) {
+        self.queued.store(count.map_or(0, |count| count + 1), Ordering::Relaxed);
+    }
+
+    /// Records the last command for CLIENT LIST, by its index in the command table.
+    pub fn set_last_command(&self, index: usize) {
+        self.last_command.store(index + 1, Ordering::Relaxed);
+    }
+
+    /// Returns the age of the connection in seconds; 0 without a connection.
+    pub fn age_s(&self) -> u64 {
+        self.connection().map_or(0, |connection| connection.age().as_secs())
+    }
+
+    /// Returns the client's line in CLIENT LIST, with Redis' fields in Redis' order. `running` is
+    /// shown instead of the last command. The file descriptor and the sizes of buffers that this
+    /// server does not have are 0.
+    pub fn list_line(&self, running: Option<&str>) -> String {
+        let ClientState { id, address, local_address, .. } = self;
+        let Labels { name, library_name, library_version } = self.labels().clone();
+        let (db, age, flags) = (self.db(), self.age_s(), self.list_flags());
+        let protocol = if self.has(ClientFlag::Resp3) { 3 } else { 2 };
+        let connection = self.connection();
+        let (received, free) = connection.map_or((0, 0), |connection| connection.input_bytes());
+        let idle = connection.map_or(0, |connection| connection.idle().as_secs());
+        let [channels, patterns, shard_channels] = self.mailbox.counts();
+        let multi = self.queued.load(Ordering::Relaxed) as i64 - 1;
+        let last = self.last_command.load(Ordering::Relaxed).checked_sub(1).and_then(table::at);
+        let command = running.unwrap_or(last.map_or("NULL", |spec| spec.name));
+        let replies = connection.map_or(0, |connection| connection.output_bytes());
+        let output = replies + self.mailbox.bytes();
+        let total = received + free + output;
+        format!(
+            "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
+             flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} \
+             multi={multi} qbuf={received} qbuf-free={free} argv-mem=0 multi-mem=0 rbs=0 rbp=0 \
+             obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user=default \
+             redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}\n"
+        )
+    }
+
+    fn list_flags(&self) -> String {
+        let flags = [
+            (self.has(ClientFlag::Monitor), 'O'),
+            (self.is_subscribed(), 'P'),
+            (self.queued.load(Ordering::Relaxed) > 0, 'x'),
+            (self.is_blocked(), 'b'),
+            (self.has(ClientFlag::ReadOnly), 'r'),
+            (self.has(ClientFlag::NoEvict), 'e'),
+            (self.has(ClientFlag::NoTouch), 'T'),
+        ];
+        let text: String = flags.iter().filter(|(is_set, _)| *is_set).map(|(_, it)| it).collect();
+        if text.is_empty() { "N".to_owned() } else { text }
+    }
+}

@@ -1,0 +1,48 @@
+//! Routes the events of a node to the clients that wait for them.
+
+use std::sync::Arc;
+
+use super::Shared;
+use super::blocking::waiters::Awaited;
+use super::discovery::sentinel_events::Event;
+use crate::command::scripting::trace;
+use crate::node::News;
+
+/// Passes an event of the node to the part that handles it. The node must call it for every event.
+pub fn route(shared: &Arc<Shared>, event: News) {
+    match event {
+        News::Synced => wake_on_relay(shared, Awaited::Synced),
+        News::HeadEnded => wake_on_relay(shared, Awaited::HeadEnded),
+        News::RemovalEnded => shared.waiters.wake(Awaited::RemovalEnded),
+        News::Filled(filled, callback) => shared.blocked.filled(&filled, callback),
+        News::Script(call) => {
+            // The trace is thread-local, and this runs on the thread that applies the script.
+            match call.is_some() && shared.stats.monitors().any() {
+                true => trace::begin(),
+                false => shared.stats.monitor_script_calls(trace::end(), || shared.clock.wall_us()),
+            }
+            shared.scripts.running.set_in_log(call, shared.clock.now_us());
+        }
+        News::Swapped => shared.blocked.swapped(),
+        News::Published(published) => shared.pubsub.publish_applied(&published),
+        News::Changed(changed, keepers) => shared.tracking.changed(&changed, &keepers),
+    }
+}
+
+/// Wakes waiting clients from the relay thread, because the driver's thread does no work for them.
+fn wake_on_relay(shared: &Arc<Shared>, awaited: Awaited) {
+    if shared.waiters.schedule(awaited) {
+        let for_relay = shared.clone();
+        shared.relay.run(move || for_relay.waiters.wake(awaited));
+    }
+}
+
+/// Publishes Sentinel events to this node's subscribers, in order. It never blocks.
+pub fn publish_sentinel_events(shared: &Arc<Shared>, events: Vec<Event>) {
+    for event in events {
+        let for_relay = shared.clone();
+        shared.relay.run(move || {
+            for_relay.pubsub.publish_locally(event.channel, &event.message);
+        });
+    }
+}

@@ -1,0 +1,146 @@
+//! CONFIG, SLOWLOG, LATENCY, BGSAVE, SHUTDOWN and LOLWUT. Admission has checked the subcommands and
+//! their arity.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::help::{self, help, subcommand_syntax};
+use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::server::session::context::Context;
+use crate::server::statistics::counters::Counters;
+use crate::server::statistics::slowlog::Slowlog;
+use crate::server::{Backend, Shared, info};
+
+pub fn config(shared: &Shared, backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
+    let (subcommand, rest) = (&args[1], &args[2..]);
+    let (parameters, registry) = (&shared.parameters, shared.clients.registry());
+    if is(subcommand, "GET") {
+        Ok(parameters.get(rest, &backend.info(), registry))
+    } else if is(subcommand, "SET") {
+        parameters.set(rest, &backend.info(), registry)?;
+        shared.stats.slowlog().truncate(parameters.slowlog_entries_max());
+        Ok(Reply::OK)
+    } else if is(subcommand, "RESETSTAT") {
+        shared.stats.reset();
+        Ok(Reply::OK)
+    } else if is(subcommand, "REWRITE") {
+        // The server never writes its config file.
+        Err(Reply::error("ERR Rewriting config file: Operation not supported"))
+    } else {
+        Ok(help(help::CONFIG))
+    }
+}
+
+pub fn bgsave(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
+    if !(options.is_empty() || matches!(options, [option] if is(option, "SCHEDULE"))) {
+        return Err(SYNTAX);
+    }
+    start_snapshot(cx, "Background saving started")
+}
+
+/// Requests a snapshot without waiting for it, and replies with `status`.
+pub fn start_snapshot(cx: Context, status: &'static str) -> Result<Reply, Reply> {
+    cx.backend.write_head().map_err(|refusal| cx.refuse(&refusal, None))?;
+    Ok(Reply::Simple(status.into()))
+}
+
+pub fn slowlog(slowlog: &Slowlog, args: &[Bytes]) -> Result<Reply, Reply> {
+    match &args[1..] {
+        [subcommand] if is(subcommand, "LEN") => Ok(Reply::Integer(slowlog.len() as i64)),
+        [subcommand] if is(subcommand, "RESET") => {
+            slowlog.reset();
+            Ok(Reply::OK)
+        }
+        [subcommand] if is(subcommand, "GET") => Ok(slowlog.reply(10)),
+        [subcommand, count] if is(subcommand, "GET") => {
+            let count = integer_argument(count)?;
+            let text = "ERR count should be greater than or equal to -1";
+            match count {
+                -1 => Ok(slowlog.reply(usize::MAX)),
+                0.. => Ok(slowlog.reply(count as usize)),
+                _ => Err(Reply::error(text)),
+            }
+        }
+        [subcommand] if is(subcommand, "HELP") => Ok(help(help::SLOWLOG)),
+        _ => Err(subcommand_syntax("SLOWLOG", &args[1])),
+    }
+}
+
+pub fn latency(shared: &Shared, args: &[Bytes]) -> Reply {
+    let (monitor, rest) = (shared.stats.latency(), &args[2..]);
+    let name = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
+    match name.as_str() {
+        "latest" => monitor.latest(),
+        "history" => monitor.history(&rest[0]),
+        "graph" => monitor.graph(&rest[0], shared.clock.wall_s()),
+        "reset" => Reply::Integer(monitor.reset(rest) as i64),
+        "doctor" => {
+            let report = monitor.report(shared.parameters.latency_threshold_ms());
+            Reply::Verbatim(*b"txt", Bytes::from(report))
+        }
+        "histogram" => histograms(shared.stats.counters(), rest),
+        _ => help(help::LATENCY),
+    }
+}
+
+/// LATENCY HISTOGRAM; a container's name stands for all its subcommands.
+fn histograms(counters: &Counters, names: &[Bytes]) -> Reply {
+    let asked = |full: &str| {
+        let container = full.split('|').next().unwrap_or_default();
+        names.is_empty() || names.iter().any(|name| is(name, full) || is(name, container))
+    };
+    let histograms = counters.histograms().into_iter();
+    let described = histograms.filter(|(name, _)| asked(name)).map(|(name, histogram)| {
+        let number = |number: u64| Reply::Integer(number as i64);
+        let powers = histogram.powers().into_iter();
+        let powers = powers.map(|(us, count)| (number(us), number(count))).collect();
+        let described = vec![
+            (Reply::bulk("calls"), number(histogram.count())),
+            (Reply::bulk("histogram_usec"), Reply::Map(powers)),
+        ];
+        (Reply::bulk(name), Reply::Map(described))
+    });
+    Reply::Map(described.collect())
+}
+
+pub fn shutdown(backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
+    let given = |name: &str| args[1..].iter().any(|option| is(option, name));
+    let known = ["NOSAVE", "SAVE", "NOW", "FORCE", "ABORT"];
+    let all_known = args[1..].iter().all(|option| known.iter().any(|known| is(option, known)));
+    let others = ["NOSAVE", "SAVE", "NOW", "FORCE"].iter().any(|name| given(name));
+    if !all_known || (given("ABORT") && others) || (given("SAVE") && given("NOSAVE")) {
+        return Err(SYNTAX);
+    }
+    if given("ABORT") {
+        return Err(Reply::error("ERR No shutdown in progress."));
+    }
+    // Every acknowledged update is on disk already, so there is nothing to save or to force.
+    backend.shut_down();
+    Ok(Reply::OK)
+}
+
+/// A few arcs, and the version.
+pub fn lolwut(args: &[Bytes]) -> Result<Reply, Reply> {
+    if let [option, version, ..] = &args[1..]
+        && is(option, "VERSION")
+        && integer(version).is_none()
+    {
+        return Err(crate::command::parse::NOT_AN_INTEGER);
+    }
+    let mut text = String::new();
+    for row in 0..9i32 {
+        for column in 0..33i32 {
+            let (x, y) = (column - 16, (8 - row) * 2);
+            let distance = x * x + y * y;
+            text.push(if distance < 17 * 17 && distance % 80 < 34 { '#' } else { ' ' });
+        }
+        text.truncate(text.trim_end().len());
+        text.push('\n');
+    }
+    text.push_str(&format!(
+        "\nArakoon {}, as Redis ver. {}\n",
+        env!("CARGO_PKG_VERSION"),
+        info::REDIS_VERSION
+    ));
+    Ok(Reply::Verbatim(*b"txt", Bytes::from(text)))
+}

@@ -1,0 +1,61 @@
+//! AK.TXID, AK.ATLEAST, AK.MASTER and AK.STATS.
+
+use resp::Reply;
+
+use crate::command::parse::integer_argument;
+use crate::server::NodeInfo;
+use crate::server::session::context::Context;
+
+/// Implements AK.TXID: returns this node's applied index. Every earlier reply on this connection
+/// came from that state or an older one.
+pub fn txid(cx: Context) -> Result<Reply, Reply> {
+    let index = cx.backend.with_rows(&mut |_| ());
+    match index.and_then(|index| cx.check_view(index).map(|()| index)) {
+        Ok(index) => Ok(Reply::Integer(index as i64)),
+        Err(refusal) => Err(cx.refuse_read(refusal, None)),
+    }
+}
+
+/// Implements AK.ATLEAST. The minimum stays in force even if this node has not reached it yet.
+pub fn at_least(cx: Context, index: &[u8]) -> Result<Reply, Reply> {
+    let index = u64::try_from(integer_argument(index)?);
+    let index = index.map_err(|_| Reply::error("ERR value is out of range, must be positive"))?;
+    cx.client.set_min_index(index);
+    txid(cx).map(|_| Reply::OK)
+}
+
+/// AK.MASTER
+pub(super) fn master(info: &NodeInfo) -> Reply {
+    let Some(address) = &info.master_address else { return Reply::Null };
+    let own = (&info.name, &info.address);
+    let mut nodes = info.peers.iter().map(|peer| (&peer.name, &peer.address));
+    let named = |(_, other): &(&String, &String)| *other == address;
+    let (name, _) = if named(&own) { own } else { nodes.find(named).unwrap_or(own) };
+    Reply::Array(vec![Reply::bulk(name.clone()), Reply::bulk(address.clone())])
+}
+
+/// AK.STATS
+pub(super) fn stats(info: &NodeInfo) -> Reply {
+    let numbers = [
+        ("last_index", info.last_index),
+        ("chosen_index", info.chosen_index),
+        ("applied_index", info.applied_index),
+        ("head_index", info.head_index),
+        ("lease_left_ms", info.lease_left_ms),
+        ("uptime_ms", info.uptime_ms),
+        ("memory_bytes", info.memory_bytes),
+        ("disk_used_bytes", info.disk_used_bytes),
+        ("disk_free_bytes", info.disk_free_bytes),
+        ("cpu_user_us", info.cpu_user_us),
+        ("cpu_system_us", info.cpu_system_us),
+    ];
+    let number = |(name, number): (&'static str, u64)| {
+        (Reply::bulk(name), Reply::Integer(i64::try_from(number).unwrap_or(i64::MAX)))
+    };
+    let texts = [("cluster_id", &info.cluster_id), ("name", &info.name), ("ballot", &info.ballot)];
+    let text =
+        |(name, text): (&'static str, &String)| (Reply::bulk(name), Reply::bulk(text.clone()));
+    let role = (Reply::bulk("role"), Reply::bulk(info.role.name()));
+    let pairs = texts.into_iter().map(text).chain([role]).chain(numbers.into_iter().map(number));
+    Reply::Map(pairs.collect())
+}

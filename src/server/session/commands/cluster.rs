@@ -1,0 +1,146 @@
+//! CLUSTER and SENTINEL. `server/discovery` builds most of their replies.
+
+use bytes::Bytes;
+use redis_protocol::redis_keyslot;
+use resp::Reply;
+
+use super::failover::cluster_failover;
+use super::help::help;
+use crate::command::admission::Admitted;
+use crate::command::connection::Connection;
+use crate::command::parse::{integer_argument, is};
+use crate::command::spec::Kind;
+use crate::keyspace::{Exceeded, KeyRange, ReadError, View};
+use crate::server::discovery::cluster::{self, SLOTS};
+use crate::server::discovery::sentinel;
+use crate::server::session::context::Context;
+use crate::server::session::data::reader::LONG;
+use crate::server::{Backend, HandOver, HandOverRefused, Refusal, Target};
+use crate::store::{Rows, StoreError};
+
+/// CLUSTER. The table has checked the subcommand and its arity.
+pub fn cluster(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    if !cx.shared.parameters.cluster_enabled() {
+        return Err(Reply::error("ERR This instance has cluster support disabled"));
+    }
+    let (rest, backend) = (&args[2..], cx.backend);
+    let subcommand = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
+    Ok(match subcommand.as_str() {
+        "keyslot" => Reply::Integer(i64::from(redis_keyslot(&rest[0]))),
+        "countkeysinslot" => count_keys_in_slot(cx, rest)?,
+        "getkeysinslot" => keys_in_slot(cx, rest)?,
+        "failover" => cluster_failover(rest, backend),
+        "slots" => cluster::slots(&backend.info()),
+        "shards" => cluster::shards(&backend.info()),
+        "nodes" => cluster::nodes(&backend.info()),
+        "info" => cluster::info(&backend.info()),
+        "myid" => cluster::my_id(&backend.info()),
+        "myshardid" => cluster::my_shard_id(&backend.info()),
+        "links" => Reply::Array(Vec::new()),
+        "replicas" | "slaves" => cluster::replicas(&backend.info(), &rest[0]),
+        "count-failure-reports" => cluster::failure_reports(&backend.info(), &rest[0]),
+        _ => help(cluster::HELP),
+    })
+}
+
+fn count_keys_in_slot(cx: Context, rest: &[Bytes]) -> Result<Reply, Reply> {
+    let Ok(slot @ 0..SLOTS) = u16::try_from(integer_argument(&rest[0])?) else {
+        return Err(Reply::error("ERR Invalid slot"));
+    };
+    Ok(Reply::Integer(read_slot(cx, slot, usize::MAX, false)?.0 as i64))
+}
+
+fn keys_in_slot(cx: Context, rest: &[Bytes]) -> Result<Reply, Reply> {
+    let (slot, count) = (integer_argument(&rest[0])?, integer_argument(&rest[1])?);
+    let (Ok(slot @ 0..SLOTS), Ok(count)) = (u16::try_from(slot), usize::try_from(count)) else {
+        return Err(Reply::error("ERR Invalid slot or number of keys"));
+    };
+    Ok(Reply::Array(read_slot(cx, slot, count, true)?.1))
+}
+
+/// Counts keys of a slot in one view, up to `count_max`, and returns them if asked. Keys that
+/// are due stay until the log's clock has passed them, as in DBSIZE.
+fn read_slot(
+    cx: Context,
+    slot: u16,
+    count_max: usize,
+    with_keys: bool,
+) -> Result<(usize, Vec<Reply>), Reply> {
+    let (db, killed, backend) = (cx.client.db(), cx.client.kill_flag(), cx.backend);
+    let mut found = Err(ReadError::Exceeded(Exceeded::Steps));
+    let mut read = |rows: &dyn Rows| {
+        let (mut count, mut keys) = (0, Vec::new());
+        let scanned = View::open(rows, db, 0, 0).map_err(ReadError::Store).and_then(|view| {
+            let view = view.until(killed).allowing(LONG);
+            view.scan(&KeyRange::all(), false, &mut |key, _, _| {
+                if count < count_max && redis_keyslot(key) == slot {
+                    count += 1;
+                    if with_keys {
+                        keys.push(Reply::Bulk(Bytes::copy_from_slice(key)));
+                    }
+                }
+                count < count_max
+            })
+        });
+        found = scanned.map(|()| (count, keys));
+    };
+    let viewed = backend.with_rows_for_long(&mut |rows| read(rows));
+    let permitted = viewed.and_then(|index| cx.check_view(index));
+    permitted.map_err(|refusal| cx.refuse_read(refusal, None))?;
+    found.map_err(|error| match error {
+        ReadError::Exceeded(_) => {
+            Reply::error("ERR the database has too many keys to scan for one slot")
+        }
+        ReadError::Store(StoreError::Replaced) => Refusal::Loading.reply(None),
+        ReadError::Store(error) => {
+            backend.store_failed(error);
+            Refusal::Loading.reply(None)
+        }
+    })
+}
+
+/// SENTINEL. The table has checked the subcommand and its arity.
+pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
+    let rest = &args[2..];
+    let subcommand = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
+    let info = backend.info();
+    match subcommand.as_str() {
+        "get-master-addr-by-name" => sentinel::master_address(&info, &rest[0]),
+        "masters" => sentinel::masters(&info),
+        "master" => sentinel::master(&info, &rest[0]),
+        "replicas" | "slaves" => sentinel::replicas(&info, &rest[0]),
+        "sentinels" => sentinel::sentinels(&info, &rest[0]),
+        "ckquorum" => sentinel::check_quorum(&info, &rest[0]),
+        "is-master-down-by-addr" => sentinel::is_master_down(&info, rest),
+        "myid" => sentinel::my_id(&info),
+        "reset" => sentinel::reset(&info, &rest[0]),
+        "failover" => match sentinel::check_name(&info, &rest[0]) {
+            Err(unknown) => unknown,
+            Ok(()) => {
+                let order = HandOver::default();
+                let done = match backend.hand_over(order.clone()) {
+                    // Any Sentinel may be asked. Here only the master can hand over, and a replica
+                    // ask it to.
+                    Err(HandOverRefused::NotMaster) => {
+                        backend.hand_over(HandOver { target: Target::Own, ..order })
+                    }
+                    done => done,
+                };
+                match done {
+                    Ok(()) => Reply::OK,
+                    Err(HandOverRefused::UnderWay) => {
+                        Reply::error("INPROG Failover already in progress")
+                    }
+                    Err(refused) => sentinel::no_good_replica(&refused.to_string()),
+                }
+            }
+        },
+        _ => help(sentinel::HELP),
+    }
+}
+
+/// Commands of this node alone that scan: CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT.
+pub fn scans_all_keys(call: Admitted) -> bool {
+    matches!(call.spec().kind, Kind::Connection(Connection::Cluster))
+        && call.args().get(1).is_some_and(|it| is(it, "COUNTKEYSINSLOT") || is(it, "GETKEYSINSLOT"))
+}

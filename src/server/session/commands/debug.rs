@@ -1,0 +1,113 @@
+//! DEBUG: what test suites need, where the config file allows it.
+//!
+//! DEBUG SLEEP holds up its own connection alone. In Redis it stops the server; here that would be a
+//! fault of the node that others had to be elected for.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::help::{self, help, subcommand_syntax};
+use crate::command::generic::object::encoding;
+use crate::command::parse::{integer, is, shown};
+use crate::keyspace::{ReadError, View};
+use crate::server::Refusal;
+use crate::server::session::accounting::Accounting;
+use crate::server::session::context::{Context, Wait};
+use crate::server::session::parked::Parking;
+
+pub fn run(
+    cx: Context,
+    parking: &mut Parking,
+    accounting: &mut Accounting,
+    args: &[Bytes],
+) -> Result<Reply, Wait> {
+    let name = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
+    Ok(match (name.as_str(), &args[2..]) {
+        ("sleep", [seconds]) => {
+            // As in Redis, an invalid number counts as 0.
+            let seconds: f64 = String::from_utf8_lossy(seconds).parse().unwrap_or(0.0);
+            accounting.set_start(parking.sleep(cx.now_us(), (seconds.max(0.0) * 1e6) as u64)?);
+            Reply::OK
+        }
+        ("help", []) => help(help::DEBUG),
+        ("error", [text]) => {
+            let text = String::from_utf8_lossy(text).replace(['\r', '\n'], " ");
+            Reply::error(text)
+        }
+        ("log", [text]) => {
+            tracing::warn!("DEBUG LOG: {}", shown(text));
+            Reply::OK
+        }
+        ("protocol", [kind]) => protocol(kind),
+        ("object", [key]) => object(cx, key),
+        // All that was acknowledged is on disk, and read again at the next start.
+        ("reload", _) | ("loadaof", []) => Reply::OK,
+        // There are no such lists, and nothing runs so seldom that it had to be held up.
+        ("quicklist-packed-threshold" | "pause-cron", [_]) => Reply::OK,
+        // Expired keys are always deleted, by the log's clock; it cannot be told not to.
+        ("set-active-expire", [on]) => match integer(on) {
+            Some(0) => Reply::error("ERR DEBUG SET-ACTIVE-EXPIRE 0 is not supported"),
+            _ => Reply::OK,
+        },
+        _ => subcommand_syntax("DEBUG", &args[1]),
+    })
+}
+
+/// Of the fields that Redis has, those that tests read. No value has an address or an age here.
+fn object(cx: Context, key: &[u8]) -> Reply {
+    let (db, backend) = (cx.client.db(), cx.backend);
+    let mut found = Ok(None);
+    let viewed = backend.with_rows(&mut |rows| {
+        found = View::open(rows, db, 0, 0).and_then(|view| {
+            let found = view.find(key).and_then(|stored| match stored {
+                Some(stored) => Ok(Some((encoding(&view, &stored)?, stored.bytes()?))),
+                None => Ok(None),
+            });
+            found.map_err(ReadError::of_unlimited)
+        });
+    });
+    let permitted = viewed.and_then(|index| backend.lease(index));
+    if let Err(refusal) = permitted {
+        return cx.refuse_read(refusal, Some(key));
+    }
+    match found {
+        Ok(None) => Reply::error("ERR no such key"),
+        Ok(Some((encoding, bytes))) => Reply::Simple(
+            format!(
+                "Value at:0x0 refcount:1 encoding:{encoding} serializedlength:{bytes} lru:0 \
+                     lru_seconds_idle:0"
+            )
+            .into(),
+        ),
+        Err(error) => {
+            backend.store_failed(error);
+            Refusal::Loading.reply(None)
+        }
+    }
+}
+
+/// One reply of each type, so that a client's decoder can be tested.
+#[expect(clippy::approx_constant, reason = "it is Redis' number, not pi")]
+fn protocol(kind: &[u8]) -> Reply {
+    let numbers = || (0..3).map(Reply::Integer).collect::<Vec<_>>();
+    match () {
+        () if is(kind, "string") => Reply::bulk("Hello World"),
+        () if is(kind, "integer") => Reply::Integer(12_345),
+        () if is(kind, "double") => Reply::Double(3.141),
+        () if is(kind, "null") => Reply::Null,
+        () if is(kind, "array") => Reply::Array(numbers()),
+        () if is(kind, "set") => Reply::Set(numbers()),
+        () if is(kind, "map") => {
+            Reply::Map((0..3).map(|n| (Reply::Integer(n), Reply::Boolean(n == 1))).collect())
+        }
+        () if is(kind, "true") => Reply::Boolean(true),
+        () if is(kind, "false") => Reply::Boolean(false),
+        () if is(kind, "verbatim") => {
+            Reply::Verbatim(*b"txt", Bytes::from_static(b"This is a verbatim\nstring"))
+        }
+        () => Reply::error(
+            "ERR Wrong protocol type name. Please use one of the following: \
+             string|integer|double|null|array|set|map|verbatim|true|false",
+        ),
+    }
+}

@@ -1,0 +1,189 @@
+//! The commands that a session handles on its own node, without the log.
+
+mod acl;
+mod admin;
+mod arakoon;
+mod client;
+pub mod cluster;
+pub mod debug;
+mod failover;
+mod help;
+mod memory;
+pub mod subscribe;
+
+use bytes::Bytes;
+use resp::{Protocol, Reply};
+
+use super::context::Context;
+use super::data::ClientTracking;
+use super::parked::wait;
+use crate::command::admission::{Action, Admitted};
+use crate::command::connection::{Connection, Server};
+use crate::command::describe;
+use crate::command::parse::{integer, is, parse_db, wrong_arity};
+use crate::keyspace::CLUSTER_VERSION;
+use crate::server::clients::state::ClientFlag;
+use crate::server::discovery::replication;
+use crate::server::statistics::report::{self, Databases};
+use crate::server::{NodeInfo, Refusal, info};
+
+/// Runs a session command that has one reply and does not wait. EXEC also calls it, so a command
+/// that normally waits or replies several times behaves here as it does inside a transaction.
+pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Reply {
+    let Action::Connection(command) = call.action() else {
+        unreachable!("{} is not a session command", call.spec().name)
+    };
+    let (args, backend) = (call.args(), cx.backend);
+    let result = match command {
+        Connection::Ping => Ok(ping(&args[1..], cx.client.is_resp2_subscriber())),
+        Connection::Echo => Ok(Reply::Bulk(args[1].clone())),
+        Connection::Hello => hello(cx, args),
+        Connection::Auth => acl::auth(cx, args),
+        // SELECT works without a master too. Otherwise a client that ignores the error would later
+        // use the wrong database.
+        Connection::Select => parse_db(&args[1]).map(|db| {
+            cx.client.select(db);
+            Reply::OK
+        }),
+        Connection::ReadOnly | Connection::ReadWrite => {
+            cx.client.set(ClientFlag::ReadOnly, command == Connection::ReadOnly);
+            Ok(Reply::OK)
+        }
+        // EXEC releases the watched keys in any case.
+        Connection::Unwatch | Connection::Asking => Ok(Reply::OK),
+        Connection::ScriptKill => Ok(cx.shared.scripts.running.kill(false)),
+        Connection::FunctionKill => Ok(cx.shared.scripts.running.kill(true)),
+        Connection::Client => client::run(cx, tracking, args),
+        Connection::Command => Ok(describe::command(args)),
+        Connection::Config => admin::config(cx.shared, backend, args),
+        Connection::Info => Ok(info(cx, &args[1..])),
+        Connection::Server(command) => server_command(cx, command, args),
+        Connection::Role => Ok(replication::role(&backend.info())),
+        Connection::Time => Ok(time(backend.real_time_ms())),
+        Connection::TxId => arakoon::txid(cx),
+        Connection::AtLeast => arakoon::at_least(cx, &args[1]),
+        Connection::Master => Ok(arakoon::master(&backend.info())),
+        // Admission has waited until the cluster version was raised.
+        Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),
+        Connection::Progress => Ok(Reply::Integer(cx.check_master().is_ok().into())),
+        Connection::Stats => Ok(arakoon::stats(&backend.info_with_process())),
+        Connection::Cluster => cluster::cluster(cx, args),
+        Connection::Sentinel => Ok(cluster::sentinel(backend, args)),
+        Connection::Failover => Ok(failover::failover(args, backend)),
+        Connection::PubSub => Ok(subscribe::pubsub(cx.shared.pubsub.subscriptions(), args)),
+        Connection::Wait => wait::without_waiting(cx, args, false),
+        Connection::WaitAof => wait::without_waiting(cx, args, true),
+        Connection::Subscribe
+        | Connection::PSubscribe
+        | Connection::SSubscribe
+        | Connection::Unsubscribe
+        | Connection::PUnsubscribe
+        | Connection::SUnsubscribe => {
+            Ok(subscribe::change_in_transaction(&cx.shared.pubsub, cx.client, call))
+        }
+        // The reply counts only this node's subscribers.
+        Connection::Publish | Connection::SPublish => match cx.check_master() {
+            Ok(()) => {
+                Ok(Reply::Integer(cx.shared.pubsub.publish_all(call.message().as_slice()) as i64))
+            }
+            Err(refusal) => Err(cx.refuse_read(refusal, None)),
+        },
+        Connection::Multi
+        | Connection::Exec
+        | Connection::Discard
+        | Connection::Watch
+        | Connection::Quit
+        | Connection::Reset => unreachable!("{command:?} is never queued, and has its own handler"),
+    };
+    result.unwrap_or_else(|error| error)
+}
+
+fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply, Reply> {
+    match command {
+        Server::Acl => acl::acl(cx.shared, args),
+        Server::BgRewriteAof => {
+            admin::start_snapshot(cx, "Background append only file rewriting started")
+        }
+        Server::BgSave => admin::bgsave(cx, &args[1..]),
+        Server::LastSave => Ok(Reply::Integer(cx.backend.info().last_save_s() as i64)),
+        Server::Latency => Ok(admin::latency(cx.shared, args)),
+        Server::Lolwut => admin::lolwut(args),
+        Server::Memory => Ok(memory::run(cx.backend, args)),
+        Server::Module if is(&args[1], "LIST") => Ok(Reply::Array(Vec::new())),
+        Server::Module => Ok(help::help(help::MODULE)),
+        Server::Shutdown => admin::shutdown(cx.backend, args),
+        Server::Slowlog => admin::slowlog(cx.shared.stats.slowlog(), args),
+        // Outside of a transaction these have their own handlers.
+        Server::Debug => Err(Reply::error("ERR DEBUG is not allowed in transactions")),
+        Server::Save => Err(Reply::error("ERR Command not allowed inside a transaction")),
+        Server::Monitor => Err(Reply::error("ERR MONITOR isn't allowed for DENY BLOCKING client")),
+    }
+}
+
+fn ping(args: &[Bytes], is_resp2_subscriber: bool) -> Reply {
+    match args {
+        // The reply must look like a message.
+        [] | [_] if is_resp2_subscriber => {
+            let text = args.first().cloned().unwrap_or_default();
+            Reply::Array(vec![Reply::bulk("pong"), Reply::Bulk(text)])
+        }
+        [] => Reply::Simple("PONG".into()),
+        [text] => Reply::Bulk(text.clone()),
+        _ => wrong_arity("ping"),
+    }
+}
+
+/// Returns the reply of TIME for a time in milliseconds since the epoch.
+pub fn time(now_ms: u64) -> Reply {
+    let parts = [now_ms / 1000, now_ms % 1000 * 1000];
+    Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
+}
+
+fn hello(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    let protocol = match args.get(1).map(|version| integer(version)) {
+        None => cx.client.protocol(),
+        Some(Some(2)) => Protocol::Resp2,
+        Some(Some(3)) => Protocol::Resp3,
+        Some(Some(_)) => return Err(Reply::error("NOPROTO unsupported protocol version")),
+        Some(None) => {
+            return Err(Reply::error("ERR Protocol version is not an integer or out of range"));
+        }
+    };
+    let mut name = None;
+    let mut options = args.get(2..).unwrap_or_default();
+    while let [option, rest @ ..] = options {
+        options = match rest {
+            [user, _password, rest @ ..] if is(option, "AUTH") => {
+                acl::check_user(cx, &args[0], user)?;
+                rest
+            }
+            [value, rest @ ..] if is(option, "SETNAME") => {
+                name = Some(client::check_name(value)?);
+                rest
+            }
+            _ => {
+                let option = String::from_utf8_lossy(option);
+                return Err(Reply::error(format!("ERR Syntax error in HELLO option '{option}'")));
+            }
+        };
+    }
+    cx.client.set(ClientFlag::Resp3, protocol == Protocol::Resp3);
+    if let Some(name) = name {
+        cx.client.labels().name = name;
+    }
+    Ok(info::hello(&cx.backend.info(), cx.client.id(), protocol))
+}
+
+fn info(cx: Context, sections: &[Bytes]) -> Reply {
+    let now_ms = cx.backend.stamp_ms();
+    let mut databases = None;
+    // A node whose store is not open yet still reports everything else.
+    let _ =
+        cx.backend.with_rows(&mut |rows| databases = Some(Databases::read(rows, now_ms, sections)));
+    let databases =
+        databases.and_then(|read| read.map_err(|error| cx.backend.store_failed(error)).ok());
+    let loading = matches!(cx.check_serves_reads(), Err(Refusal::Loading)) || databases.is_none();
+    let node = NodeInfo { loading, ..cx.backend.info_with_process() };
+    let text = report::text(sections, &node, cx.shared, databases.as_ref());
+    Reply::Verbatim(*b"txt", Bytes::from(text))
+}

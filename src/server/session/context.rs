@@ -1,0 +1,197 @@
+//! What a command handler gets, and what it returns.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use resp::{Reply, Request};
+
+use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
+use crate::config::Allowed;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::state::{ClientFlag, ClientState};
+use crate::server::scripts::running::Slot;
+use crate::server::{Backend, Refusal, Shared, info, refusal};
+
+/// The result of a handler. After `Err` the request stays first in the queue and is handled again.
+pub type Handled = Result<Response, Wait>;
+
+/// How a request has ended.
+pub enum Response {
+    Reply(Reply),
+    /// The request has no reply.
+    None,
+    /// Send this reply, then the client's pending messages.
+    ReplyThenMessages(Reply),
+    /// Send the pending messages first. No message may follow the reply that ends its subscription.
+    MessagesThenReplies(Vec<Reply>),
+    /// The command was added to the open transaction.
+    Queued,
+    /// The command was added to the pipeline. `is_last`: no other may join its submission.
+    Batched {
+        is_last: bool,
+    },
+    /// Close the connection, after this reply if there is one.
+    Close(Option<Reply>),
+}
+
+impl From<Reply> for Response {
+    fn from(reply: Reply) -> Response {
+        Response::Reply(reply)
+    }
+}
+
+/// What has to happen before a request can go on.
+pub enum Wait {
+    /// The writes in the pipeline must be submitted and completed.
+    Submission,
+    /// The log clock must advance, because a read has met an expired key.
+    LogClock,
+    /// The connection must be woken, by this event for example, or this much time must pass.
+    Park(Option<Awaited>, Option<Duration>),
+    /// The session must move to a thread that no other connection needs.
+    LongStep,
+}
+
+/// The environment of a handler: the node, and the client that sent the request.
+#[derive(Clone, Copy)]
+pub struct Context<'a> {
+    pub shared: &'a Shared,
+    pub client: &'a ClientState,
+    pub backend: &'a dyn Backend,
+    /// No other connection needs this thread, so the handler may take a long time.
+    pub is_long_step: bool,
+}
+
+impl Context<'_> {
+    /// Returns the monotonic time in microseconds.
+    pub fn now_us(&self) -> u64 {
+        self.shared.clock.now_us()
+    }
+
+    pub fn is_read_only(&self) -> bool {
+        self.client.has(ClientFlag::ReadOnly)
+    }
+
+    /// Fails unless the handler may take a long time.
+    pub fn require_long_step(&self) -> Result<(), Wait> {
+        if self.is_long_step { Ok(()) } else { Err(Wait::LongStep) }
+    }
+
+    /// Fails unless this node is the master and holds the lease.
+    pub fn check_master(&self) -> Result<(), Refusal> {
+        self.backend.lease(u64::MAX)
+    }
+
+    /// Fails unless this node may serve reads in the client's mode.
+    pub fn check_serves_reads(&self) -> Result<(), Refusal> {
+        if self.is_read_only() { self.backend.follows() } else { self.check_master() }
+    }
+
+    /// Fails if a view at this index is older than AK.ATLEAST allows.
+    pub fn check_min_index(&self, index: u64) -> Result<(), Refusal> {
+        let required = self.client.min_index();
+        if index >= required {
+            return Ok(());
+        }
+        let reason =
+            format!("this node has applied index {index}, but AK.ATLEAST requires {required}");
+        Err(Refusal::TryAgain(reason.into()))
+    }
+
+    /// Fails unless the client may see a view at this index. READONLY mode needs no lease.
+    pub fn check_view(&self, index: u64) -> Result<(), Refusal> {
+        if !self.is_read_only() {
+            self.backend.lease(index)?;
+        }
+        self.check_min_index(index)
+    }
+
+    /// Fails with BUSY if the script in this slot has run for longer than `busy-reply-threshold`.
+    pub fn check_busy(&self, slot: &Slot) -> Result<(), Refusal> {
+        let threshold_ms = self.shared.parameters.busy_threshold_ms();
+        slot.busy(threshold_ms, || self.now_us()).map_or(Ok(()), Err)
+    }
+
+    /// Fails if a write would certainly be refused, or would have to wait for a long script.
+    pub fn check_writable(&self) -> Result<(), Refusal> {
+        self.backend.may_write()?;
+        self.check_busy(&self.shared.scripts.running.in_log)
+    }
+
+    /// Returns the error for a refused command whose first key is `key`.
+    pub fn refuse(&self, refusal: &Refusal, key: Option<&[u8]>) -> Reply {
+        refusal_reply(self.shared, self.client, self.client.db(), refusal, key)
+    }
+
+    /// Like [`Context::refuse`], for a command that changes nothing.
+    pub fn refuse_read(&self, refusal: Refusal, key: Option<&[u8]>) -> Reply {
+        self.refuse(&refusal.for_read(), key)
+    }
+}
+
+impl NodePolicy for Context<'_> {
+    fn allows_debug(&self) -> bool {
+        match self.backend.info().debug_command {
+            Allowed::No => false,
+            Allowed::Yes => true,
+            Allowed::Local => {
+                let (host, _) = info::host_and_port(self.client.address());
+                host.parse().is_ok_and(|host: IpAddr| host.is_loopback())
+            }
+        }
+    }
+
+    fn has_cluster_version(&self, version: u16) -> bool {
+        self.shared.cluster_version.is_at_least(version, self.backend)
+    }
+}
+
+/// Returns the error for a refused command in database `db`, in a form that the client understands.
+///
+/// A client that follows MOVED arrives in database 0. So a client in another database is not a
+/// cluster client, and gets the error of a Redis replica instead.
+pub fn refusal_reply(
+    shared: &Shared,
+    client: &ClientState,
+    db: u8,
+    refusal: &Refusal,
+    key: Option<&[u8]>,
+) -> Reply {
+    let follows_moved = db == 0 && shared.parameters.cluster_enabled();
+    match refusal {
+        Refusal::Moved { address } if client.has(ClientFlag::FollowsRedirect) => {
+            refusal::redirect(address)
+        }
+        Refusal::Moved { address } if !follows_moved => refusal::read_only_replica(address),
+        refusal => refusal.reply(key),
+    }
+}
+
+/// The queue of requests, for a handler that runs later requests together with the current one. It
+/// gives access to admitted calls only.
+#[derive(Clone, Copy)]
+pub struct Lookahead<'a> {
+    requests: &'a VecDeque<Request>,
+    origin: Origin<'a>,
+}
+
+impl<'a> Lookahead<'a> {
+    pub fn new(requests: &'a VecDeque<Request>, origin: Origin<'a>) -> Lookahead<'a> {
+        Lookahead { requests, origin }
+    }
+
+    /// Returns whether another request follows the current one.
+    pub fn has_more(&self) -> bool {
+        self.requests.len() > 1
+    }
+
+    /// Returns the calls from the current one on, up to the first that is not admitted. The caller
+    /// must stop at a command that can change the client's mode.
+    pub fn calls(self) -> impl Iterator<Item = Admitted<'a>> {
+        self.requests.iter().map_while(move |request| match &request.arguments[..] {
+            [] => None,
+            args => admit(args, self.origin).ok(),
+        })
+    }
+}

@@ -1,0 +1,134 @@
+//! Read-ahead: consecutive reads of a pipeline share one view and one lease check.
+//!
+//! The first read also runs the admitted reads that follow it, and their replies are kept here until
+//! their requests come up. This is linearizable because all of them had arrived when the view was
+//! taken, and no write lies between them. A reply is dropped if its request has to wait after all.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::admission::{Action, Admitted};
+use crate::command::outcome::Read;
+use crate::command::spec::Flag;
+use crate::command::table;
+use crate::keyspace::View;
+use crate::server::session::context::Lookahead;
+use crate::store::{Rows, StoreError};
+
+/// The most reads that share a view. The view delays the next entry.
+const READS_MAX: usize = 32;
+/// Reading ahead stops once the replies have this many bytes.
+const BYTES_MAX: usize = 64 << 10;
+/// The most arguments that a short read may have, including its name.
+const ARGUMENTS_MAX: usize = 4;
+/// The most bytes that the arguments of a short read may have.
+const ARGUMENT_BYTES_MAX: usize = 1 << 10;
+
+/// The result of one read.
+pub struct Prefetched {
+    pub reply: Reply,
+    /// Keyspace hits and misses.
+    pub lookups: (u64, u64),
+}
+
+/// The results that were read ahead.
+#[derive(Default)]
+pub struct ReadAhead {
+    /// The result for the current request.
+    current: Option<Prefetched>,
+    /// The results for the requests after it, in order.
+    later: VecDeque<Prefetched>,
+    /// The number of requests that must be read one by one, because their run ended early.
+    alone: usize,
+}
+
+impl ReadAhead {
+    /// Moves on to the next request.
+    pub fn advance(&mut self) {
+        self.current = self.later.pop_front();
+        if self.current.is_none() {
+            self.alone = self.alone.saturating_sub(1);
+        }
+    }
+
+    /// Returns the result for the current request, if it was read ahead.
+    pub fn take(&mut self) -> Option<Prefetched> {
+        self.current.take()
+    }
+
+    /// Returns whether there are no results for later requests.
+    pub fn is_empty(&self) -> bool {
+        self.later.is_empty()
+    }
+
+    pub fn clear(&mut self) {
+        self.later.clear();
+        (self.current, self.alone) = (None, 0);
+    }
+
+    /// Returns whether the current request may begin a run.
+    pub fn may_begin(&self) -> bool {
+        self.alone == 0
+    }
+
+    /// Runs the reads after the first, which `view` has just served. It stops at a read that needs
+    /// more than this view.
+    pub fn read(&mut self, run: &Run, view: &View, rows: &dyn Rows) -> Result<(), StoreError> {
+        let mut bytes = 0;
+        let mut before = view.hits_and_misses();
+        rows.refuse_to_wait();
+        for (read, call) in run.0.iter().skip(1) {
+            let reply = match read(view, call.args()) {
+                Ok(reply) => reply,
+                Err(StoreError::NotInMemory | StoreError::WouldWait) => {
+                    // The other rows are probably on disk too, and have been prefetched already.
+                    self.alone = run.0.len() - 1 - self.later.len();
+                    break;
+                }
+                Err(error) => return Err(error),
+            };
+            if view.met_due() || view.exceeded().is_some() {
+                break;
+            }
+            let after = view.hits_and_misses();
+            let lookups = (after.0 - before.0, after.1 - before.1);
+            before = after;
+            bytes += reply.memory_bytes();
+            self.later.push_back(Prefetched { reply, lookups });
+            if bytes >= BYTES_MAX {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Two or more consecutive reads that are certain to be short.
+pub struct Run<'a>(Vec<(Read, Admitted<'a>)>);
+
+impl<'a> Run<'a> {
+    /// Returns the run that the queue begins with, if there is one.
+    pub fn of(lookahead: Lookahead<'a>) -> Option<Run<'a>> {
+        let reads = lookahead.calls().take(READS_MAX).map_while(|call| match call.action() {
+            Action::Read(read) if is_short(call) => Some((read, call)),
+            _ => None,
+        });
+        Some(Run(reads.collect())).filter(|run| run.0.len() > 1)
+    }
+
+    /// Lets the store fetch the rows of all reads together.
+    pub fn prefetch_rows(&self, view: &View) {
+        view.touch(self.0.iter().flat_map(|(_, call)| call.keys()).map(|key| &key[..]));
+    }
+}
+
+/// Returns whether a read has few keys and examines no more of them than it returns. The flag of a
+/// subcommand does not count, because the session may have to add to its reply.
+fn is_short(call: Admitted) -> bool {
+    let args = call.args();
+    args.len() <= ARGUMENTS_MAX
+        && args.iter().map(Bytes::len).sum::<usize>() <= ARGUMENT_BYTES_MAX
+        && table::at(call.table_index()).is_some_and(|command| command.has(Flag::Fast))
+}

@@ -1,0 +1,61 @@
+//! Tries a write on a view first, if it often changes nothing. Then it needs no log entry.
+
+use resp::Reply;
+
+use super::reader::{NoResult, Observed};
+use super::{DataContext, scripts};
+use crate::command::admission::Admitted;
+use crate::command::outcome::{Failure, settle, within_allowance};
+use crate::keyspace::View;
+use crate::server::session::context::Handled;
+use crate::store::StoreError;
+
+/// Returns the reply of a write that changes nothing on this view; `None` if it needs the log.
+pub fn on_view(call: Admitted, view: &View) -> Result<Option<Reply>, StoreError> {
+    let (before, is_script) = (view.left(), call.spec().runs_lua());
+    if !is_script {
+        view.note_write();
+    }
+    match call.dry_run().map_or(Ok(None), |dry_run| dry_run(view, call.args())) {
+        Ok(reply) => reply.map(|reply| within_allowance(reply, view, before)).transpose(),
+        // The command is tried again with a larger budget, or else goes to the log. A script that
+        // exceeds every budget gets the error instead, because it would delay all writes there.
+        Err(Failure::Exceeded(_)) if !is_script => Ok(None),
+        Err(failure) => settle(Err(failure)).map(Some),
+    }
+}
+
+/// Handles a write without the log if it changes nothing. Returns `None` if it needs the log.
+pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
+    Some(match reply(data, call).transpose()? {
+        Ok(reply) => {
+            data.tracking.end_command();
+            Ok(reply.into())
+        }
+        Err(no_result) => no_result.handle(data.cx, call.first_key()),
+    })
+}
+
+/// Takes a view and tries a write on it, see [`on_view`].
+pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, NoResult> {
+    if call.dry_run().is_none() {
+        return Ok(None);
+    }
+    let (cx, seed) = (data.cx, data.reader.seed());
+    let (mut published, script_reads) = (Vec::new(), data.tracking.script_reads(cx));
+    let reply = data.reader.view(cx, &mut |rows, now_ms, budget| {
+        let view = View::open(rows, cx.client.db(), now_ms, seed)?.allowing(budget);
+        let _running = scripts::register_running(cx, call, &view, budget);
+        let reply = on_view(call, &view)?;
+        script_reads.iter().for_each(|reads| reads.track(&view, budget));
+        published = view.take_published();
+        Ok((reply, Observed::of(&view)))
+    })?;
+    // A script without a reply runs again from the log, and publishes there.
+    if reply.is_some() && !published.is_empty() {
+        // In READONLY mode the view may be a replica's, but only the master publishes.
+        cx.check_master().map_err(NoResult::Refused)?;
+        cx.shared.pubsub.publish_all(&published);
+    }
+    Ok(reply)
+}

@@ -1,0 +1,35 @@
+//! Commands that read or write the keyspace.
+//!
+//! A read runs on a view of the applied state ([`read`], `reader`). A write is added to the pipeline
+//! for the log ([`mod@write`]), unless a trial on a view shows that it changes nothing ([`dry_run`]).
+
+mod ahead;
+pub mod dry_run;
+pub mod read;
+pub mod reader;
+pub mod scan;
+pub mod scripts;
+pub mod tracking;
+pub mod write;
+
+pub use self::reader::Reader;
+pub use self::tracking::ClientTracking;
+use super::context::{Context, Wait};
+use super::pipeline::Pipeline;
+
+/// The parts of a session that reads and writes need.
+pub struct DataContext<'a> {
+    pub cx: Context<'a>,
+    pub pipeline: &'a mut Pipeline,
+    pub reader: &'a mut Reader,
+    pub tracking: &'a mut ClientTracking,
+}
+
+/// Sorts the store's newest rows for a scan, unless they are sorted. Sorting can take a long time.
+pub fn sort_rows(cx: Context) -> Result<(), Wait> {
+    if !cx.backend.is_in_order() {
+        cx.require_long_step()?;
+        cx.backend.put_in_order();
+    }
+    Ok(())
+}

@@ -1,0 +1,79 @@
+//! The handler of read commands.
+
+use super::ahead::{Prefetched, Run};
+use super::reader::Observed;
+use super::{DataContext, scan, scripts};
+use crate::command::admission::Admitted;
+use crate::command::outcome::Read;
+use crate::command::spec::{Behaviour, Group};
+use crate::keyspace::View;
+use crate::planted::{Bug, panic_if_planted, plants};
+use crate::server::session::context::{Handled, Lookahead};
+
+/// Runs a read. With `lookahead`, the short reads that follow it may share its view.
+pub fn run(
+    data: &mut DataContext,
+    call: Admitted,
+    read: Read,
+    lookahead: Option<Lookahead>,
+) -> Handled {
+    let (cx, spec) = (data.cx, call.spec());
+    if !plants(Bug::ReadOvertakesWrite) {
+        data.pipeline.require_empty()?;
+    }
+    if let Some(Prefetched { reply, lookups }) = data.reader.ahead.take() {
+        data.reader.count_lookups(lookups);
+        return Ok(reply.into());
+    }
+    let is_scan = spec.does(Behaviour::HasCursor);
+    let scan_args = match is_scan.then(|| scan::resolve_cursor(cx.shared, call.args())).transpose()
+    {
+        Ok(scan_args) => scan_args,
+        Err(error) => return Ok(error.into()),
+    };
+    let args = scan_args.as_deref().unwrap_or(call.args());
+    let script_reads = match spec.group {
+        Group::Scripting => data.tracking.script_reads(cx),
+        _ => {
+            data.tracking.track(cx, call.keys());
+            None
+        }
+    };
+    let may_read_ahead =
+        data.reader.ahead.may_begin() && !data.tracking.is_on() && !data.reader.is_retrying();
+    let run = lookahead.filter(|it| may_read_ahead && it.has_more()).and_then(Run::of);
+    let (db, seed) = (cx.client.db(), data.reader.seed());
+    let mut lookups = (0, 0);
+    let mut ahead = std::mem::take(&mut data.reader.ahead);
+    let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
+        let view = View::open(rows, db, now_ms, seed)?.until(cx.client.kill_flag());
+        let view = view.allowing(budget);
+        if let Some(run) = &run {
+            run.prefetch_rows(&view);
+        }
+        let _running = scripts::register_running(cx, call, &view, budget);
+        let reply = read(&view, args)?;
+        panic_if_planted(args);
+        script_reads.iter().for_each(|reads| reads.track(&view, budget));
+        lookups = view.hits_and_misses();
+        let observed = Observed::of(&view);
+        if let Some(run) =
+            run.as_ref().filter(|_| !observed.expired_key && observed.exceeded.is_none())
+        {
+            ahead.read(run, &view, rows)?;
+        }
+        Ok((reply, observed))
+    });
+    // Without a result the lease was not confirmed, so the replies that were read ahead are dropped.
+    let reply = match result {
+        Ok(reply) => reply,
+        Err(no_result) => return no_result.handle(cx, call.first_key()),
+    };
+    data.reader.ahead = ahead;
+    data.reader.count_lookups(lookups);
+    data.tracking.end_command();
+    Ok(match is_scan {
+        true => scan::assign_cursor(cx.shared, reply).into(),
+        false => scripts::add_local_state(cx, call, reply).into(),
+    })
+}

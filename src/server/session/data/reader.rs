@@ -1,0 +1,289 @@
+//! Linearizable reads: take a view, read it, then check the lease.
+//!
+//! A brief view holds the store's lock, which delays the next entry. A read that examines more than
+//! [`BRIEF`] allows is restarted on a frozen view, which delays nothing, and on a thread that other
+//! connections do not need.
+//!
+//! If a read meets a key that has expired by the current time but not by the log clock, it has the
+//! log clock advanced and reads again. When that is impossible (READONLY mode, a full disk, a long
+//! script, a handover), the read goes by the log clock. The key then still exists, as it does for
+//! every other client.
+
+use std::borrow::Cow;
+
+use resp::Reply;
+
+use super::ahead::ReadAhead;
+use crate::command::scripting::trace;
+use crate::keyspace::{Allowance, Exceeded, View};
+use crate::node::panics::contain;
+use crate::server::Refusal;
+use crate::server::session::context::{Context, Handled, Response, Wait};
+use crate::server::statistics::counters::Counters;
+use crate::store::{Rows, StoreError};
+
+/// How often a read has the log clock advanced before it goes by that clock. Once is enough, unless
+/// a new master's timestamps are behind the old master's.
+const ATTEMPTS_MAX: u32 = 3;
+/// The size limit for a reply, and for all replies of a transaction together.
+const REPLY_BYTES_MAX: u64 = 512 << 20;
+/// The budget of a read that delays the next entry: a few milliseconds of work.
+pub const BRIEF: Allowance = Allowance { steps: 5000, reply_bytes: REPLY_BYTES_MAX };
+/// The budget of a read on a frozen view: minutes of work.
+pub const LONG: Allowance = Allowance { steps: 200_000_000, reply_bytes: REPLY_BYTES_MAX };
+
+/// The reply to a command that panicked before it reached the log.
+pub const PANICKED: Reply = Reply::Error(Cow::Borrowed(
+    "ERR internal error: the command panicked and changed nothing; see the server's log",
+));
+
+/// Reads rows at a time in milliseconds since the epoch, within a budget.
+type ReadAt<'a, T> = dyn FnMut(&dyn Rows, u64, Allowance) -> Result<(T, Observed), StoreError> + 'a;
+
+/// The conditions that a read has met on its view.
+#[derive(Default)]
+pub struct Observed {
+    /// A key has expired by the reader's clock, but not by the log clock.
+    pub expired_key: bool,
+    /// The budget ran out. The result is invalid, unless it is the error about that limit.
+    pub exceeded: Option<Exceeded>,
+    /// A write was found to change nothing, which is valid only on the master's current state.
+    pub write: bool,
+}
+
+impl Observed {
+    pub fn of(view: &View) -> Observed {
+        Observed { expired_key: view.met_due(), exceeded: view.exceeded(), write: view.met_write() }
+    }
+
+    /// Adds the conditions of another read, and clears the view's exceeded limit.
+    pub fn add(&mut self, view: &View) {
+        self.expired_key |= view.met_due();
+        self.write |= view.met_write();
+        if let Some(limit) = view.take_exceeded() {
+            self.exceeded = Some(limit.and(self.exceeded));
+        }
+    }
+}
+
+/// Why a read has no result.
+pub enum NoResult {
+    /// It must be repeated after this wait.
+    Retry(Wait),
+    Refused(Refusal),
+    Failed(StoreError),
+    /// CLIENT KILL has stopped it.
+    Killed,
+    Panicked,
+}
+
+impl NoResult {
+    /// Returns the handler's result for a command whose first key is `key`.
+    pub fn handle(self, cx: Context, key: Option<&[u8]>) -> Handled {
+        Ok(match self {
+            NoResult::Retry(wait) => return Err(wait),
+            NoResult::Refused(refusal) => cx.refuse_read(refusal, key).into(),
+            // A snapshot is replacing the store.
+            NoResult::Failed(StoreError::Replaced) => Refusal::Loading.reply(key).into(),
+            // The node stops. The client gets nothing that it could mistake for a result.
+            NoResult::Failed(error) => {
+                cx.backend.store_failed(error);
+                Response::Close(None)
+            }
+            NoResult::Killed => Response::Close(None),
+            NoResult::Panicked => PANICKED.into(),
+        })
+    }
+}
+
+/// A read that waits for the log clock to advance.
+struct Retry {
+    /// The time at which it reads, in milliseconds since the epoch.
+    now_ms: u64,
+    attempts: u32,
+    /// Why its clock item was refused, if it was.
+    refusal: Option<Refusal>,
+}
+
+/// The state of a session's reads.
+pub struct Reader {
+    retry: Option<Retry>,
+    pub(super) ahead: ReadAhead,
+    random: fastrand::Rng,
+    /// See [`Reader::seed`].
+    seed: Option<u64>,
+    /// What the current request's scripts have called on a view. Recorded only for monitors.
+    script_calls: trace::Calls,
+    /// The keyspace hits and misses of this turn.
+    lookups: (u64, u64),
+}
+
+impl Reader {
+    pub fn new(seed: u64) -> Reader {
+        Reader {
+            retry: None,
+            ahead: ReadAhead::default(),
+            random: fastrand::Rng::with_seed(seed),
+            seed: None,
+            script_calls: Vec::new(),
+            lookups: (0, 0),
+        }
+    }
+
+    pub fn begin_request(&mut self) {
+        self.ahead.advance();
+    }
+
+    pub fn end_request(&mut self) {
+        (self.retry, self.seed) = (None, None);
+    }
+
+    pub fn end_turn(&mut self, counters: &Counters) {
+        self.ahead.clear();
+        let (hits, misses) = std::mem::take(&mut self.lookups);
+        counters.looked_up(hits, misses);
+    }
+
+    /// Returns whether replies to later requests have been read ahead.
+    pub fn has_replies_ahead(&self) -> bool {
+        !self.ahead.is_empty()
+    }
+
+    /// Returns whether the current request has met an expired key and is being repeated.
+    pub fn is_retrying(&self) -> bool {
+        self.retry.is_some()
+    }
+
+    /// Records that the clock item for the current request was refused.
+    pub fn clock_refused(&mut self, refusal: Refusal) {
+        if let Some(retry) = &mut self.retry {
+            retry.refusal = Some(refusal);
+        }
+    }
+
+    /// Returns the random seed of the current request, which is the same for all its attempts.
+    pub fn seed(&mut self) -> u64 {
+        *self.seed.get_or_insert_with(|| self.random.u64(..))
+    }
+
+    pub fn take_script_calls(&mut self) -> trace::Calls {
+        std::mem::take(&mut self.script_calls)
+    }
+
+    pub(super) fn count_lookups(&mut self, (hits, misses): (u64, u64)) {
+        self.lookups = (self.lookups.0 + hits, self.lookups.1 + misses);
+    }
+
+    /// Calls `read` on a view, and checks the lease afterwards. If `read` exceeds the brief budget,
+    /// it is called again with the long one.
+    pub fn view<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
+        // A read changes nothing, so a panic in it costs only its reply.
+        contain(|| self.view_traced(cx, read)).unwrap_or(Err(NoResult::Panicked))
+    }
+
+    fn view_traced<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
+        if !cx.shared.stats.monitors().any() {
+            return self.view_untraced(cx, read);
+        }
+        let mut calls = Vec::new();
+        let result = self.view_untraced(cx, &mut |rows, now_ms, budget| {
+            trace::begin();
+            trace::select(cx.client.db());
+            let result = read(rows, now_ms, budget);
+            calls = trace::end();
+            result
+        });
+        self.script_calls = calls;
+        result
+    }
+
+    fn view_untraced<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
+        let (mut now_ms, mut attempts) = (cx.backend.stamp_ms(), 0);
+        let retry = self.retry.take();
+        if let Some(retry) = &retry {
+            (now_ms, attempts) = (retry.now_ms, retry.attempts);
+            match &retry.refusal {
+                None => (),
+                Some(refusal) if only_stops_writes(refusal) => attempts = ATTEMPTS_MAX,
+                Some(refusal) => return Err(NoResult::Refused(refusal.clone())),
+            }
+        }
+        let result = read_on_suitable_view(cx, now_ms, read);
+        if matches!(result, Err(NoResult::Retry(_))) {
+            self.retry = retry;
+        }
+        let (value, observed, view_index) = result?;
+
+        let may_be_stale = cx.is_read_only() && !observed.write;
+        let serves = if may_be_stale { cx.backend.follows() } else { cx.backend.lease(view_index) };
+        serves.and_then(|()| cx.check_min_index(view_index)).map_err(NoResult::Refused)?;
+        if !observed.expired_key || may_be_stale || attempts == ATTEMPTS_MAX {
+            return Ok(value);
+        }
+        match cx.check_writable() {
+            Ok(()) => (),
+            Err(refusal) if only_stops_writes(&refusal) => return Ok(value),
+            Err(refusal) => return Err(NoResult::Refused(refusal)),
+        }
+        self.retry = Some(Retry { now_ms, attempts: attempts + 1, refusal: None });
+        Err(NoResult::Retry(Wait::LogClock))
+    }
+}
+
+/// Returns whether a node that refuses writes for this reason may still serve reads.
+fn only_stops_writes(refusal: &Refusal) -> bool {
+    matches!(
+        refusal,
+        Refusal::Misconf(_) | Refusal::NoReplicas(_) | Refusal::TryAgain(_) | Refusal::Busy { .. }
+    )
+}
+
+/// Reads on a brief view, or on a frozen one if that is not enough. Also returns the view's index.
+fn read_on_suitable_view<T>(
+    cx: Context,
+    now_ms: u64,
+    read: &mut ReadAt<T>,
+) -> Result<(T, Observed, u64), NoResult> {
+    let mut result = None;
+    let mut read_briefly = |result: &mut Option<_>| {
+        let viewed = cx.backend.with_rows(&mut |rows| {
+            rows.refuse_to_put_in_order();
+            *result = Some(read(rows, now_ms, BRIEF));
+        });
+        viewed.map_err(NoResult::Refused)
+    };
+    let mut view_index = read_briefly(&mut result)?;
+    if matches!(result, Some(Err(StoreError::WouldWait))) {
+        super::sort_rows(cx).map_err(NoResult::Retry)?;
+        view_index = read_briefly(&mut result)?;
+    }
+    let is_too_long = |result: &Option<Result<(T, Observed), StoreError>>| match result {
+        Some(Ok((_, observed))) => observed.exceeded == Some(Exceeded::Steps),
+        other => matches!(other, Some(Err(StoreError::WouldWait))),
+    };
+    if is_too_long(&result) && !cx.client.is_killed() {
+        cx.require_long_step().map_err(NoResult::Retry)?;
+        view_index = read_on_frozen_view(cx, &mut |rows| result = Some(read(rows, now_ms, LONG)))?;
+    }
+    if is_too_long(&result) && cx.client.is_killed() {
+        return Err(NoResult::Killed);
+    }
+    let result = result.ok_or(NoResult::Refused(Refusal::Loading))?;
+    let (value, observed) = result.map_err(NoResult::Failed)?;
+    Ok((value, observed, view_index))
+}
+
+/// Waits until no other long read is running, then runs this one. Returns the view's index.
+fn read_on_frozen_view(cx: Context, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, NoResult> {
+    loop {
+        cx.check_busy(&cx.shared.scripts.running.on_view).map_err(NoResult::Refused)?;
+        match cx.backend.with_rows_for_long(read) {
+            Err(Refusal::TryAgain(_)) => (),
+            viewed => return viewed.map_err(NoResult::Refused),
+        }
+        if cx.client.is_killed() {
+            return Err(NoResult::Killed);
+        }
+        cx.check_serves_reads().map_err(NoResult::Refused)?;
+    }
+}

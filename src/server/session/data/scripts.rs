@@ -1,0 +1,100 @@
+//! How a session uses its node's local knowledge of scripts and functions.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::reader::LONG;
+use crate::command::admission::Admitted;
+use crate::command::scripting::LuaCall;
+use crate::command::spec::Behaviour;
+use crate::keyspace::{Allowance, View};
+use crate::lua::name_of;
+use crate::server::scripts::running::RunningGuard;
+use crate::server::session::context::Context;
+
+/// A script of up to this size compiles within milliseconds, whatever it contains.
+const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
+
+/// Registers a script that is about to run with the long budget, so that it can be killed. It does
+/// nothing for other commands and for brief views.
+pub fn register_running<'a>(
+    cx: Context<'a>,
+    call: Admitted,
+    view: &View,
+    budget: Allowance,
+) -> Option<RunningGuard<'a>> {
+    if budget != LONG {
+        return None;
+    }
+    let script = LuaCall::of(call.spec(), call.args())?;
+    Some(cx.shared.scripts.running.begin_on_view(script, view, cx.now_us()))
+}
+
+/// Returns whether a script that may write should be tried on a view first.
+pub fn should_try_on_view(cx: Context, call: Admitted) -> bool {
+    match cx.check_writable() {
+        Ok(()) => !cx.shared.scripts.writers.contains(&call.args()[1], cx.now_us()),
+        Err(_) => cx.is_read_only() || cx.check_master().is_ok(),
+    }
+}
+
+/// Records that a script has turned out to write, so that its next calls go straight to the log.
+pub fn remember_writer(cx: Context, call: Admitted) {
+    cx.shared.scripts.writers.add(&call.args()[1], cx.now_us());
+}
+
+/// Returns whether checking a call could delay the other connections of this thread.
+pub fn is_slow_to_compile(cx: Context, call: Admitted) -> bool {
+    let (spec, args) = (call.spec(), call.args());
+    let is_long = |text: &Bytes| text.len() > SHORT_TEXT_BYTES_MAX;
+    let is_new = |text: &Bytes| cx.shared.scripts.cache.find(&name_of(text)).is_none();
+    spec.does(Behaviour::LoadsFunctions)
+        || spec.does(Behaviour::LoadsScript) && is_long(&args[2])
+        || spec.does(Behaviour::RunsScript) && is_long(&args[1]) && is_new(&args[1])
+}
+
+/// Adds what only this node knows to the reply of SCRIPT EXISTS or FUNCTION STATS.
+pub fn add_local_state(cx: Context, call: Admitted, mut reply: Reply) -> Reply {
+    let (scripts, spec) = (&cx.shared.scripts, call.spec());
+    match &mut reply {
+        Reply::Array(exists) if spec.does(Behaviour::AsksForScripts) => {
+            for (exists, name) in exists.iter_mut().zip(&call.args()[2..]) {
+                if scripts.cache.find(name).is_some() {
+                    *exists = Reply::Integer(1);
+                }
+            }
+        }
+        Reply::Map(fields) if spec.does(Behaviour::ShowsRunningFunction) => {
+            fields[0].1 = scripts.running.function(cx.now_us());
+        }
+        _ => {}
+    }
+    reply
+}
+
+/// Caches the script of an EVAL. For an EVALSHA whose script is in that cache but not in the
+/// replicated state, returns the arguments of the equivalent EVAL.
+pub fn evalsha_as_eval(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
+    let (spec, args) = (call.spec(), call.args());
+    if spec.does(Behaviour::RunsScript) {
+        cx.shared.scripts.cache.add(&args[1]);
+    }
+    if !spec.does(Behaviour::RunsNamedScript) {
+        return None;
+    }
+    let script = cx.shared.scripts.cache.find(&args[1])?;
+    let name = args[1].to_ascii_lowercase();
+    let mut is_replicated = false;
+    // If the view is refused or fails, the call itself will too.
+    let _ = cx.backend.with_rows(&mut |rows| {
+        let found = View::open(rows, 0, 0, 0).map(|view| view.script(&name));
+        is_replicated = matches!(found, Ok(Ok(Some(_))));
+    });
+    if is_replicated {
+        return None;
+    }
+    let mut eval = args.to_vec();
+    let command = String::from_utf8_lossy(&args[0]).to_lowercase().replace("sha", "");
+    (eval[0], eval[1]) = (command.into(), script);
+    Some(eval)
+}

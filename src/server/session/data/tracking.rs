@@ -1,0 +1,304 @@
+//! CLIENT TRACKING and CLIENT CACHING: the session's side of client-side caching.
+//! `server/pubsub/tracking.rs` has the node's.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::reader::BRIEF;
+use crate::command::parse::{SYNTAX, integer, is};
+use crate::keyspace::{Allowance, View};
+use crate::node::Keeper;
+use crate::server::clients::state::ClientState;
+use crate::server::pubsub::tracking::Tracking;
+use crate::server::session::context::Context;
+
+/// Which of the keys that the client reads are tracked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Tracked {
+    /// All.
+    Read,
+    /// Those of a command behind CLIENT CACHING YES.
+    OptIn,
+    /// All but those of a command behind CLIENT CACHING NO.
+    OptOut,
+    /// All with some prefixes, read or not.
+    Broadcast,
+}
+
+/// As CLIENT TRACKING ON has set it.
+#[derive(Clone, Debug)]
+struct TrackingMode {
+    tracked: Tracked,
+    prefixes: Vec<Bytes>,
+    redirect: Option<u64>,
+    no_loop: bool,
+    /// What CLIENT CACHING has said about the next command.
+    caching: Option<bool>,
+    /// What the log reads for the submission that is gathered is tracked.
+    reads_in_log: bool,
+}
+
+/// The options of one call.
+struct Options {
+    mode: TrackingMode,
+    has_prefix: bool,
+}
+
+impl Options {
+    fn parse(options: &[Bytes]) -> Result<Options, Reply> {
+        let (tracked, prefixes, redirect) = (Tracked::Read, Vec::new(), None);
+        let (no_loop, caching, reads_in_log) = (false, None, false);
+        let mut mode = TrackingMode { tracked, prefixes, redirect, no_loop, caching, reads_in_log };
+        let (mut broadcast, mut opt_in, mut opt_out) = (false, false, false);
+        let mut rest = options.iter();
+        while let Some(option) = rest.next() {
+            match () {
+                () if is(option, "BCAST") => broadcast = true,
+                () if is(option, "OPTIN") => opt_in = true,
+                () if is(option, "OPTOUT") => opt_out = true,
+                () if is(option, "NOLOOP") => mode.no_loop = true,
+                () if is(option, "PREFIX") => {
+                    mode.prefixes.push(Bytes::copy_from_slice(rest.next().ok_or(SYNTAX)?));
+                }
+                () if is(option, "REDIRECT") => {
+                    let id = integer(rest.next().ok_or(SYNTAX)?);
+                    let id = id.and_then(|id| u64::try_from(id).ok());
+                    let invalid = || Reply::error("ERR Invalid client ID");
+                    mode.redirect = Some(id.ok_or_else(invalid)?).filter(|id| *id > 0);
+                }
+                () => return Err(SYNTAX),
+            }
+        }
+        mode.tracked = match (broadcast, opt_in, opt_out) {
+            (_, true, true) => {
+                return Err(Reply::error("ERR You can't specify both OPTIN mode and OPTOUT mode"));
+            }
+            (true, true, _) | (true, _, true) => {
+                return Err(Reply::error("ERR OPTIN and OPTOUT are not compatible with BCAST"));
+            }
+            (true, ..) => Tracked::Broadcast,
+            (_, true, _) => Tracked::OptIn,
+            (_, _, true) => Tracked::OptOut,
+            _ => Tracked::Read,
+        };
+        let has_prefix = !mode.prefixes.is_empty();
+        if has_prefix && !broadcast {
+            return Err(Reply::error("ERR PREFIX option requires BCAST mode to be enabled"));
+        }
+        Ok(Options { mode, has_prefix })
+    }
+}
+
+/// Refuses new prefixes of which one begins like another one.
+fn check_prefixes(before: &[Bytes], new: &[Bytes]) -> Result<(), Reply> {
+    for (at, one) in new.iter().enumerate() {
+        let overlaps = |other: &&Bytes| one.starts_with(other) || other.starts_with(one);
+        let found = before.iter().find(overlaps).map(|other| ("an existing", other));
+        let provided = || new[at + 1..].iter().find(overlaps);
+        let found = found.or_else(|| provided().map(|other| ("another provided", other)));
+        if let Some((which, other)) = found {
+            let (one, other) = (String::from_utf8_lossy(one), String::from_utf8_lossy(other));
+            return Err(Reply::error(format!(
+                "ERR Prefix '{one}' overlaps with {which} prefix '{other}'. Prefixes for a single client must not overlap."
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Tracks what scripts read on a view.
+pub struct ScriptReads<'a> {
+    tracking: &'a Tracking,
+    client: u64,
+}
+
+impl ScriptReads<'_> {
+    /// To be called before the view is given up. `allowance`: the reader's.
+    pub fn track(&self, view: &View, allowance: Allowance) {
+        match view.take_read_by_script() {
+            // The next entry waits until the view is given up.
+            Some(keys) if allowance == BRIEF => self.tracking.note(self.client, keys.iter()),
+            keys => self.tracking.invalidate_for(self.client, keys.as_deref()),
+        }
+    }
+}
+
+/// A session's tracking settings; `None` while tracking is off.
+#[derive(Default)]
+pub struct ClientTracking(Option<TrackingMode>);
+
+impl ClientTracking {
+    pub fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// CLIENT TRACKING
+    pub fn configure(&mut self, cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+        let Options { mut mode, has_prefix } = Options::parse(&args[1..])?;
+        if is(&args[0], "OFF") {
+            self.end(&cx.shared.tracking, cx.client);
+            return Ok(Reply::OK);
+        }
+        if !is(&args[0], "ON") {
+            return Err(SYNTAX);
+        }
+        let missing = || Reply::error("ERR The client ID you want redirect to does not exist");
+        let target = |id| cx.shared.clients.get(id).ok_or_else(missing);
+        let redirect = mode.redirect.map(target).transpose()?;
+        let before = self.0.as_ref().map_or(&[][..], |before| &before.prefixes);
+        check_prefixes(before, &mode.prefixes)?;
+        if let Some(before) = &self.0 {
+            if (before.tracked == Tracked::Broadcast) != (mode.tracked == Tracked::Broadcast) {
+                return Err(Reply::error(
+                    "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.",
+                ));
+            }
+            let both = (before.tracked, mode.tracked);
+            if matches!(both, (Tracked::OptIn, Tracked::OptOut) | (Tracked::OptOut, Tracked::OptIn))
+            {
+                return Err(Reply::error(
+                    "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.",
+                ));
+            }
+            mode.prefixes.splice(..0, before.prefixes.iter().cloned());
+        }
+        let broadcasts = mode.tracked == Tracked::Broadcast;
+        if broadcasts && !has_prefix && !mode.prefixes.contains(&Bytes::new()) {
+            mode.prefixes.push(Bytes::new());
+        }
+        let prefixes = broadcasts.then(|| mode.prefixes.clone());
+        let own = cx
+            .shared
+            .clients
+            .get(cx.client.id())
+            .expect("a client is listed while its session exists");
+        cx.shared.tracking.begin(&own, redirect.as_ref(), prefixes);
+        self.0 = Some(mode);
+        Ok(Reply::OK)
+    }
+
+    /// The client hears of no changes any more.
+    pub fn end(&mut self, tracking: &Tracking, client: &ClientState) {
+        if self.0.take().is_some() {
+            tracking.end(client.id());
+        }
+    }
+
+    /// CLIENT CACHING
+    pub fn set_caching(&mut self, answer: &Bytes) -> Result<Reply, Reply> {
+        let yes = is(answer, "YES");
+        if !yes && !is(answer, "NO") {
+            return Err(SYNTAX);
+        }
+        let mode = self.0.as_mut();
+        match mode.filter(|mode| matches!(mode.tracked, Tracked::OptIn | Tracked::OptOut)) {
+            None => Err(Reply::error(
+                "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
+            )),
+            Some(mode) if yes && mode.tracked != Tracked::OptIn => Err(Reply::error(
+                "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.",
+            )),
+            Some(mode) if !yes && mode.tracked != Tracked::OptOut => Err(Reply::error(
+                "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.",
+            )),
+            Some(mode) => {
+                mode.caching = Some(yes);
+                Ok(Reply::OK)
+            }
+        }
+    }
+
+    /// To be called before anything is read for these calls, and again when they are repeated.
+    pub fn track<'c>(&self, cx: Context, keys: impl Iterator<Item = &'c Bytes>) {
+        if self.tracks_reads() {
+            cx.shared.tracking.note(cx.client.id(), keys);
+        }
+    }
+
+    /// Whether the command at hand has its keys tracked.
+    fn tracks_reads(&self) -> bool {
+        self.0.as_ref().is_some_and(|mode| match mode.tracked {
+            Tracked::Read => true,
+            Tracked::OptIn => mode.caching == Some(true),
+            Tracked::OptOut => mode.caching != Some(false),
+            Tracked::Broadcast => false,
+        })
+    }
+
+    /// The same for what the log will read for a transaction or script that was just gathered.
+    pub fn track_in_log(&mut self) {
+        let tracks = self.tracks_reads();
+        if let Some(mode) = &mut self.0 {
+            mode.reads_in_log |= tracks;
+            mode.caching = None;
+        }
+    }
+
+    /// Which keys a script reads is known when it has read them. `None`: nobody wants to know.
+    pub fn script_reads<'a>(&self, cx: Context<'a>) -> Option<ScriptReads<'a>> {
+        self.tracks_reads()
+            .then(|| ScriptReads { tracking: &cx.shared.tracking, client: cx.client.id() })
+    }
+
+    /// Returns the settings that accompany this client's items in the log.
+    pub fn keeper(&self, client: &ClientState) -> Option<Keeper> {
+        let mode = self.0.as_ref()?;
+        Some(Keeper { client: client.id(), reads: mode.reads_in_log, no_loop: mode.no_loop })
+    }
+
+    /// Returns the settings for a submission that ends now, and resets them for the next one.
+    pub fn take_keeper(&mut self, client: &ClientState) -> Option<Keeper> {
+        let keeper = self.keeper(client);
+        if let Some(mode) = &mut self.0 {
+            mode.reads_in_log = false;
+        }
+        keeper
+    }
+
+    /// A command is done: CLIENT CACHING was about that one.
+    pub fn end_command(&mut self) {
+        if let Some(mode) = &mut self.0 {
+            mode.caching = None;
+        }
+    }
+
+    /// CLIENT GETREDIR
+    pub fn redirect(&self) -> Reply {
+        Reply::Integer(match &self.0 {
+            None => -1,
+            Some(mode) => mode.redirect.unwrap_or(0) as i64,
+        })
+    }
+
+    /// CLIENT TRACKINGINFO
+    pub fn info(&self, cx: Context) -> Reply {
+        let mut flags = vec![if self.0.is_some() { "on" } else { "off" }];
+        let mut prefixes = Vec::new();
+        if let Some(mode) = &self.0 {
+            flags.extend(match mode.tracked {
+                Tracked::Read => None,
+                Tracked::OptIn => Some("optin"),
+                Tracked::OptOut => Some("optout"),
+                Tracked::Broadcast => Some("bcast"),
+            });
+            flags.extend(match mode.caching {
+                Some(true) => Some("caching-yes"),
+                Some(false) => Some("caching-no"),
+                None => None,
+            });
+            flags.extend(mode.no_loop.then_some("noloop"));
+            flags.extend(
+                mode.redirect
+                    .is_some_and(|id| cx.shared.clients.get(id).is_none())
+                    .then_some("broken_redirect"),
+            );
+            prefixes = mode.prefixes.iter().cloned().map(Reply::Bulk).collect();
+        }
+        let pairs = [
+            ("flags", Reply::Set(flags.into_iter().map(Reply::bulk).collect())),
+            ("redirect", self.redirect()),
+            ("prefixes", Reply::Array(prefixes)),
+        ];
+        Reply::Map(pairs.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
+    }
+}

@@ -1,0 +1,89 @@
+//! The handlers of write commands: they check a write and add it to the pipeline.
+
+use super::reader::{BRIEF, PANICKED};
+use super::{DataContext, dry_run, scripts, sort_rows};
+use crate::command::admission::Admitted;
+use crate::command::delete_only::adds_nothing;
+use crate::command::outcome::Check;
+use crate::command::parse::{check_command, command_bytes};
+use crate::command::size_estimate;
+use crate::command::spec::Behaviour;
+use crate::keyspace::View;
+use crate::node::panics::contain;
+use crate::server::Refusal;
+use crate::server::session::context::{Context, Handled, Response};
+
+/// Lets commands that only delete pass while the disk is nearly full. The driver still refuses them
+/// if the log is full too.
+pub fn unless_deleting(
+    permitted: Result<(), Refusal>,
+    only_deletes: impl FnOnce() -> bool,
+) -> Result<(), Refusal> {
+    match permitted {
+        Err(Refusal::Misconf(_)) if only_deletes() => Ok(()),
+        permitted => permitted,
+    }
+}
+
+/// Runs a script that may write. It counts as a read until it writes, so it can succeed even while
+/// writes are refused.
+pub fn run_script(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
+    let cx = data.cx;
+    if scripts::should_try_on_view(cx, call) {
+        data.pipeline.require_empty()?;
+        if let Some(handled) = dry_run::handle(data, call) {
+            return handled;
+        }
+        scripts::remember_writer(cx, call);
+    }
+    run(data, call, check)
+}
+
+pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
+    let (cx, spec, args) = (data.cx, call.spec(), call.args());
+    if let Err(refusal) = unless_deleting(cx.check_writable(), || adds_nothing(spec)) {
+        return Ok(cx.refuse(&refusal, call.first_key()).into());
+    }
+    let check = |()| contain(|| check(args)).unwrap_or(Err(PANICKED));
+    if let Err(error) = check_command(command_bytes(args)).and_then(check) {
+        return Ok(error.into());
+    }
+    // `run_script` has already tried a script, if that was worthwhile.
+    if data.pipeline.is_empty()
+        && !spec.runs_lua()
+        && let Some(handled) = dry_run::handle(data, call)
+    {
+        return handled;
+    }
+    // If the entry had to sort the rows, all other writes would wait for it.
+    if spec.does(Behaviour::Scans) {
+        sort_rows(cx)?;
+    }
+    cx.shared.scripts.before_write(spec);
+    let seed = spec.runs_lua().then(|| data.reader.seed());
+    let largest = data.pipeline.largest();
+    let mut estimate = estimate_result(cx, call, largest);
+    if spec.is_bounded(args) {
+        estimate = estimate.max(largest);
+    }
+    data.pipeline.push_command(cx.client.db(), call, seed, estimate);
+    data.tracking.track_in_log();
+    Ok(Response::Batched { is_last: spec.does(Behaviour::AnswersLater) })
+}
+
+/// Estimates the size of a command's result in bytes. Earlier commands that have not been applied
+/// may have made its values larger than the view shows, up to `largest`.
+pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
+    let (spec, args) = (call.spec(), call.args());
+    if !size_estimate::depends_on_values(spec, args) {
+        return size_estimate::of_arguments(spec, args);
+    }
+    let mut found = None;
+    // If the view is refused or fails, the write itself will too.
+    let _ = cx.backend.with_rows(&mut |rows| {
+        let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.allowing(BRIEF));
+        found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());
+    });
+    let estimate = found.unwrap_or_else(|| size_estimate::worst(spec, args));
+    if size_estimate::multiplies(spec, args) { estimate.max(largest) } else { estimate }
+}

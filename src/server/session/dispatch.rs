@@ -1,0 +1,267 @@
+//! Admits the first request of the queue and calls its handler.
+//!
+//! If several errors apply, the client gets the first of these: unknown command, wrong arity, not
+//! allowed for a subscriber, (the wait for CLIENT PAUSE,) forbidden, BUSY, cluster version too low.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use resp::{Reply, Request};
+
+use super::commands::{self, cluster, debug, subscribe};
+use super::context::{Context, Handled, Lookahead, Response, Wait};
+use super::data::{DataContext, read, scripts, write};
+use super::parked::{blocked, save, wait};
+use super::reply_mode::ReplyMode;
+use super::state::SessionState;
+use super::transaction::{self, TransactionState};
+use crate::command::admission::{
+    Action, Admitted, ClientMode, Origin, Reason, Rejection, Resolved, admit,
+};
+use crate::command::connection::{Connection, Server};
+use crate::command::parse::is;
+use crate::command::spec::{Kind, Spec};
+use crate::planted::{Bug, plants};
+use crate::server::Refusal;
+use crate::server::blocking::phases::Access;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::state::ClientFlag;
+
+/// How often a command checks whether the cluster version has been raised, which takes one entry.
+const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
+    let args = &requests[0].arguments[..];
+    if args.is_empty() {
+        // An empty request has no reply, as in Redis.
+        return Ok(Response::None);
+    }
+    let mode = ClientMode {
+        is_resp2_subscriber: cx.client.is_resp2_subscriber(),
+        is_monitor: cx.client.has(ClientFlag::Monitor),
+        in_transaction: state.transaction.is_open(),
+    };
+    let origin = Origin::Client(mode, &cx);
+    let call = match admit(args, origin) {
+        Ok(call) => call,
+        Err(rejection) => return handle_rejection(cx, state, rejection),
+    };
+    cx.client.set_last_command(call.table_index());
+    wait_while_paused(cx, state, call.spec())?;
+    if state.parking.is_blocked() {
+        state.accounting.begin_command(cx, *call);
+        let SessionState { pipeline, reader, tracking, parking, .. } = state;
+        return blocked::run(&mut DataContext { cx, pipeline, reader, tracking }, parking, call);
+    }
+    if let Some(busy) = busy_error(cx, &state.transaction, call.spec()) {
+        state.accounting.begin_command(cx, *call);
+        return Ok(reject(state, *call, busy));
+    }
+    state.deletion_slots.reserve(cx, &state.pipeline, &state.transaction, call.spec())?;
+    state.accounting.begin_command(cx, *call);
+    if !cx.is_long_step && scripts::is_slow_to_compile(cx, call) {
+        return Err(Wait::LongStep);
+    }
+    let as_eval = scripts::evalsha_as_eval(cx, call);
+    let call = match as_eval.as_deref().map(|args| admit(args, origin)) {
+        None => call,
+        Some(Ok(eval)) => eval.counted_as(call),
+        Some(Err(rejection)) => return Ok(reject(state, *call, rejection.reply)),
+    };
+    if mode.in_transaction && !transaction::runs_at_once(call.spec()) {
+        return Ok(state.transaction.queue(cx, call));
+    }
+    if cluster::scans_all_keys(call) {
+        cx.require_long_step()?;
+    }
+    state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
+    run(cx, state, call, Lookahead::new(requests, origin))
+}
+
+fn run(cx: Context, state: &mut SessionState, call: Admitted, lookahead: Lookahead) -> Handled {
+    let SessionState { pipeline, reader, tracking, transaction, parking, accounting, .. } = state;
+    let data = &mut DataContext { cx, pipeline, reader, tracking };
+    let spec = call.spec();
+    match call.action() {
+        Action::Write { .. } | Action::Read(_) if spec.waits(call.args()).is_some() => {
+            blocked::run(data, parking, call)
+        }
+        Action::Write { check, .. } if spec.runs_lua() => write::run_script(data, call, check),
+        Action::Write { check, .. } => write::run(data, call, check),
+        Action::Read(function) => {
+            // A command that is timed on its own must not do the work of later ones.
+            let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
+            read::run(data, call, function, lookahead)
+        }
+        Action::Connection(Connection::Exec) => transaction::exec::run(data, transaction, call),
+        Action::Connection(Connection::Watch) => transaction.watch(data, &call.args()[1..]),
+        Action::Connection(command) => run_session_command(cx, state, call, command, lookahead),
+    }
+}
+
+fn run_session_command(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+    command: Connection,
+    lookahead: Lookahead,
+) -> Handled {
+    use Connection::{Discard, Echo, Multi, Ping, Select, Unwatch};
+    // These neither read data nor change how replies are encoded, so they need not wait for writes.
+    if !matches!(command, Ping | Echo | Select | Multi | Discard | Unwatch) {
+        state.pipeline.require_empty()?;
+    }
+    let args = call.args();
+    Ok(match command {
+        Multi => state.transaction.begin().into(),
+        Discard => state.transaction.discard().into(),
+        Unwatch => {
+            state.transaction.unwatch();
+            Reply::OK.into()
+        }
+        Connection::Reset => reset(cx, state).into(),
+        Connection::Quit => Response::Close(Some(Reply::OK)),
+        Connection::Client if args.len() == 3 && is(&args[1], "REPLY") => {
+            state.reply_mode.set(&args[2]).map_or(Response::None, Response::Reply)
+        }
+        Connection::Wait => wait::run(cx, &mut state.parking, args, false)?.into(),
+        Connection::WaitAof => wait::run(cx, &mut state.parking, args, true)?.into(),
+        Connection::Server(Server::Save) => save::run(cx, &mut state.parking)?.into(),
+        Connection::Server(Server::Debug) => {
+            debug::run(cx, &mut state.parking, &mut state.accounting, args)?.into()
+        }
+        Connection::Server(Server::Monitor) => {
+            cx.client.set(ClientFlag::Monitor, true);
+            let monitors = cx.shared.stats.monitors();
+            state.monitor.get_or_insert_with(|| monitors.enter(cx.client.connection().cloned()));
+            Reply::OK.into()
+        }
+        Connection::Publish | Connection::SPublish => {
+            state.publisher.publish(cx, call, lookahead)?
+        }
+        _ if call.spec().changes_subscriptions() => {
+            Response::MessagesThenReplies(subscribe::change(&cx.shared.pubsub, cx.client, call))
+        }
+        _ => match (command, commands::reply(cx, &mut state.tracking, call)) {
+            // A successful SHUTDOWN has no reply, as in Redis.
+            (Connection::Server(Server::Shutdown), reply) if reply == Reply::OK => {
+                Response::Close(None)
+            }
+            (Connection::Client, reply) if cx.client.is_killed() => Response::Close(Some(reply)),
+            (_, reply) => reply.into(),
+        },
+    })
+}
+
+fn reset(cx: Context, state: &mut SessionState) -> Reply {
+    state.transaction = TransactionState::default();
+    state.reply_mode = ReplyMode::default();
+    state.monitor = None;
+    cx.client.reset();
+    subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
+    state.tracking.end(&cx.shared.tracking, cx.client);
+    Reply::Simple("RESET".into())
+}
+
+fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Rejection) -> Handled {
+    let Rejection { call, reason, mut reply } = rejection;
+    let Some(call) = call else { return Ok(state.transaction.abort(None, reply).into()) };
+    cx.client.set_last_command(call.table_index());
+    match reason {
+        Reason::Unknown | Reason::Malformed => return Ok(reject(state, call, reply)),
+        Reason::Subscribed => return Ok(reply.into()),
+        Reason::Forbidden => wait_while_paused(cx, state, call.spec())?,
+        Reason::NeedsVersion(version) => {
+            wait_while_paused(cx, state, call.spec())?;
+            reply = match busy_error(cx, &state.transaction, call.spec()) {
+                Some(busy) => busy,
+                None => raise_version(cx, state, call, version)?,
+            };
+        }
+    }
+    state.accounting.begin_command(cx, call);
+    Ok(reject(state, call, reply))
+}
+
+/// Refuses a command before it runs. This aborts an open transaction.
+fn reject(state: &mut SessionState, call: Resolved, error: Reply) -> Response {
+    state.accounting.mark_rejected(call);
+    state.transaction.abort(Some(call.spec()), error).into()
+}
+
+/// Asks the master to raise the cluster version for a command, which then waits. Returns the error
+/// for the client if the version cannot be raised now.
+fn raise_version(
+    cx: Context,
+    state: &SessionState,
+    call: Resolved,
+    version: u16,
+) -> Result<Reply, Wait> {
+    let spec = call.spec();
+    let reason = match cx.backend.raise_cluster_version(version) {
+        Ok(()) => {
+            state.pipeline.require_empty()?;
+            return Err(Wait::Park(None, Some(VERSION_POLL_INTERVAL)));
+        }
+        Err(Refusal::TryAgain(reason)) => reason,
+        // Clients expect any node to accept PUBLISH, so they would not follow a redirect.
+        Err(_) if spec.publishes() => "the master has not raised it yet".into(),
+        Err(refusal) => {
+            return Ok(cx.refuse(&refusal, spec.keys_of(call.args()).next().map(|key| &key[..])));
+        }
+    };
+    Ok(Reply::error(format!(
+        "TRYAGAIN {} needs cluster version {version}, but {reason}; nothing was done",
+        spec.name.to_uppercase()
+    )))
+}
+
+/// Makes a command wait while CLIENT PAUSE applies to it. A command that has begun continues.
+fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Result<(), Wait> {
+    if state.parking.is_parked() || state.reader.is_retrying() {
+        return Ok(());
+    }
+    let is_write = |spec: &Spec| spec.is_write() || spec.publishes();
+    let is_exec = matches!(spec.kind, Kind::Connection(Connection::Exec));
+    let writes = is_write(spec) || is_exec && state.transaction.has_queued(is_write);
+    let Some(left_ms) = cx.shared.pause.left_ms(writes, || cx.backend.stamp_ms()) else {
+        return Ok(());
+    };
+    state.pipeline.require_empty()?;
+    Err(Wait::Park(Some(Awaited::Unpaused), Some(Duration::from_millis(left_ms))))
+}
+
+/// Returns BUSY if the command certainly needs the log and a long script is being applied. A script
+/// is not refused here, because it may turn out to be a read.
+fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> Option<Reply> {
+    let writes = |spec: &Spec| spec.is_write() && !spec.runs_lua();
+    let needs_log = match spec.kind {
+        Kind::Connection(Connection::Exec) => {
+            transaction.calls(0).any(|(_, call)| writes(call.spec()))
+        }
+        _ => writes(spec),
+    };
+    let busy = needs_log.then(|| cx.check_busy(&cx.shared.scripts.running.in_log))?.err()?;
+    // A replica applies the script too, but redirects the client instead.
+    cx.backend.may_write().is_ok().then(|| busy.reply(None))
+}
+
+/// Returns what a call may do to keys that other clients are blocked on.
+fn access_to_awaited_keys(
+    cx: Context,
+    transaction: &TransactionState,
+    call: Admitted,
+) -> Option<Access> {
+    let blocked = &cx.shared.blocked;
+    match call.spec().kind {
+        _ if blocked.count() == 0 || plants(Bug::WaiterOvertaken) => None,
+        Kind::Write { .. } => {
+            blocked.access([(cx.client.db(), call.spec(), call.args())].into_iter())
+        }
+        Kind::Connection(Connection::Exec) => {
+            let calls = transaction.calls(cx.client.db());
+            blocked.access(calls.map(|(db, call)| (db, call.spec(), call.args())))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,183 @@
+//! The session behind a connection, on a node that runs.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use resp::{DecodeError, Request};
+use tokio::sync::oneshot;
+use tokio::time::{Sleep, sleep};
+
+use crate::config::OutputLimit;
+use crate::node::{self, Outcome};
+use crate::server::clients::registry::Client;
+use crate::server::connection::{self, ConnectionHandler};
+use crate::server::node::NodeBackend;
+use crate::server::refusal::Refusal;
+use crate::server::session::{Session, Step};
+use crate::server::shared::Shared;
+
+/// A session and its connection.
+pub struct SessionHandler {
+    session: Session,
+    client: Arc<Client>,
+    backend: Arc<NodeBackend>,
+    shared: Arc<Shared>,
+    /// The number of its I/O thread.
+    thread: usize,
+}
+
+impl SessionHandler {
+    /// For a client that has just connected, on that I/O thread.
+    pub fn new(
+        shared: Arc<Shared>,
+        client: Arc<Client>,
+        backend: Arc<NodeBackend>,
+        thread: usize,
+    ) -> Self {
+        let local = backend.own_address().to_owned();
+        let session =
+            Session::new(shared.clone(), client.id(), client.address().to_string(), local)
+                .connected(client.clone());
+        SessionHandler { session, client, backend, shared, thread }
+    }
+
+    fn wait(&self, step: Step) -> connection::Step<Ticket> {
+        match step {
+            Step::Idle => connection::Step::Idle,
+            Step::Close => connection::Step::Close,
+            Step::Long => connection::Step::Long,
+            Step::Submit(submission) => {
+                let (to, outcome) = oneshot::channel();
+                let thread = self.thread;
+                match self.session.access() {
+                    None => self.backend.submit(submission, thread, to, None),
+                    Some(access) => {
+                        let backend = self.backend.clone();
+                        self.shared.blocked.phases.enter(access, move |permit| {
+                            backend.submit(submission, thread, to, Some(permit));
+                        });
+                    }
+                }
+                connection::Step::Wait(Ticket::Outcome(outcome))
+            }
+            Step::Park(_) if self.client.must_finish() && self.awaits_outcome() => {
+                connection::Step::Wait(Ticket::Pop(self.client.clone()))
+            }
+            Step::Park(longest) => {
+                let call = self.client.clone();
+                connection::Step::Wait(Ticket::Call(
+                    call,
+                    longest.map(|time| Box::pin(sleep(time))),
+                ))
+            }
+        }
+    }
+}
+
+/// What a session waits for.
+pub enum Ticket {
+    /// The outcome of its submission.
+    Outcome(oneshot::Receiver<Outcome>),
+    /// Whoever calls the client, or the end of this time.
+    Call(Arc<Client>, Option<Pin<Box<Sleep>>>),
+    /// The outcome of a blocking command that was proposed. A graceful close waits for it.
+    Pop(Arc<Client>),
+}
+
+impl Future for Ticket {
+    /// `None`: it was called.
+    type Output = Option<Outcome>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Outcome>> {
+        match &mut *self {
+            Ticket::Outcome(outcome) => {
+                // Dropped unanswered: the driver ended in between, and nobody knows.
+                let uncertain = |_| Err(node::Refusal::Uncertain);
+                Pin::new(outcome).poll(context).map(|it| Some(it.unwrap_or_else(uncertain)))
+            }
+            Ticket::Pop(client) => {
+                client.wakes(context.waker());
+                if client.is_called() || client.must_go() {
+                    Poll::Ready(None)
+                } else {
+                    Poll::Pending
+                }
+            }
+            Ticket::Call(client, longest) => {
+                // In this order: a call between the two wakes us.
+                client.wakes(context.waker());
+                let is_over =
+                    longest.as_mut().is_some_and(|it| it.as_mut().poll(context).is_ready());
+                if client.is_told() || is_over { Poll::Ready(None) } else { Poll::Pending }
+            }
+        }
+    }
+}
+
+impl ConnectionHandler for SessionHandler {
+    type Ticket = Ticket;
+
+    fn handle(
+        &mut self,
+        requests: &mut VecDeque<Request>,
+        out: &mut BytesMut,
+    ) -> connection::Step<Ticket> {
+        let step = self.session.handle(requests, out, &*self.backend);
+        self.wait(step)
+    }
+
+    fn handle_for_long(
+        &mut self,
+        requests: &mut VecDeque<Request>,
+        out: &mut BytesMut,
+    ) -> connection::Step<Ticket> {
+        let step = self.session.handle_for_long(requests, out, &*self.backend);
+        self.wait(step)
+    }
+
+    fn resume(&mut self, outcome: Option<Outcome>, out: &mut BytesMut) {
+        if let Some(outcome) = outcome {
+            self.session.complete(outcome.map_err(Refusal::from), out);
+        }
+    }
+
+    fn ends_when_closed(&self) -> bool {
+        self.session.is_blocked_and_unserved()
+    }
+
+    fn awaits_outcome(&self) -> bool {
+        self.session.has_pop_in_flight() && !self.client.must_go()
+    }
+
+    fn keepalive(&self) -> Option<Duration> {
+        self.shared.parameters.keepalive()
+    }
+
+    fn output_limit(&self) -> OutputLimit {
+        match self.session.is_listener() {
+            // Their messages are limited before they reach the connection.
+            true => OutputLimit::default(),
+            false => self.shared.parameters.output_limits.get().normal,
+        }
+    }
+
+    fn on_read(&self, bytes: usize) {
+        self.shared.stats.counters().read(bytes);
+    }
+
+    fn on_written(&self, bytes: usize) {
+        self.shared.stats.counters().wrote(bytes);
+    }
+
+    fn deliver(&mut self, out: &mut BytesMut) {
+        self.session.deliver(out);
+    }
+
+    fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
+        error.reply().encode(self.session.protocol(), out);
+    }
+}

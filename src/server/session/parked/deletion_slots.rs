@@ -1,0 +1,65 @@
+//! Makes a request wait until there are free slots for its range deletions, see
+//! `server/blocking/deletion_queue.rs`.
+
+use std::time::Duration;
+
+use super::counted::STALLED_MS;
+use crate::command::connection::Connection;
+use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::keyspace::Removal;
+use crate::server::Refusal;
+use crate::server::blocking::deletion_queue::Ticket;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::session::context::{Context, Wait};
+use crate::server::session::pipeline::Pipeline;
+use crate::server::session::transaction::TransactionState;
+
+/// How soon a session that waits for slots notices a stall or a lost leadership.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The current request's position in the deletion queue, or its reserved slots.
+#[derive(Default)]
+pub struct DeletionSlots(Option<Ticket>);
+
+impl DeletionSlots {
+    /// Reserves slots for the range deletions that a command submits. Fails if they are not free.
+    pub fn reserve(
+        &mut self,
+        cx: Context,
+        pipeline: &Pipeline,
+        transaction: &TransactionState,
+        spec: &Spec,
+    ) -> Result<(), Wait> {
+        let deletes_range = |spec: &Spec| spec.does(Behaviour::AnswersLater);
+        let slots = match spec.kind {
+            Kind::Connection(Connection::Exec) => {
+                transaction.calls(0).filter(|(_, call)| deletes_range(call.spec())).count()
+            }
+            _ => usize::from(deletes_range(spec) && !transaction.is_open()),
+        };
+        if slots == 0
+            || matches!(cx.backend.may_write(), Err(it) if !matches!(it, Refusal::Misconf(_)))
+        {
+            return Ok(());
+        }
+        let join = || cx.shared.deletions.join(cx.client.connection().cloned());
+        let in_progress = || {
+            let mut found = Ok((0, 0));
+            let _ = cx.backend.with_rows(&mut |rows| found = Removal::in_progress(rows));
+            // If the store fails or the removals have stalled, the command goes ahead and reports
+            // the error itself.
+            let (count, stepped_ms) = found.unwrap_or_default();
+            if cx.backend.stamp_ms() < stepped_ms.saturating_add(STALLED_MS) { count } else { 0 }
+        };
+        if self.0.get_or_insert_with(join).reserve(slots, in_progress) {
+            return Ok(());
+        }
+        pipeline.require_empty()?;
+        Err(Wait::Park(Some(Awaited::RemovalEnded), Some(RECHECK_INTERVAL)))
+    }
+
+    /// Leaves the queue and releases the slots.
+    pub fn release(&mut self) {
+        self.0 = None;
+    }
+}

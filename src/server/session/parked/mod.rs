@@ -1,0 +1,166 @@
+//! Commands that wait for something other than their own submission.
+//!
+//! Such a command checks its condition. If it does not hold, the session is parked: the connection
+//! sleeps until it is woken (`server/blocking`) or a timeout passes, and the command checks again. A
+//! session waits for one thing at a time.
+
+pub mod blocked;
+pub mod counted;
+pub mod deletion_slots;
+pub mod publish;
+pub mod save;
+pub mod wait;
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use resp::Reply;
+
+use self::blocked::BlockedCall;
+use self::counted::IncompleteReply;
+use self::save::Saving;
+use self::wait::WaitTarget;
+use super::context::Wait;
+use crate::server::Shared;
+use crate::server::blocking::queues::{Blocked, Found};
+use crate::server::blocking::waiters::{Awaited, Waiters};
+use crate::server::clients::state::ClientState;
+
+const UNBLOCKED: Reply =
+    Reply::Error(Cow::Borrowed("UNBLOCKED client unblocked via CLIENT UNBLOCK"));
+
+/// The progress of the command that waits.
+enum Parked {
+    /// BLPOP or a similar command waits for elements.
+    Blocked(BlockedCall),
+    /// WAIT or WAITAOF waits for the disks of other nodes.
+    Wait(WaitTarget),
+    /// SAVE waits for a snapshot.
+    Save(Saving),
+    /// The last reply of the previous submission waits for counts. It is the next to be sent.
+    Counts(IncompleteReply),
+    /// DEBUG SLEEP waits for the monotonic clock.
+    Sleep { since_us: u64, until_us: u64 },
+}
+
+/// What a session waits for.
+#[derive(Default)]
+pub struct Parking {
+    parked: Option<Parked>,
+    /// The event for which the connection is registered with [`Waiters`].
+    registered: Option<Awaited>,
+}
+
+impl Parking {
+    pub fn is_parked(&self) -> bool {
+        self.parked.is_some()
+    }
+
+    /// Returns whether the client is blocked on keys.
+    pub fn is_blocked(&self) -> bool {
+        matches!(self.parked, Some(Parked::Blocked(_)))
+    }
+
+    /// Returns the status of the command that is blocked on keys; `None` if there is none.
+    pub fn blocked_status(&self, blocked: &Blocked) -> Option<Found> {
+        match &self.parked {
+            Some(Parked::Blocked(call)) => Some(blocked.status(call.id)),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the log has run a command whose reply has not been sent. Messages must wait
+    /// for that reply, because they may invalidate values in it.
+    pub fn owes_reply(&self, blocked: &Blocked) -> bool {
+        matches!(self.parked, Some(Parked::Counts(_)))
+            || self.blocked_status(blocked).is_some_and(|status| status != Found::Nothing)
+    }
+
+    /// Registers the connection to be woken by an event. Returns true if it was not registered
+    /// before; the caller must then check its condition once more.
+    pub fn register(&mut self, waiters: &Waiters, client: &ClientState, awaited: Awaited) -> bool {
+        let Some(connection) = client.connection().filter(|_| self.registered != Some(awaited))
+        else {
+            return false;
+        };
+        waiters.add(awaited, connection);
+        // After CLIENT PAUSE, the same request may wait for another event.
+        if let Some(before) = self.registered.replace(awaited) {
+            waiters.remove(before, connection);
+        }
+        true
+    }
+
+    /// Ends the wait and all its registrations.
+    pub fn unpark(&mut self, shared: &Shared, client: &ClientState) {
+        if let Some(parked) = self.parked.take() {
+            if let Parked::Blocked(call) = parked {
+                shared.blocked.leave(call.id);
+            }
+            client.clear_blocked();
+        }
+        if let (Some(awaited), Some(connection)) = (self.registered.take(), client.connection()) {
+            shared.waiters.remove(awaited, connection);
+        }
+    }
+
+    /// Ends the wait of a client that is blocked on keys, and returns the status of its command.
+    /// Returns `None` if the client is not blocked.
+    pub fn cancel_blocked(&mut self, shared: &Shared, client: &ClientState) -> Option<Found> {
+        let Some(Parked::Blocked(call)) = &self.parked else { return None };
+        let found = shared.blocked.leave(call.id).unwrap_or(Found::Nothing);
+        self.parked = None;
+        self.unpark(shared, client);
+        Some(found)
+    }
+
+    pub fn await_counts(&mut self, reply: IncompleteReply) {
+        self.parked = Some(Parked::Counts(reply));
+    }
+
+    pub fn take_incomplete(&mut self) -> Option<IncompleteReply> {
+        match self.parked.take_if(|parked| matches!(parked, Parked::Counts(_))) {
+            Some(Parked::Counts(reply)) => Some(reply),
+            _ => None,
+        }
+    }
+
+    /// Waits for DEBUG SLEEP. When the time is over, returns when the sleep began.
+    pub fn sleep(&mut self, now_us: u64, duration_us: u64) -> Result<u64, Wait> {
+        let new =
+            || Parked::Sleep { since_us: now_us, until_us: now_us.saturating_add(duration_us) };
+        let Parked::Sleep { since_us, until_us } = *self.parked.get_or_insert_with(new) else {
+            unreachable!("only DEBUG SLEEP can have parked this request")
+        };
+        match now_us < until_us {
+            true => Err(Wait::Park(None, Some(Duration::from_micros(until_us - now_us)))),
+            false => Ok(since_us),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::server::clients::registry::ClientRegistry;
+
+    #[test]
+    fn consecutive_waits_leave_no_registration_behind() {
+        let shared = Shared::new(0);
+        let registry = Arc::new(ClientRegistry::new(1));
+        let address = "127.0.0.1:1".parse().expect("the address is valid");
+        let registration = registry.register(address).expect("the registry is empty");
+        let client = ClientState::new(1, String::new(), String::new());
+        client.connect(registration.client().clone(), Arc::default());
+        let mut parking = Parking::default();
+        for awaited in [Awaited::Unpaused, Awaited::Synced] {
+            assert!(parking.register(&shared.waiters, &client, awaited));
+            assert!(!parking.register(&shared.waiters, &client, awaited));
+            assert_eq!(shared.waiters.count(), 1);
+        }
+        parking.unpark(&shared, &client);
+        assert_eq!(shared.waiters.count(), 0);
+    }
+}

@@ -1,0 +1,89 @@
+//! PUBLISH and SPUBLISH. Only the master accepts them, because another node may be cut off from the
+//! cluster without knowing it.
+//!
+//! The reply counts the subscribers of all nodes, so it takes a round trip. Consecutive messages of
+//! a pipeline are sent together and share that round trip.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use resp::Reply;
+
+use crate::command::admission::Admitted;
+use crate::command::parse::{check_command, command_bytes};
+use crate::keyspace::ChannelMessage;
+use crate::server::Refusal;
+use crate::server::pubsub::broker::{Broker, InFlight, Received};
+use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
+
+/// The most messages of one client that are sent together.
+const RUN_MAX: usize = 1000;
+
+/// The messages that a session has sent but not replied to. They belong to the first requests of its
+/// queue, in order.
+#[derive(Default)]
+pub struct Publisher {
+    in_flight: VecDeque<InFlight>,
+}
+
+impl Publisher {
+    /// Returns whether every message has been replied to. Until then the client receives no
+    /// messages, so that its own come after their replies, as in Redis.
+    pub fn is_idle(&self) -> bool {
+        self.in_flight.is_empty()
+    }
+
+    /// Handles PUBLISH or SPUBLISH. The pipeline must be empty, so that a subscriber can read the
+    /// writes that preceded the message.
+    pub fn publish(&mut self, cx: Context, call: Admitted, lookahead: Lookahead) -> Handled {
+        let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
+        let park = |until_us: u64| {
+            Wait::Park(None, Some(Duration::from_micros(until_us.saturating_sub(now_us))))
+        };
+        if self.is_idle() {
+            if let Err(error) = check(cx, call) {
+                return Ok(error.into());
+            }
+            for message in lookahead.calls().map_while(valid_message).take(RUN_MAX) {
+                match broker.publish(&message, cx.client.connection().cloned(), now_us) {
+                    Ok(in_flight) => self.in_flight.push_back(in_flight),
+                    Err(retry_at_us) if self.is_idle() => return Err(park(retry_at_us)),
+                    Err(_) => break,
+                }
+            }
+        }
+        let first = self.in_flight.front().expect("the current request has been published");
+        let InFlight { number, until_us, .. } = *first;
+        let reply = match broker.received(number, until_us <= now_us) {
+            Received::Pending => return Err(park(until_us)),
+            Received::Unconfirmed(_) if cx.check_master().is_err() => {
+                Refusal::Uncertain.reply(None)
+            }
+            Received::By(count) | Received::Unconfirmed(count) => Reply::Integer(count as i64),
+        };
+        broker.forget(number);
+        self.in_flight.pop_front();
+        Ok(match self.is_idle() && cx.client.is_subscribed() {
+            true => Response::ReplyThenMessages(reply),
+            false => reply.into(),
+        })
+    }
+
+    /// Stops waiting for all messages, when the session ends.
+    pub fn forget_all(&mut self, broker: &Broker) {
+        for message in std::mem::take(&mut self.in_flight) {
+            broker.forget(message.number);
+        }
+    }
+}
+
+fn check(cx: Context, call: Admitted) -> Result<(), Reply> {
+    check_command(command_bytes(call.args()))?;
+    cx.check_master().map_err(|refusal| cx.refuse_read(refusal, call.first_key()))
+}
+
+/// Returns the message of a call, unless it is another command or too large.
+fn valid_message(call: Admitted) -> Option<ChannelMessage> {
+    check_command(command_bytes(call.args())).ok()?;
+    call.message()
+}

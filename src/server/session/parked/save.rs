@@ -1,0 +1,167 @@
+//! SAVE: asks for a head, and waits until this node has it.
+
+use std::time::Duration;
+
+use resp::Reply;
+
+use super::{Parked, Parking};
+use crate::server::NodeInfo;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::session::context::{Context, Wait};
+
+/// SAVE asks again when no head was being written for so long: the node may not have led for a
+/// moment, or may have had no room. It is also ample for a head that is written to become known.
+const SAVE_ASKS_EVERY_US: u64 = 5_000_000;
+/// SAVE gives up when no head was written for so long, and none is being written.
+const SAVE_PATIENCE_US: u64 = 60_000_000;
+/// SAVE gives up when so many heads have failed since it began.
+const SAVE_FAILURES_MAX: u64 = 3;
+
+/// Implements SAVE: waits until this node has a snapshot that includes everything applied so far.
+pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
+    let permitted =
+        if parking.is_parked() { cx.backend.may_write() } else { cx.backend.write_head() };
+    if let Err(refusal) = permitted {
+        return Ok(cx.refuse_read(refusal, None));
+    }
+    let (info, now_us) = (cx.backend.info(), cx.now_us());
+    let mut saving = match parking.parked.take() {
+        Some(Parked::Save(saving)) => saving,
+        _ => Saving::new(&info, now_us),
+    };
+    let step = saving.look(&info, now_us);
+    let retry_in_us = (saving.quiet_since_us + SAVE_ASKS_EVERY_US).saturating_sub(now_us);
+    parking.parked = Some(Parked::Save(saving));
+    let wait = Wait::Park(Some(Awaited::HeadEnded), Some(Duration::from_micros(retry_in_us)));
+    match step {
+        SaveStep::Wait => Err(wait),
+        SaveStep::Ask => match cx.backend.write_head() {
+            Ok(()) => Err(wait),
+            Err(refusal) => Ok(cx.refuse_read(refusal, None)),
+        },
+        SaveStep::Done => Ok(Reply::OK),
+        SaveStep::GiveUp => Ok(Reply::error(
+            "ERR the snapshot could not be written; check this node's log and its free disk space",
+        )),
+    }
+}
+
+/// A SAVE that has asked for a head.
+#[derive(Debug)]
+pub(super) struct Saving {
+    /// The head is to reach this index.
+    wanted: u64,
+    /// The newest head when it was looked at last.
+    newest: u64,
+    /// When this SAVE began, or the newest head came since.
+    since_us: u64,
+    /// When it last asked, or saw that one is being written.
+    quiet_since_us: u64,
+    in_progress: bool,
+    /// Heads that had failed before it began.
+    failures_before: u64,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum SaveStep {
+    Wait,
+    Ask,
+    Done,
+    GiveUp,
+}
+
+impl Saving {
+    fn new(info: &NodeInfo, now_us: u64) -> Saving {
+        Saving {
+            wanted: info.applied_index,
+            newest: info.head_index,
+            since_us: now_us,
+            quiet_since_us: now_us,
+            in_progress: false,
+            failures_before: info.head_failures,
+        }
+    }
+
+    fn look(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
+        if info.head_index >= self.wanted {
+            return SaveStep::Done;
+        }
+        let was_in_progress = std::mem::replace(&mut self.in_progress, info.head_in_progress);
+        if info.head_index != self.newest {
+            // One that had been asked for before; while it was to come, none else was.
+            self.newest = info.head_index;
+            (self.since_us, self.quiet_since_us) = (now_us, now_us);
+            return SaveStep::Ask;
+        }
+        if info.head_failures - self.failures_before >= SAVE_FAILURES_MAX {
+            return SaveStep::GiveUp;
+        }
+        if info.head_in_progress || was_in_progress {
+            self.quiet_since_us = now_us;
+            return SaveStep::Wait;
+        }
+        if now_us.saturating_sub(self.quiet_since_us) < SAVE_ASKS_EVERY_US {
+            return SaveStep::Wait;
+        }
+        if now_us.saturating_sub(self.since_us) >= SAVE_PATIENCE_US {
+            return SaveStep::GiveUp;
+        }
+        self.quiet_since_us = now_us;
+        SaveStep::Ask
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const S: u64 = 1_000_000;
+
+    fn node(head_index: u64, head_in_progress: bool) -> NodeInfo {
+        NodeInfo { applied_index: 10, head_index, head_in_progress, ..NodeInfo::default() }
+    }
+
+    #[test]
+    fn save_asks_again_and_gives_up_when_no_head_comes() {
+        let mut saving = Saving::new(&node(4, false), 0);
+        let mut asked = Vec::new();
+        let gave_up_s = (0..1000).find(|second| match saving.look(&node(4, false), second * S) {
+            SaveStep::Ask => {
+                asked.push(*second);
+                false
+            }
+            step => step == SaveStep::GiveUp,
+        });
+        assert_eq!(gave_up_s, Some(60));
+        assert_eq!(asked, (5..60).step_by(5).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn save_has_patience_while_a_head_is_being_written() {
+        let mut saving = Saving::new(&node(4, false), 0);
+        for second in 0..1000 {
+            assert_eq!(saving.look(&node(4, true), second * S), SaveStep::Wait);
+        }
+        assert_eq!(saving.look(&node(4, false), 1000 * S), SaveStep::Wait, "not known yet");
+        assert_eq!(saving.look(&node(10, false), 1001 * S), SaveStep::Done);
+    }
+
+    #[test]
+    fn save_asks_at_once_when_an_earlier_head_is_there() {
+        let mut saving = Saving::new(&node(4, true), 0);
+        assert_eq!(saving.look(&node(4, true), 100 * S), SaveStep::Wait);
+        assert_eq!(saving.look(&node(7, false), 101 * S), SaveStep::Ask);
+        assert_eq!(saving.look(&node(7, false), 102 * S), SaveStep::Wait);
+        assert_eq!(saving.look(&node(10, false), 103 * S), SaveStep::Done);
+    }
+
+    #[test]
+    fn save_gives_up_when_heads_fail_one_after_the_other() {
+        let mut saving = Saving::new(&node(4, false), 0);
+        for round in 0..3 {
+            let step =
+                saving.look(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
+            assert_eq!(step, if round < 2 { SaveStep::Wait } else { SaveStep::GiveUp });
+        }
+    }
+}

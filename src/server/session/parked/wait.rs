@@ -1,0 +1,127 @@
+//! WAIT and WAITAOF.
+//!
+//! An acknowledged update is on the disks of a majority already, so a majority is counted without
+//! asking; more are known when their acknowledgements have come back. What is waited for are all
+//! entries applied here when the command is taken up, so at least those of this client.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::{Parked, Parking, UNBLOCKED};
+use crate::command::parse::{integer, integer_argument};
+use crate::server::Backend;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::state::Unblock;
+use crate::server::session::context::{Context, Wait};
+
+/// A request that waits for other nodes' disks.
+#[derive(Clone, Copy)]
+pub(super) struct WaitTarget {
+    /// The entry that must be on them.
+    index: u64,
+    /// When to give up, in the log's time; `None`: never.
+    until_ms: Option<u64>,
+}
+
+/// What WAIT and WAITAOF ask for.
+struct Wanted {
+    here: bool,
+    others: i64,
+    timeout_ms: u64,
+}
+
+impl Wanted {
+    fn parse(args: &[Bytes], with_local: bool) -> Result<Wanted, Reply> {
+        if !with_local {
+            let (others, timeout_ms) = (integer_argument(&args[1])?, timeout(&args[2])?);
+            return Ok(Wanted { here: false, others, timeout_ms });
+        }
+        let here = match integer_argument(&args[1])? {
+            0 => false,
+            1 => true,
+            _ => {
+                let text = "ERR value is out of range, value must between 0 and 1";
+                return Err(Reply::error(text));
+            }
+        };
+        let others = integer_argument(&args[2])?;
+        if others < 0 {
+            return Err(Reply::error("ERR value is out of range, must be positive"));
+        }
+        Ok(Wanted { here, others, timeout_ms: timeout(&args[3])? })
+    }
+}
+
+/// Parses a timeout in milliseconds.
+pub fn timeout(argument: &[u8]) -> Result<u64, Reply> {
+    let number = integer(argument);
+    let number =
+        number.ok_or_else(|| Reply::error("ERR timeout is not an integer or out of range"))?;
+    u64::try_from(number).map_err(|_| Reply::error("ERR timeout is negative"))
+}
+
+/// Whether this node and how many others have the entry at `index`, which is applied here, on disk.
+fn synced(index: u64, backend: &dyn Backend) -> (bool, i64) {
+    let synced = backend.synced();
+    let here = synced.here >= index;
+    let others = synced.others.iter().filter(|other| **other >= index).count();
+    // What is applied is chosen, so a majority has it on disk; this node's own may be among them.
+    let majority_without_this = synced.others.len().div_ceil(2);
+    (here, others.max(majority_without_this) as i64)
+}
+
+fn reply(with_local: bool, (here, others): (bool, i64)) -> Reply {
+    match with_local {
+        true => Reply::Array(vec![Reply::Integer(i64::from(here)), Reply::Integer(others)]),
+        false => Reply::Integer(others),
+    }
+}
+
+/// Implements WAIT, or WAITAOF if `with_local` is set.
+pub fn run(
+    cx: Context,
+    parking: &mut Parking,
+    args: &[Bytes],
+    with_local: bool,
+) -> Result<Reply, Wait> {
+    let (wanted, index) = match prepare(cx, args, with_local) {
+        Ok(prepared) => prepared,
+        Err(error) => return Ok(error),
+    };
+    let now_ms = cx.backend.stamp_ms();
+    let until_ms = (wanted.timeout_ms > 0).then(|| now_ms.saturating_add(wanted.timeout_ms));
+    let target = match parking.parked {
+        Some(Parked::Wait(target)) => target,
+        _ => WaitTarget { index, until_ms },
+    };
+    let found = synced(target.index, cx.backend);
+    let is_enough = found.1 >= wanted.others && (found.0 || !wanted.here);
+    if is_enough || target.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
+        return Ok(reply(with_local, found));
+    }
+    match cx.client.block() {
+        Some(Unblock::Timeout) => Ok(reply(with_local, found)),
+        Some(Unblock::Error) => Ok(UNBLOCKED),
+        None => {
+            parking.parked = Some(Parked::Wait(target));
+            let longest = target.until_ms.map(|until_ms| Duration::from_millis(until_ms - now_ms));
+            Err(Wait::Park(Some(Awaited::Synced), longest))
+        }
+    }
+}
+
+/// Returns the current counts, as WAIT and WAITAOF do inside a transaction.
+pub fn without_waiting(cx: Context, args: &[Bytes], with_local: bool) -> Result<Reply, Reply> {
+    let (_, index) = prepare(cx, args, with_local)?;
+    Ok(reply(with_local, synced(index, cx.backend)))
+}
+
+/// Returns the parsed arguments and the last applied index. Fails unless this node is the master.
+fn prepare(cx: Context, args: &[Bytes], with_local: bool) -> Result<(Wanted, u64), Reply> {
+    let wanted = Wanted::parse(args, with_local)?;
+    let index = cx.backend.with_rows(&mut |_| ());
+    let index = index.and_then(|index| cx.backend.lease(index).map(|()| index));
+    Ok((wanted, index.map_err(|refusal| cx.refuse_read(refusal, None))?))
+}

@@ -1,0 +1,60 @@
+//! CLIENT REPLY. The mode changes only while the pipeline is empty, so the replies that wait for one
+//! submission are either all sent or all suppressed.
+
+use resp::Reply;
+
+use crate::command::parse::{SYNTAX, is};
+
+/// Whether replies are sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReplyMode {
+    #[default]
+    On,
+    Off,
+    /// The last request was CLIENT REPLY SKIP.
+    SkipNext,
+    /// The reply to the current request is suppressed.
+    Skip,
+    /// The skipped request has been handled, but its submission may still be in flight.
+    Skipped,
+}
+
+impl ReplyMode {
+    pub fn is_on(self) -> bool {
+        self == ReplyMode::On
+    }
+
+    /// Implements CLIENT REPLY. OFF and SKIP have no reply.
+    pub fn set(&mut self, mode: &[u8]) -> Option<Reply> {
+        if is(mode, "ON") {
+            *self = ReplyMode::On;
+            return Some(Reply::OK);
+        }
+        if is(mode, "OFF") {
+            *self = ReplyMode::Off;
+        } else if !is(mode, "SKIP") {
+            return Some(SYNTAX);
+        } else if *self != ReplyMode::Off {
+            *self = ReplyMode::SkipNext;
+        }
+        None
+    }
+
+    /// Advances the mode before each attempt at a request.
+    pub fn begin_request(&mut self) {
+        match self {
+            ReplyMode::SkipNext => *self = ReplyMode::Skip,
+            ReplyMode::Skipped => *self = ReplyMode::On,
+            ReplyMode::On | ReplyMode::Off | ReplyMode::Skip => (),
+        }
+    }
+
+    /// Advances the mode after a request. Returns whether that request's reply is skipped.
+    pub fn end_request(&mut self) -> bool {
+        let is_skipped = *self == ReplyMode::Skip;
+        if is_skipped {
+            *self = ReplyMode::Skipped;
+        }
+        is_skipped
+    }
+}

@@ -1,0 +1,234 @@
+//! Everything that a session writes to its client: replies in request order, the results of
+//! submissions, and pushed messages.
+
+use bytes::{Bytes, BytesMut};
+use resp::Reply;
+
+use super::context::{Context, Handled, Response, Wait, refusal_reply};
+use super::parked::counted::{CountProgress, IncompleteReply};
+use super::pipeline::Pending;
+use super::state::SessionState;
+use super::transaction::layout::Layout;
+use crate::command::batch::{Item, Items};
+use crate::command::table;
+use crate::node::Answers;
+use crate::planted::{Bug, plants};
+use crate::server::blocking::queues::Found;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::state::ClientState;
+use crate::server::statistics::monitors::Monitor;
+use crate::server::{Refusal, Shared, Submission};
+
+/// A session together with its output buffer.
+pub struct Responder<'a> {
+    pub shared: &'a Shared,
+    pub client: &'a ClientState,
+    pub state: &'a mut SessionState,
+    pub out: &'a mut BytesMut,
+}
+
+impl Responder<'_> {
+    /// Carries out a handler's response.
+    pub fn respond(&mut self, response: Response) {
+        match response {
+            Response::Reply(reply) | Response::Close(Some(reply)) => self.reply(reply),
+            Response::None | Response::Close(None) => (),
+            Response::ReplyThenMessages(reply) => {
+                self.reply(reply);
+                self.deliver();
+            }
+            Response::MessagesThenReplies(replies) => {
+                self.deliver();
+                replies.into_iter().for_each(|reply| self.reply(reply));
+            }
+            Response::Queued => {
+                self.state.accounting.mark_queued();
+                self.reply(Reply::QUEUED);
+            }
+            Response::Batched { .. } => self.state.accounting.mark_batched(self.shared),
+        }
+    }
+
+    /// Sends the reply to the current request, or queues it behind earlier writes.
+    fn reply(&mut self, reply: Reply) {
+        self.state.accounting.count_reply(self.shared.stats.counters(), &reply);
+        match self.state.pipeline.is_empty() {
+            true => self.send(&reply),
+            false => self.state.pipeline.push_reply(reply),
+        }
+    }
+
+    /// Encodes a reply, unless CLIENT REPLY suppresses it. Pushed messages are never suppressed.
+    fn send(&mut self, reply: &Reply) {
+        if self.state.reply_mode.is_on() || matches!(reply, Reply::Push(_)) {
+            reply.encode(self.client.protocol(), self.out);
+        }
+    }
+
+    /// Encodes pending messages and MONITOR lines. The pipeline must be empty.
+    pub fn deliver(&mut self) {
+        let SessionState { publisher, parking, .. } = &*self.state;
+        if publisher.is_idle() && !parking.owes_reply(&self.shared.blocked) {
+            for message in self.client.mailbox().take() {
+                self.send(&message);
+            }
+        }
+        for line in self.state.monitor.as_ref().map(Monitor::take).into_iter().flatten() {
+            self.send(&line);
+        }
+    }
+
+    /// Ends any wait of the finished request, and sends the messages that were held back for it.
+    pub fn unpark(&mut self) {
+        let was_blocked = self.state.parking.is_blocked();
+        self.state.parking.unpark(self.shared, self.client);
+        self.state.deletion_slots.release();
+        if was_blocked {
+            self.deliver();
+        }
+    }
+
+    /// Sends the last reply to a blocked client whose connection is closing.
+    pub fn cancel_blocked(&mut self) {
+        let Some(found) = self.state.parking.cancel_blocked(self.shared, self.client) else {
+            return;
+        };
+        let reply = match found {
+            Found::Answer(reply) => reply,
+            Found::Refused(refusal) => {
+                refusal_reply(self.shared, self.client, self.client.db(), &refusal, None)
+            }
+            Found::Proposed => Refusal::Uncertain.reply(None),
+            Found::Nothing => Reply::error(
+                "UNBLOCKED force unblock from blocking operation, instance state changed (master \
+                 -> replica?)",
+            ),
+        };
+        self.send(&reply);
+    }
+
+    /// Encodes the replies that waited for the submission in flight.
+    pub fn complete(&mut self, outcome: Result<Answers, Refusal>) {
+        let (submission, pending) = self.state.pipeline.complete();
+        self.state.deletion_slots.release();
+        let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
+        match outcome {
+            Ok(answers) => {
+                let (count, expected) = (answers.replies.len(), submission.count as usize);
+                assert_eq!(count, expected, "a submission needs one reply for each item");
+                accounting.count_outcome(
+                    shared,
+                    client,
+                    &pending,
+                    Ok(&answers.replies),
+                    &submission,
+                );
+                self.send_answers(pending, answers);
+            }
+            Err(refusal) => {
+                if let Reply::Error(text) = refusal.reply(None) {
+                    accounting.count_outcome(shared, client, &pending, Err(&text), &submission);
+                }
+                self.send_refusals(pending, &refusal, submission);
+            }
+        }
+    }
+
+    fn send_answers(&mut self, mut pending: Vec<Pending>, answers: Answers) {
+        let Answers { replies, counted_later, time_ms } = answers;
+        let mut counted_later = counted_later.into_iter().peekable();
+        let mut replies = replies.into_iter().enumerate();
+        for next in pending.drain(..) {
+            if let Pending::Known(reply) = next {
+                self.send(&reply);
+                continue;
+            }
+            let (item, reply) = replies.next().expect("the caller has counted the replies");
+            let layout = match next {
+                Pending::Transaction(layout, _) => Some(layout.applied_at(time_ms)),
+                Pending::Command(_) => None,
+                Pending::Clock if plants(Bug::ReplyOfClockItemSent) => None,
+                Pending::Clock | Pending::Known(_) => continue,
+            };
+            assert!(!self.state.parking.is_parked(), "a reply follows one that is incomplete");
+            let missing = std::iter::from_fn(|| counted_later.next_if(|later| later.item == item));
+            let missing: Vec<_> = missing.collect();
+            match missing.is_empty() {
+                true => self.send_applied(reply, layout),
+                false => {
+                    self.state.parking.await_counts(IncompleteReply::new(reply, layout, missing))
+                }
+            }
+        }
+        self.state.pipeline.recycle(pending);
+    }
+
+    /// Sends the complete reply to an item. A transaction has a layout.
+    fn send_applied(&mut self, reply: Reply, layout: Option<Layout>) {
+        let Some(layout) = layout else { return self.send(&reply) };
+        let changes_subscriptions = layout.changes_subscriptions();
+        let reply = layout.finish(self.shared, self.client, reply);
+        if changes_subscriptions {
+            // No message may follow the reply that ends its subscription.
+            self.deliver();
+        }
+        self.send(&reply);
+    }
+
+    fn send_refusals(&mut self, pending: Vec<Pending>, refusal: &Refusal, submission: Submission) {
+        let mut items = Items::new(submission.items, submission.count);
+        for next in pending {
+            if let Pending::Known(reply) = next {
+                self.send(&reply);
+                continue;
+            }
+            if let Pending::Transaction(layout, _) = &next {
+                layout.restore_db(self.client);
+            }
+            let item = items.next_item().ok().flatten().expect("this session encoded the items");
+            if let Pending::Clock = next {
+                self.state.reader.clock_refused(refusal.clone().for_read());
+                continue;
+            }
+            let call = match &item {
+                Item::Command(call) => Some(call),
+                Item::Transaction { calls, .. } => {
+                    calls.iter().find(|call| first_key(&call.args).is_some())
+                }
+                _ => None,
+            };
+            let key = call.and_then(|call| first_key(&call.args));
+            let db = call.map_or(self.client.db(), |call| call.db);
+            self.send(&refusal_reply(self.shared, self.client, db, refusal, key));
+        }
+    }
+
+    /// Sends the reply that was waiting for counts, if there is one and it is complete now.
+    pub fn resume_counting(&mut self, cx: Context) -> Handled {
+        let Some(incomplete) = self.state.parking.take_incomplete() else {
+            return Ok(Response::None);
+        };
+        match incomplete.poll(cx.backend) {
+            Ok(CountProgress::Waiting(incomplete, longest)) => {
+                self.state.parking.await_counts(incomplete);
+                Err(Wait::Park(Some(Awaited::RemovalEnded), Some(longest)))
+            }
+            Ok(CountProgress::Complete(reply, layout)) => {
+                self.unpark();
+                self.send_applied(reply, layout);
+                self.deliver();
+                Ok(Response::None)
+            }
+            Err(error) => {
+                cx.backend.store_failed(error);
+                Ok(Response::Close(None))
+            }
+        }
+    }
+}
+
+fn first_key(args: &[Bytes]) -> Option<&[u8]> {
+    let spec = table::find_call(args)?;
+    spec.check_arity(args).ok()?;
+    spec.keys_of(args).next().map(|key| &key[..])
+}

@@ -1,0 +1,43 @@
+//! The state that only a session's own thread uses.
+
+use super::accounting::Accounting;
+use super::data::{ClientTracking, Reader};
+use super::parked::Parking;
+use super::parked::deletion_slots::DeletionSlots;
+use super::parked::publish::Publisher;
+use super::pipeline::Pipeline;
+use super::reply_mode::ReplyMode;
+use super::transaction::TransactionState;
+use crate::server::statistics::monitors::Monitor;
+
+/// The parts of a session. Only `turn`, `dispatch` and `respond` see all of them.
+pub struct SessionState {
+    pub pipeline: Pipeline,
+    pub reader: Reader,
+    pub tracking: ClientTracking,
+    pub transaction: TransactionState,
+    pub parking: Parking,
+    pub deletion_slots: DeletionSlots,
+    pub publisher: Publisher,
+    pub reply_mode: ReplyMode,
+    pub accounting: Accounting,
+    /// The buffer of MONITOR lines, if the client is a monitor.
+    pub monitor: Option<Monitor>,
+}
+
+impl SessionState {
+    pub fn new(seed: u64) -> SessionState {
+        SessionState {
+            pipeline: Pipeline::default(),
+            reader: Reader::new(seed),
+            tracking: ClientTracking::default(),
+            transaction: TransactionState::default(),
+            parking: Parking::default(),
+            deletion_slots: DeletionSlots::default(),
+            publisher: Publisher::default(),
+            reply_mode: ReplyMode::default(),
+            accounting: Accounting::default(),
+            monitor: None,
+        }
+    }
+}

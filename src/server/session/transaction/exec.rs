@@ -1,0 +1,121 @@
+//! EXEC: decides whether a transaction needs the log, and adds it to the pipeline if it does.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::layout::Layout;
+use super::watches::Watches;
+use super::{Transaction, TransactionState, on_view};
+use crate::command::admission::Admitted;
+use crate::command::batch::{self, Watch};
+use crate::command::delete_only::adds_nothing;
+use crate::command::size_estimate::of_many;
+use crate::command::spec::{Behaviour, Spec};
+use crate::keyspace::View;
+use crate::planted::{Bug, plants};
+use crate::server::Backend;
+use crate::server::session::commands::cluster;
+use crate::server::session::context::{Handled, Response};
+use crate::server::session::data::write::unless_deleting;
+use crate::server::session::data::{DataContext, scripts, sort_rows};
+use crate::server::session::pipeline::TransactionItem;
+
+pub fn run(data: &mut DataContext, state: &mut TransactionState, exec: Admitted) -> Handled {
+    let Some(transaction) = &state.open else {
+        return Ok(Reply::error("ERR EXEC without MULTI").into());
+    };
+    let handled = if transaction.is_aborted {
+        Ok(Reply::error("EXECABORT Transaction discarded because of previous errors.").into())
+    } else if state.watches.has_failed() {
+        Ok(Reply::error("EXECABORT Transaction discarded because an earlier WATCH failed.").into())
+    } else {
+        run_queued(data, transaction, &state.watches, exec)
+    };
+    // An EXEC that has to wait is handled again, so its transaction stays open.
+    if handled.is_ok() {
+        *state = TransactionState::default();
+    }
+    handled
+}
+
+fn run_queued(
+    data: &mut DataContext,
+    transaction: &Transaction,
+    watched: &Watches,
+    exec: Admitted,
+) -> Handled {
+    let cx = data.cx;
+    let only_writes = !transaction.any(|spec| !spec.is_write());
+    let mut writes = transaction.calls().filter(|call| call.spec().is_write());
+    let tries_view =
+        writes.all(|call| call.spec().runs_lua() && scripts::should_try_on_view(cx, call));
+    if transaction.calls().any(cluster::scans_all_keys) {
+        cx.require_long_step()?;
+    }
+    if tries_view || !only_writes {
+        data.pipeline.require_empty()?;
+    }
+    if tries_view && let Some(handled) = on_view::run(data, transaction, watched) {
+        return handled;
+    }
+    if transaction.any(|spec| spec.does(Behaviour::Scans)) {
+        sort_rows(cx)?;
+    }
+    let only_deletes = || transaction.calls().all(|call| adds_nothing(call.spec()));
+    if let Err(refusal) = unless_deleting(cx.check_writable(), only_deletes) {
+        return Ok(cx.refuse(&refusal, transaction.first_key()).into());
+    }
+    transaction.calls().for_each(|call| cx.shared.scripts.before_write(call.spec()));
+    let watch = |(db, key, version): (u8, &Bytes, _)| Watch { db, key: key.clone(), version };
+    let mut watches: Vec<Watch> = watched.iter().map(watch).collect();
+    if plants(Bug::WatchComparedEarly) {
+        if !are_unchanged(&watches, cx.backend) {
+            return Ok(Reply::NullArray.into());
+        }
+        watches.clear();
+    }
+    data.tracking.track_in_log();
+    let unbounded = transaction.calls().map(|call| of_many(call.spec(), call.args())).max();
+    let item = TransactionItem {
+        level: level(transaction),
+        seed: transaction.any(Spec::runs_lua).then(|| data.reader.seed()),
+        watches: &watches,
+        estimate: transaction.estimate + unbounded.unwrap_or(0),
+    };
+    if only_writes {
+        let db = cx.client.db();
+        let calls = transaction.calls().map(|call| (db, call.args()));
+        data.pipeline.push_transaction(exec, item, calls, Layout::of_writes(db, transaction));
+        let is_last = transaction.any(|spec| spec.does(Behaviour::AnswersLater));
+        return Ok(Response::Batched { is_last });
+    }
+    Ok(match Layout::split(cx, data.tracking, transaction) {
+        Ok((layout, calls)) => {
+            let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
+            data.pipeline.push_transaction(exec, item, calls, layout);
+            Response::Batched { is_last: true }
+        }
+        Err(error) => error.into(),
+    })
+}
+
+/// Returns the batch level that a node must support to apply the transaction.
+fn level(transaction: &Transaction) -> u8 {
+    // After a command that changes databases, the same key may be written in two of them.
+    if transaction.any(|spec| spec.is_assertion() || spec.does(Behaviour::ChangesDatabase)) {
+        return batch::LEVEL_BOUNDED;
+    }
+    transaction.calls().map(|call| call.spec().level(call.args())).max().unwrap_or(1)
+}
+
+/// Compares the watched versions on a view. Only [`Bug::WatchComparedEarly`] does this.
+fn are_unchanged(watches: &[Watch], backend: &dyn Backend) -> bool {
+    let mut same = true;
+    let viewed = backend.with_rows(&mut |rows| {
+        same = watches.iter().all(|watch| {
+            let version = View::open(rows, watch.db, 0, 0).map(|view| view.version(&watch.key));
+            matches!(version, Ok(Ok(version)) if version == watch.version)
+        });
+    });
+    viewed.is_ok() && same
+}

@@ -1,0 +1,226 @@
+//! MULTI, EXEC, DISCARD and WATCH.
+//!
+//! A transaction with a write is one item of the log, which includes the versions of its watched
+//! keys. So the log decides whether it runs, even if the master has changed since WATCH ([`exec`]).
+//! A transaction that only reads needs no log: it compares the versions and reads on one view
+//! (`on_view`). Replies that the session computes itself, such as that of PING, are merged with the
+//! others ([`layout`]).
+
+pub mod exec;
+pub mod layout;
+mod on_view;
+mod reply_budget;
+mod watches;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use self::watches::Watches;
+use super::context::{Context, Handled, Response, refusal_reply};
+use super::data::reader::{NoResult, Observed};
+use super::data::write::{estimate_result, unless_deleting};
+use super::data::{DataContext, scripts};
+use crate::command::admission::{Admitted, OwnedCall};
+use crate::command::connection::Connection;
+use crate::command::delete_only::adds_nothing;
+use crate::command::parse::{check_command, command_bytes, parse_db};
+use crate::command::spec::{Kind, Spec};
+use crate::keyspace::{ReadError, View};
+
+/// Returns whether a command runs immediately, instead of being queued, inside MULTI.
+pub fn runs_at_once(spec: &Spec) -> bool {
+    use Connection::{Discard, Exec, Multi, Quit, Reset, Watch};
+    matches!(spec.kind, Kind::Connection(Multi | Exec | Discard | Watch | Quit | Reset))
+}
+
+/// The commands that were queued since MULTI.
+#[derive(Default)]
+struct Transaction {
+    queue: Vec<OwnedCall>,
+    /// The size of all arguments, in bytes.
+    bytes: usize,
+    /// The estimated size of all results, in bytes.
+    estimate: usize,
+    /// The size of the largest command or estimated result, in bytes.
+    largest: usize,
+    /// A command could not be queued, so EXEC will fail.
+    is_aborted: bool,
+}
+
+impl Transaction {
+    fn calls(&self) -> impl ExactSizeIterator<Item = Admitted<'_>> {
+        self.queue.iter().map(OwnedCall::get)
+    }
+
+    fn any(&self, test: impl Fn(&Spec) -> bool) -> bool {
+        self.calls().any(|call| test(call.spec()))
+    }
+
+    fn first_key(&self) -> Option<&[u8]> {
+        self.calls().find_map(|call| call.first_key())
+    }
+}
+
+/// Returns the database after a call that begins in `db`.
+fn db_after(db: u8, call: Admitted) -> u8 {
+    match call.spec().kind {
+        Kind::Connection(Connection::Select) => parse_db(&call.args()[1]).unwrap_or(db),
+        _ => db,
+    }
+}
+
+/// A session's open transaction and its watched keys.
+#[derive(Default)]
+pub struct TransactionState {
+    open: Option<Transaction>,
+    watches: Watches,
+}
+
+impl TransactionState {
+    pub fn is_open(&self) -> bool {
+        self.open.is_some()
+    }
+
+    /// Returns the number of queued commands; `None` outside of a transaction.
+    pub fn queued_count(&self) -> Option<usize> {
+        self.open.as_ref().map(|open| open.queue.len())
+    }
+
+    /// Returns whether any queued command passes the test, even if the transaction is aborted.
+    pub fn has_queued(&self, test: impl Fn(&Spec) -> bool) -> bool {
+        self.open.as_ref().is_some_and(|open| open.any(test))
+    }
+
+    /// Returns the calls that EXEC would run, each with its database. The first runs in `db`.
+    pub fn calls(&self, mut db: u8) -> impl Iterator<Item = (u8, Admitted<'_>)> {
+        let open = self.open.iter().filter(|open| !open.is_aborted);
+        open.flat_map(Transaction::calls).map(move |call| {
+            db = db_after(db, call);
+            (db, call)
+        })
+    }
+
+    /// Implements MULTI.
+    pub fn begin(&mut self) -> Reply {
+        if self.is_open() {
+            return Reply::error("ERR MULTI calls can not be nested");
+        }
+        self.open = Some(Transaction::default());
+        Reply::OK
+    }
+
+    /// Implements DISCARD.
+    pub fn discard(&mut self) -> Reply {
+        if !self.is_open() {
+            return Reply::error("ERR DISCARD without MULTI");
+        }
+        *self = TransactionState::default();
+        Reply::OK
+    }
+
+    /// Implements UNWATCH.
+    pub fn unwatch(&mut self) {
+        self.watches = Watches::default();
+    }
+
+    /// Aborts the open transaction, if any, because a command was rejected with `error`. A rejected
+    /// EXEC discards it. Returns the reply for the client.
+    pub fn abort(&mut self, spec: Option<&Spec>, error: Reply) -> Reply {
+        if spec.is_some_and(|spec| matches!(spec.kind, Kind::Connection(Connection::Exec)))
+            && let Reply::Error(text) = &error
+        {
+            *self = TransactionState::default();
+            let reason = text.strip_prefix("ERR ").unwrap_or(text);
+            return Reply::error(format!("EXECABORT Transaction discarded because of: {reason}"));
+        }
+        if let Some(open) = &mut self.open {
+            open.is_aborted = true;
+        }
+        error
+    }
+
+    /// Adds a command to the open transaction, or aborts the transaction if the command is refused.
+    pub fn queue(&mut self, cx: Context, call: Admitted) -> Response {
+        let open = self.open.as_mut().expect("commands are queued only inside MULTI");
+        match check_queued(cx, open, call) {
+            Ok(()) => {
+                open.queue.push(OwnedCall::new(call));
+                Response::Queued
+            }
+            Err(error) => {
+                open.is_aborted = true;
+                error.into()
+            }
+        }
+    }
+
+    /// Implements WATCH. If it fails, the next EXEC fails too.
+    pub fn watch(&mut self, data: &mut DataContext, keys: &[Bytes]) -> Handled {
+        if self.is_open() {
+            return Ok(Reply::error("ERR WATCH inside MULTI is not allowed").into());
+        }
+        data.pipeline.require_empty()?;
+        let (cx, db) = (data.cx, data.cx.client.db());
+        let new_keys = match self.watches.new_keys(db, keys) {
+            Ok(new_keys) => new_keys,
+            Err(error) => {
+                self.watches.mark_failed();
+                return Ok(error.into());
+            }
+        };
+        let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
+            let view = View::open(rows, db, now_ms, 0)?.until(cx.client.kill_flag());
+            let view = view.allowing(budget);
+            let versions: Result<Vec<_>, _> =
+                new_keys.iter().map(|key| view.version(key)).collect();
+            match versions {
+                Ok(versions) => Ok((Some(versions), Observed::of(&view))),
+                Err(ReadError::Exceeded(_)) => Ok((None, Observed::of(&view))),
+                Err(ReadError::Store(error)) => Err(error),
+            }
+        });
+        if matches!(result, Ok(None))
+            || result.as_ref().is_err_and(|it| !matches!(it, NoResult::Retry(_)))
+        {
+            self.watches.mark_failed();
+        }
+        match result {
+            Ok(Some(versions)) => {
+                for (key, version) in new_keys.into_iter().zip(versions) {
+                    self.watches.add(db, key, version);
+                }
+                Ok(Reply::OK.into())
+            }
+            Ok(None) => Ok(watches::TOO_LARGE.into()),
+            Err(no_result) => no_result.handle(cx, Some(&keys[0])),
+        }
+    }
+}
+
+/// Checks a command before it is queued, and adds its size to the transaction's totals.
+fn check_queued(cx: Context, open: &mut Transaction, call: Admitted) -> Result<(), Reply> {
+    let (spec, args) = (call.spec(), call.args());
+    if spec.changes_subscriptions() && args.len() != 2 {
+        return Err(Reply::error(format!(
+            "ERR {} takes exactly one name in transactions: EXEC has one reply for each command",
+            spec.name.to_uppercase()
+        )));
+    }
+    let permitted = match spec.kind {
+        Kind::Write { .. } if spec.runs_lua() && scripts::should_try_on_view(cx, call) => Ok(()),
+        Kind::Write { .. } => unless_deleting(cx.backend.may_write(), || adds_nothing(spec)),
+        Kind::Read(_) if !cx.is_read_only() => cx.check_master(),
+        Kind::Connection(_) if spec.publishes() => cx.check_master(),
+        Kind::Read(_) | Kind::Connection(_) => Ok(()),
+    };
+    let estimate = estimate_result(cx, call, open.largest);
+    open.bytes += command_bytes(args);
+    open.estimate += estimate;
+    open.largest = open.largest.max(estimate).max(command_bytes(args));
+    permitted.map_err(|refusal| {
+        let db = open.calls().fold(cx.client.db(), db_after);
+        refusal_reply(cx.shared, cx.client, db, &refusal, call.first_key())
+    })?;
+    check_command(open.bytes)?;
+    spec.check_assertion(args)
+}

@@ -1,0 +1,229 @@
+//! EXEC without the log, for transactions of reads and of scripts that turn out to write nothing.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::atomic::AtomicBool;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::layout::count_call;
+use super::reply_budget::ReplyBudget;
+use super::watches::{self, Watches};
+use super::{Transaction, db_after};
+use crate::command::admission::{Action, Admitted};
+use crate::command::connection::Connection;
+use crate::command::limits::may_be_limit_error;
+use crate::command::outcome::run_read;
+use crate::command::scripting::trace;
+use crate::command::spec::{Behaviour, Spec};
+use crate::keyspace::{Allowance, ChannelMessage, Exceeded, ReadError, View};
+use crate::server::session::commands;
+use crate::server::session::context::{Context, Handled, Response};
+use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
+use crate::server::session::data::tracking::ScriptReads;
+use crate::server::session::data::{DataContext, dry_run, scan, scripts};
+use crate::store::{Rows, StoreError};
+
+/// If the scripts publish more than this, the transaction goes to the log, which bounds its memory.
+const PUBLISHED_BYTES_MAX: usize = 16 << 20;
+
+/// The result of one command on the view.
+#[derive(Default)]
+struct Part {
+    /// `None` for a command that the session handles itself.
+    reply: Option<Reply>,
+    published: Vec<ChannelMessage>,
+}
+
+/// The result of a transaction on the view.
+enum Viewed<'a> {
+    Parts(Vec<Part>),
+    /// No command runs, and this is EXEC's reply.
+    Aborted(Reply),
+    /// This script writes.
+    Writes(Admitted<'a>),
+}
+
+/// Runs a transaction on one view. Returns `None` if it needs the log.
+pub(super) fn run(
+    data: &mut DataContext,
+    transaction: &Transaction,
+    watches: &Watches,
+) -> Option<Handled> {
+    let cx = data.cx;
+    data.tracking.track(cx, transaction.calls().flat_map(|call| call.keys()));
+    // The cursor table has its own lock, so it is read before the view is taken.
+    let scan_args = |call: Admitted| {
+        call.spec().does(Behaviour::HasCursor).then(|| scan::resolve_cursor(cx.shared, call.args()))
+    };
+    let scans = transaction.calls().map(scan_args).collect();
+    let job = Job { cx, transaction, scans, watches, script_reads: data.tracking.script_reads(cx) };
+    let seed = data.reader.seed();
+    let viewed = data.reader.view(cx, &mut |rows, now_ms, budget| {
+        let mut views = Views {
+            rows,
+            now_ms,
+            seed,
+            left: budget,
+            killed: cx.client.kill_flag(),
+            opened: BTreeMap::new(),
+            observed: Observed::default(),
+        };
+        Ok((job.run(&mut views)?, views.observed))
+    });
+    match viewed.and_then(|viewed| check_may_publish(cx, viewed)) {
+        Ok(Viewed::Parts(parts)) => Some(Ok(merge(data, transaction, parts))),
+        Ok(Viewed::Aborted(reply)) => Some(Ok(reply.into())),
+        Ok(Viewed::Writes(script)) => {
+            scripts::remember_writer(cx, script);
+            None
+        }
+        Err(no_result) => Some(no_result.handle(cx, transaction.first_key())),
+    }
+}
+
+/// In READONLY mode the view may be a replica's, but only the master publishes.
+fn check_may_publish<'a>(cx: Context, viewed: Viewed<'a>) -> Result<Viewed<'a>, NoResult> {
+    if matches!(&viewed, Viewed::Parts(parts) if parts.iter().any(|it| !it.published.is_empty())) {
+        cx.check_master().map_err(NoResult::Refused)?;
+    }
+    Ok(viewed)
+}
+
+/// Runs the commands that the session handles itself, and builds EXEC's reply.
+fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) -> Response {
+    let cx = data.cx;
+    data.tracking.end_command();
+    let failed_assertion = transaction.calls().zip(&parts).find_map(|(call, part)| {
+        part.reply.as_ref().filter(|it| call.spec().is_assertion() && matches!(it, Reply::Error(_)))
+    });
+    if let Some(error) = failed_assertion {
+        return error.clone().into();
+    }
+    let mut budget = ReplyBudget::default();
+    let replies = transaction.calls().zip(parts).map(|(call, Part { reply, published })| {
+        if !published.is_empty() {
+            cx.shared.pubsub.publish_all(&published);
+        }
+        let reply = match reply {
+            Some(reply) if call.spec().does(Behaviour::HasCursor) => {
+                scan::assign_cursor(cx.shared, reply)
+            }
+            Some(reply) => scripts::add_local_state(cx, call, reply),
+            None => budget.take(commands::reply(cx, data.tracking, call)),
+        };
+        count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
+        reply
+    });
+    let reply = Reply::Array(replies.collect());
+    match transaction.any(Spec::changes_subscriptions) {
+        true => Response::MessagesThenReplies(vec![reply]),
+        false => reply.into(),
+    }
+}
+
+/// A transaction with everything that is needed to run it on a view.
+struct Job<'a> {
+    cx: Context<'a>,
+    transaction: &'a Transaction,
+    /// For each command that is a SCAN, its arguments with the cursor resolved.
+    scans: Vec<Option<Result<Vec<Bytes>, Reply>>>,
+    watches: &'a Watches,
+    script_reads: Option<ScriptReads<'a>>,
+}
+
+impl<'a> Job<'a> {
+    fn run(&self, views: &mut Views) -> Result<Viewed<'a>, StoreError> {
+        let budget = views.left;
+        for (db, key, watched) in self.watches.iter() {
+            match views.read(db, |view| Ok(view.version(key)))? {
+                Ok(version) if version == watched => (),
+                Ok(_) => return Ok(Viewed::Aborted(Reply::NullArray)),
+                Err(ReadError::Exceeded(_)) => return Ok(Viewed::Aborted(watches::TOO_LARGE)),
+                Err(ReadError::Store(error)) => return Err(error),
+            }
+        }
+        let (mut db, mut scripts_before, mut published_bytes) = (self.cx.client.db(), 0, 0);
+        let mut parts = Vec::with_capacity(self.scans.len());
+        for (position, (call, scan)) in self.transaction.calls().zip(&self.scans).enumerate() {
+            // Scripts that may write get ascending seeds, as in the log. Other seeds descend.
+            let is_write = call.spec().is_write();
+            let seed =
+                views.seed.wrapping_add(if is_write { scripts_before } else { !(position as u64) });
+            scripts_before += u64::from(is_write);
+            let args = scan.as_ref().map_or(Ok(call.args()), |scan| scan.as_deref());
+            let part = match (call.action(), args) {
+                (Action::Connection(Connection::Select), _) => {
+                    db = db_after(db, call);
+                    trace::select(db);
+                    Part::default()
+                }
+                (Action::Connection(_), _) => Part::default(),
+                (_, Err(error)) => Part { reply: Some(error.clone()), ..Part::default() },
+                (action, Ok(args)) => views.read(db, |view| {
+                    view.reseed(seed);
+                    let _running = scripts::register_running(self.cx, call, view, budget);
+                    let reply = match action {
+                        Action::Read(read) => Some(run_read(read, view, args)?),
+                        _ => dry_run::on_view(call, view)?,
+                    };
+                    self.script_reads.iter().for_each(|reads| reads.track(view, budget));
+                    Ok(Part { reply, published: view.take_published() })
+                })?,
+            };
+            for message in &part.published {
+                published_bytes +=
+                    size_of_val(message) + message.channel.len() + message.payload.len();
+            }
+            if is_write && (part.reply.is_none() || published_bytes > PUBLISHED_BYTES_MAX) {
+                return Ok(Viewed::Writes(call));
+            }
+            parts.push(part);
+            // Everything will be read again, so going on would only delay the next entry.
+            if budget == BRIEF && views.observed.exceeded == Some(Exceeded::Steps) {
+                break;
+            }
+        }
+        // Only the log can roll a transaction back, so a script in one that hits a limit has to run there.
+        let hit_limit =
+            parts.iter().any(|part| part.reply.as_ref().is_some_and(may_be_limit_error));
+        let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
+        match self.transaction.calls().find(|call| call.spec().is_write()) {
+            Some(script) if hit_limit && !is_read_again => Ok(Viewed::Writes(script)),
+            _ => Ok(Viewed::Parts(parts)),
+        }
+    }
+}
+
+/// The views of the databases that an EXEC reads. They show one state and share one budget.
+struct Views<'a> {
+    rows: &'a dyn Rows,
+    now_ms: u64,
+    seed: u64,
+    left: Allowance,
+    killed: &'a AtomicBool,
+    opened: BTreeMap<u8, View<'a>>,
+    observed: Observed,
+}
+
+impl Views<'_> {
+    fn read<T>(
+        &mut self,
+        db: u8,
+        read: impl FnOnce(&View) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let view = match self.opened.entry(db) {
+            Entry::Occupied(opened) => opened.into_mut(),
+            Entry::Vacant(vacant) => {
+                let view = View::open(self.rows, db, self.now_ms, self.seed)?;
+                vacant.insert(view.until(self.killed))
+            }
+        };
+        view.allow(self.left);
+        let result = read(view);
+        self.left = view.left();
+        self.observed.add(view);
+        result
+    }
+}

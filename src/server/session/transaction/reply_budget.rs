@@ -1,0 +1,60 @@
+//! A bound on what a session itself answers within one EXEC.
+//!
+//! What comes from the store is bounded by allowances. These answers look at no key, but a few bytes ask
+//! for tens of kilobytes (COMMAND DOCS, INFO), and all answers of an EXEC are in memory together.
+
+use std::borrow::Cow;
+
+use resp::Reply;
+
+/// Memory that such answers of one EXEC may take.
+const BYTES_MAX: usize = 64 << 20;
+
+pub(super) const TOO_LARGE: Reply = Reply::Error(Cow::Borrowed(
+    "ERR the replies of this transaction are too large; queue fewer commands",
+));
+
+/// What is left for the others of the same EXEC.
+#[derive(Debug)]
+pub(super) struct ReplyBudget {
+    left_bytes: usize,
+}
+
+impl Default for ReplyBudget {
+    fn default() -> ReplyBudget {
+        ReplyBudget { left_bytes: BYTES_MAX }
+    }
+}
+
+impl ReplyBudget {
+    /// The reply, or an error in its place.
+    pub fn take(&mut self, reply: Reply) -> Reply {
+        match self.left_bytes.checked_sub(reply.memory_bytes()) {
+            Some(left) => {
+                self.left_bytes = left;
+                reply
+            }
+            None => TOO_LARGE,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_oversized_reply_is_an_error_and_smaller_ones_still_fit() {
+        let long = || Reply::Array(vec![Reply::bulk(vec![1; BYTES_MAX / 3])]);
+        let mut budget = ReplyBudget::default();
+        for _ in 0..2 {
+            assert_eq!(budget.take(long()), long());
+        }
+        assert_eq!(budget.take(long()), TOO_LARGE);
+        let pairs = || Reply::Map(vec![(Reply::bulk("key"), Reply::Integer(1))]);
+        assert_eq!(budget.take(pairs()), pairs());
+        assert_eq!(budget.take(Reply::OK), Reply::OK);
+        let all: usize = (0..).take_while(|_| budget.take(pairs()) != TOO_LARGE).count();
+        assert!(all > 1000, "{all}");
+    }
+}

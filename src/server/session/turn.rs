@@ -1,0 +1,159 @@
+//! One turn of a session: the loop that handles queued requests until the connection has to act.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use resp::Request;
+
+use super::context::{Context, Response, Wait};
+use super::dispatch::dispatch;
+use super::monitor;
+use super::respond::Responder;
+use super::state::SessionState;
+use crate::server::Submission;
+use crate::server::clients::limits::OUTPUT_TURN_BYTES;
+
+/// How long a pipeline runs before the other connections of its thread get their turn.
+const TIME_SLICE_US: u64 = 2_000;
+/// The time slice while writes are being batched. A turn that ends early costs an extra log entry.
+const BATCHING_TIME_SLICE_US: u64 = 20_000;
+
+/// What the connection must do after a turn.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Send the output and read more. Requests are left in the queue if the output is large or the
+    /// time slice has ended; handle them after other connections have had their turn.
+    Idle,
+    /// Propose this, pass the outcome to [`super::Session::complete`], then handle requests again.
+    Submit(Submission),
+    /// Send the output, and handle requests again when the connection is woken or after this much
+    /// time. Doing so earlier is harmless.
+    Park(Option<Duration>),
+    /// Send the output, then call [`super::Session::handle_for_long`].
+    Long,
+    /// Send the output, then close the connection.
+    Close,
+}
+
+pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Request>) -> Step {
+    let is_in_flight = responder.state.pipeline.is_in_flight();
+    assert!(!is_in_flight, "client {} has a submission in flight", cx.client.id());
+    let queued_before = requests.len();
+    responder.state.accounting.begin_turn();
+    let step = handle_requests(cx, &mut responder, requests);
+    let state = responder.state;
+    state.reader.end_turn(cx.shared.stats.counters());
+    state.accounting.end_turn(cx);
+    cx.shared.stats.count_commands((queued_before - requests.len()) as u64);
+    cx.client.set_queued(state.transaction.queued_count());
+    step
+}
+
+fn handle_requests(
+    cx: Context,
+    responder: &mut Responder,
+    requests: &mut VecDeque<Request>,
+) -> Step {
+    if cx.client.is_killed() {
+        requests.clear();
+        return Step::Close;
+    }
+    if requests.is_empty() {
+        // A blocked client's request stays in the queue, unless the connection is closing.
+        responder.cancel_blocked();
+    }
+    loop {
+        let step = match responder.resume_counting(cx) {
+            Ok(Response::Close(_)) => Some(Step::Close),
+            Ok(_) => break,
+            Err(wait) => begin_wait(cx, responder.state, wait),
+        };
+        if let Some(step) = step {
+            return step;
+        }
+    }
+    let began_us = if requests.len() > 1 { cx.now_us() } else { u64::MAX };
+    while let Some(request) = requests.front() {
+        let state = &mut *responder.state;
+        state.reply_mode.begin_request();
+        state.accounting.begin_request();
+        state.reader.begin_request();
+        // This comes first, because EXEC consumes the transaction.
+        let monitored = cx.shared.stats.monitors().any().then(|| {
+            monitor::commands_to_show(cx.client.db(), &state.transaction, &request.arguments)
+        });
+        let response = match dispatch(cx, state, requests) {
+            Ok(response) => response,
+            Err(wait) => match begin_wait(cx, state, wait) {
+                Some(step) => return step,
+                None => continue,
+            },
+        };
+        let closes = matches!(response, Response::Close(_));
+        let ends_submission = matches!(response, Response::Batched { is_last: true });
+        responder.respond(response);
+
+        let state = &mut *responder.state;
+        if let Some(commands) = monitored {
+            let mut script_calls = state.reader.take_script_calls();
+            // A script that went to the log is run, and traced, again there.
+            script_calls.retain(|_| !state.pipeline.has_items());
+            if state.accounting.was_run() {
+                monitor::show(cx, commands, script_calls);
+            }
+        }
+        state.accounting.end_command(cx, &request.arguments, requests.len() == 1);
+        state.reader.end_request();
+        if closes {
+            requests.clear();
+            return Step::Close;
+        }
+        if !ends_submission {
+            responder.unpark();
+        }
+        requests.pop_front();
+
+        let state = &mut *responder.state;
+        // CLIENT REPLY SKIP applies to a whole submission, so the skipped write must be alone in it.
+        let skips_write = state.reply_mode.end_request() && state.pipeline.has_items();
+        if ends_submission || skips_write || state.pipeline.is_full() {
+            return submit(cx, state);
+        }
+        let is_output_full = responder.out.len() >= OUTPUT_TURN_BYTES;
+        if is_output_full || !requests.is_empty() && has_slice_ended(cx, state, began_us) {
+            break;
+        }
+    }
+    if responder.state.pipeline.has_items() { submit(cx, responder.state) } else { Step::Idle }
+}
+
+/// Returns the step for a request that must wait; `None` if it has to be tried once more first.
+fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step> {
+    Some(match wait {
+        Wait::Submission => submit(cx, state),
+        Wait::LogClock => {
+            state.pipeline.push_clock();
+            submit(cx, state)
+        }
+        Wait::Park(awaited, longest) => {
+            // The event may have happened before the client was registered for it.
+            if awaited.is_some_and(|it| state.parking.register(&cx.shared.waiters, cx.client, it)) {
+                return None;
+            }
+            Step::Park(longest)
+        }
+        Wait::LongStep if state.pipeline.has_items() => submit(cx, state),
+        Wait::LongStep => Step::Long,
+    })
+}
+
+/// Returns whether the turn's time is used up. It does not read the clock while replies that were
+/// read ahead are left.
+fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64) -> bool {
+    let slice_us = if state.pipeline.has_items() { BATCHING_TIME_SLICE_US } else { TIME_SLICE_US };
+    !state.reader.has_replies_ahead() && cx.now_us().saturating_sub(began_us) >= slice_us
+}
+
+fn submit(cx: Context, state: &mut SessionState) -> Step {
+    Step::Submit(state.pipeline.submit(state.tracking.take_keeper(cx.client)))
+}

@@ -1,0 +1,95 @@
+//! The statistics of a node as one value.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::acl_log::AclLog;
+use super::counters::Counters;
+use super::latency::LatencyMonitor;
+use super::monitors::{self, Monitors};
+use super::rates::{Rates, Totals};
+use super::slowlog::Slowlog;
+use crate::command::scripting::trace;
+
+/// Everything that a node records about its clients' commands.
+#[derive(Default)]
+pub struct Statistics {
+    counters: Counters,
+    slowlog: Slowlog,
+    acl_log: AclLog,
+    latency: LatencyMonitor,
+    rates: Rates,
+    monitors: Arc<Monitors>,
+    connections: AtomicU64,
+    commands: AtomicU64,
+}
+
+impl Statistics {
+    /// Returns the counters of commands, errors and network traffic.
+    pub fn counters(&self) -> &Counters {
+        &self.counters
+    }
+
+    pub(in crate::server) fn slowlog(&self) -> &Slowlog {
+        &self.slowlog
+    }
+
+    pub(in crate::server) fn acl_log(&self) -> &AclLog {
+        &self.acl_log
+    }
+
+    pub(in crate::server) fn latency(&self) -> &LatencyMonitor {
+        &self.latency
+    }
+
+    pub(in crate::server) fn rates(&self) -> &Rates {
+        &self.rates
+    }
+
+    pub(in crate::server) fn monitors(&self) -> &Arc<Monitors> {
+        &self.monitors
+    }
+
+    /// Returns the number of connections accepted since the start or CONFIG RESETSTAT.
+    pub fn connections(&self) -> u64 {
+        self.connections.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of requests processed since the start or CONFIG RESETSTAT.
+    pub fn commands(&self) -> u64 {
+        self.commands.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::server) fn count_connection(&self) {
+        self.connections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(in crate::server) fn count_commands(&self, count: u64) {
+        self.commands.fetch_add(count, Ordering::Relaxed);
+    }
+
+    /// Samples the totals from which INFO computes rates per second.
+    pub(in crate::server) fn sample_rates(&self, now_us: u64) {
+        let (bytes_read, bytes_written) = self.counters.bytes();
+        self.rates.sample(now_us, Totals { commands: self.commands(), bytes_read, bytes_written });
+    }
+
+    /// Implements CONFIG RESETSTAT.
+    pub(in crate::server) fn reset(&self) {
+        self.acl_log.reset_count();
+        self.counters.reset();
+        self.connections.store(0, Ordering::Relaxed);
+        self.commands.store(0, Ordering::Relaxed);
+    }
+
+    /// Sends the commands that a script has called to all monitors.
+    pub(in crate::server) fn monitor_script_calls(
+        &self,
+        calls: trace::Calls,
+        wall_us: impl Fn() -> u64,
+    ) {
+        for (db, args) in calls {
+            self.monitors.tell(monitors::line(wall_us(), db, "lua", &args, |_| false));
+        }
+    }
+}
