@@ -1,7 +1,7 @@
-//! Which cluster this is: the one row that says who belongs to it and what all of its nodes understand.
+//! The cluster record: the row that holds the cluster's identity, members and version.
 //!
-//! The row comes from an entry of the log, so all nodes have the same one, and a head carries it to
-//! those who join. Clusters of version 0 have none until all of their nodes are newer.
+//! A log entry writes the row, so all nodes have the same one, and snapshots carry it to nodes that
+//! join. A cluster of version 0 has no such row until all of its nodes are upgraded.
 
 use std::fmt;
 
@@ -43,7 +43,8 @@ impl NewerVersion {
     }
 }
 
-/// Made at the cluster's founding, by chance. Two clusters with the same config have two.
+/// A random number chosen when the cluster is bootstrapped. It distinguishes clusters that have the
+/// same config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity(pub u128);
 
@@ -53,14 +54,14 @@ impl fmt::Display for Identity {
     }
 }
 
-/// What the row says.
+/// The content of the cluster row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterRecord {
-    /// Every node understands this much; see [`CLUSTER_VERSION`].
+    /// The cluster version, which every node supports. See [`CLUSTER_VERSION`].
     pub version: u16,
-    /// Which cluster.
+    /// The cluster's identity.
     pub identity: Identity,
-    /// The nodes' names, by seat.
+    /// The names of the nodes, indexed by member id.
     pub members: Vec<String>,
 }
 
@@ -73,25 +74,26 @@ impl ClusterRecord {
         value.get(1..3).map_or(0, |mut version| version.get_u16())
     }
 
-    /// The record in the rows; `None`: there was no entry that says.
+    /// Reads the record. Returns `None` if no entry has written it yet.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<ClusterRecord>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let damaged = || StoreError::Damaged(format!("cluster row of {} bytes", row.len()));
         ClusterRecord::decode(&row).map(Some).ok_or_else(damaged)
     }
 
-    /// [`ClusterRecord::version`] alone; 0 without a record.
+    /// Reads only [`ClusterRecord::version`]. Returns 0 if there is no record.
     pub fn read_version(rows: &(impl Rows + ?Sized)) -> Result<u16, StoreError> {
         Ok(rows.get(&ROW)?.map_or(0, |value| ClusterRecord::version_in(&value)))
     }
 
-    /// Puts the record in the rows, whatever is there.
+    /// Writes the record, replacing any existing one.
     pub fn write(&self, rows: &mut (impl RowsMut + ?Sized)) {
         rows.put(&ROW, self.encode());
     }
 
-    /// What an entry says changes the rows: the first one makes the cluster what it is, later ones can
-    /// raise the version only. A master that was deposed in between may have proposed another identity.
+    /// Applies a record from a log entry. The first record defines the cluster, and later ones can
+    /// only raise its version. A record with another identity is ignored, because a deposed master
+    /// may have proposed it.
     pub fn adopt(&self, rows: &mut (impl RowsMut + ?Sized)) -> Result<(), StoreError> {
         match ClusterRecord::read(rows)? {
             None => self.write(rows),
@@ -103,7 +105,7 @@ impl ClusterRecord {
         Ok(())
     }
 
-    /// The row's value; also used by itself.
+    /// Returns the row's value. Log entries use the same encoding.
     pub fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         bytes.put_u8(FORMAT);
@@ -117,7 +119,7 @@ impl ClusterRecord {
         bytes.freeze()
     }
 
-    /// `None`: not what [`ClusterRecord::encode`] wrote.
+    /// Decodes the output of [`ClusterRecord::encode`]. Returns `None` for any other bytes.
     pub fn decode(mut bytes: &[u8]) -> Option<ClusterRecord> {
         if bytes.try_get_u8().ok()? != FORMAT {
             return None;

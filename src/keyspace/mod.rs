@@ -1,38 +1,52 @@
-//! Typed keys with versions and deadlines, on top of rows.
+//! Typed keys with versions and expiry times, stored in the rows of the store.
 //!
-//! A row is `[space: u32 big-endian][tag][rest]`:
+//! A [`View`] reads one database, and a [`Keyspace`] applies one log entry. The folders define the
+//! stored formats and add the methods of their subject to these two types:
+//!
+//! - `keys`: key headers, database metadata, expiry and range removal.
+//! - `collections`: lists, sets, hashes and sorted sets, and garbage collection.
+//! - `streams`: stream entries and consumer groups.
+//! - `tree`: the B+ trees that hold the elements of collections and streams.
+//! - `limits`: the budget of a log item and the quota of a read.
+//! - `effects`: messages, keyspace events and key accesses that an entry reports.
+//! - `scripting`: stored scripts, function libraries and script limits.
+//!
+//! A row key is `[space: u32 big-endian][tag][rest]`:
 //!
 //! | space | tag | rest | value |
 //! |---|---|---|---|
-//! | 0 | `M` | | [`Meta`]: the log's clock, the databases and their counts |
-//! | 0 | `C` | | [`ClusterRecord`]: who belongs to the cluster |
-//! | 0 | `P` | | [`Skipped`]: commands that panicked here, see `skipped.rs` |
-//! | 0 | `G` | maybe a number | Nodes of collections that are gone, see `dead.rs` |
-//! | 0 | `S` | SHA1 | a script |
-//! | 0 | `N` | | which events subscribers are told of, see `notifying.rs` |
-//! | 0 | `X` | | what a script may use, see `script_limits.rs` |
+//! | 0 | `M` | | [`Meta`]: the log clock, the databases and their counts |
+//! | 0 | `C` | | [`ClusterRecord`]: the cluster's identity, members and version |
+//! | 0 | `P` | | [`Skipped`]: commands that panicked on this node |
+//! | 0 | `G` | none, or a number | the garbage queue (`collections/garbage.rs`) |
+//! | 0 | `S` | SHA-1 | a script |
+//! | 0 | `Q` | | the number of scripts |
+//! | 0 | `N` | | [`EventClasses`]: the setting `notify-keyspace-events` |
+//! | 0 | `X` | | [`ScriptLimits`] |
 //! | 0 | `B` | name | a library's code |
-//! | 0 | `U` | name in lower case | a function, see `libraries.rs` |
-//! | 0 | `R` | version | [`Removal`]: a range of keys that are gone, their rows not yet |
-//! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's beginning |
-//! | 1.. | `D` | deadline (u64 big-endian), key | nothing: the index by deadline |
-//! | 1.. | `H` | deadline (u64 big-endian), key | nothing: hashes by the first deadline of a field |
-//! | 1.. | `L` | id, node | a node of a collection, see `keyspace::tree` |
-//! | u32::MAX | | | belongs to the store below |
+//! | 0 | `U` | name in lower case | a [`Function`] |
+//! | 0 | `R` | version | [`Removal`]: a range of deleted keys whose rows still exist |
+//! | 0 | `F` | version | the key count of a finished range removal |
+//! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
+//! | 1.. | `D` | expiry time u64, key | empty: the index of keys by expiry time |
+//! | 1.. | `H` | expiry time u64, key | empty: the index of hashes by earliest field expiry |
+//! | 1.. | `L` | id, node | a tree node of a collection |
+//! | u32::MAX | | | reserved for the store |
 //!
-//! Byte order of rows is byte order of keys. A collection's nodes are found by its id, not by its key: so it
-//! costs nothing to rename it, and to delete it no more than its first row.
+//! Rows sort in the byte order of their keys. The tree nodes of a collection are addressed by its
+//! id rather than by its key, so renaming or deleting it changes only the key's row at once.
 //!
-//! A logical database is a space; emptying one gives it a new space and retires the old, in
-//! constant time. A key whose deadline is not after the log's clock is absent, whether its row is
-//! still there or not; its row goes when a write meets it or a clock entry finds it in the index.
-//! The same holds for a key that a removal hides.
+//! Each logical database is a space. Flushing a database gives it a new space and retires the old
+//! one, in constant time. A key is absent once the log clock reaches its expiry time, even if its
+//! row still exists. The row is deleted when a write accesses the key or a clock entry finds it in
+//! the index. Keys hidden by a range removal are treated the same way.
 //!
-//! Invariants: a key with a deadline has exactly one `D` row, any other none; so has a hash with deadlines of
-//! fields an `H` row. A database's counts are those of its `K`, `D` and `H` rows; its `earliest_ms` is not after
-//! its first `D` or `H` row.
+//! Invariants: a key has exactly one `D` row if it has an expiry time, and none otherwise.
+//! Likewise, a hash has one `H` row exactly if it has expiring fields. A database's counts equal
+//! the numbers of its `K`, `D` and `H` rows, and its `earliest_ms` is not after its first `D` or
+//! `H` row.
 //!
-//! Everything here depends on rows and arguments only, so it is the same on every node.
+//! All results depend only on rows and arguments, so they are the same on every node.
 
 mod allowance;
 mod budget;
@@ -102,7 +116,7 @@ const TAG_KEY: u8 = crate::store::BULK_TAG;
 const TAG_DEADLINE: u8 = b'D';
 const TAG_FIELD_DEADLINE: u8 = b'H';
 
-/// Bytes of a row before its rest: space and tag.
+/// The length of the space and tag at the start of a row key.
 const PREFIX_BYTES: usize = 5;
 
 fn prefix(space: u32, tag: u8) -> [u8; PREFIX_BYTES] {
@@ -110,7 +124,7 @@ fn prefix(space: u32, tag: u8) -> [u8; PREFIX_BYTES] {
     [a, b, c, d, tag]
 }
 
-/// The row of a key.
+/// Returns the row key under which a key is stored.
 fn key_row(space: u32, key: &[u8]) -> Bytes {
     let mut row = BytesMut::with_capacity(PREFIX_BYTES + key.len());
     row.put_slice(&prefix(space, TAG_KEY));
@@ -118,12 +132,12 @@ fn key_row(space: u32, key: &[u8]) -> Bytes {
     row.freeze()
 }
 
-/// The row of a key in the index by deadline.
+/// Returns a key's row key in the index by expiry time.
 fn deadline_row(space: u32, deadline_ms: u64, key: &[u8]) -> Bytes {
     index_row(space, TAG_DEADLINE, deadline_ms, key)
 }
 
-/// The row of a key in one of the two indexes.
+/// Returns a key's row key in the expiry index with this tag.
 fn index_row(space: u32, tag: u8, deadline_ms: u64, key: &[u8]) -> Bytes {
     let mut row = BytesMut::with_capacity(PREFIX_BYTES + 8 + key.len());
     row.put_slice(&prefix(space, tag));
@@ -132,7 +146,7 @@ fn index_row(space: u32, tag: u8, deadline_ms: u64, key: &[u8]) -> Bytes {
     row.freeze()
 }
 
-/// Calls `with` with the row of a key, built on the stack when the key is short.
+/// Calls `with` with the result of [`key_row`], which is built on the stack if the key is short.
 fn with_key_row<R>(space: u32, key: &[u8], with: impl FnOnce(&[u8]) -> R) -> R {
     let mut buffer = [0u8; 128];
     let length = PREFIX_BYTES + key.len();

@@ -1,7 +1,8 @@
-//! The record of commands that panicked on this node and were skipped, until the cluster has ruled on them.
+//! The record of commands that panicked on this node and were skipped, kept until the cluster
+//! confirms or rejects the skips.
 //!
-//! The row is part of the state so that it survives exactly as long as the state that lacks those commands.
-//! `node/driver/skipping.rs` describes the protocol.
+//! The row is part of the state so that it survives exactly as long as the state that lacks those
+//! commands. The driver in `node` implements the protocol.
 //!
 //! ```text
 //! row:    space 0, tag `P`; absent while the state is confirmed
@@ -20,7 +21,7 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
 pub struct Skipped {
     /// The entry of the first skipped command. It is 0 if the cluster has confirmed other skips than this node's.
     pub first_index: u64,
-    /// Equal on nodes that skipped the same commands.
+    /// A digest that is equal on nodes that skipped the same commands.
     pub digest: u64,
 }
 
@@ -56,8 +57,8 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// Applies the cluster's decision that the skips with this digest stand. A node that skipped other commands, or
-    /// none, has a state that differs from the cluster's, and is marked accordingly.
+    /// Applies the cluster's confirmation of the skips with this digest. A node that skipped other
+    /// commands, or none, has diverged from the cluster and is marked accordingly.
     pub fn confirm_skips(&mut self, digest: u64) -> Result<(), StoreError> {
         match Skipped::read(&self.rows)? {
             Some(own) if own.digest == digest => self.rows.delete(&ROW),

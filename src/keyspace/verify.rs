@@ -1,4 +1,4 @@
-//! Whether the rows of the keyspace agree with each other. For tests: it looks at all of them.
+//! A consistency check of the keyspace for tests. It reads all rows.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,8 @@ use super::{Database, Meta, PREFIX_BYTES, Stored, TAG_KEY, Type, prefix};
 use crate::keyspace::tree::{Content, NODE_TAG, Place, read_node, sum_of_elements};
 use crate::store::{Rows, StoreError};
 
-/// Checks counts of keys, and of all collections that every element is counted, every node is there, and none is left
-/// over.
+/// Checks the key counts, the element counts of all collections, and that no tree node is missing
+/// or leaked.
 pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
     let meta = Meta::read(rows)?;
     let mut dead = meta.dead.nodes(rows)?;

@@ -1,4 +1,4 @@
-//! Reading one database.
+//! Read access to one logical database.
 
 use std::cell::{Cell, RefCell};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,36 +19,37 @@ use super::{
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, StoreError};
 
-/// Gets a key and, if it is there, its header and value.
+/// A callback that receives a row's key, with its header and value unless the key is expired or
+/// hidden.
 type VisitRow<'a> = dyn FnMut(&[u8], Option<(&Header, &Bytes)>) -> bool + 'a;
 
-/// One database as it was after some log entry.
+/// One database as of some log entry.
 ///
-/// A reader may know that the log's clock is behind: `now_ms` is what the next entry would be
-/// stamped with. A key whose deadline lies between the two is neither surely there nor surely gone;
-/// the view answers as if it were there and notes that it met one ([`View::met_due`]). The reader
-/// must then not use the answer, but have the log's clock advanced and read again.
+/// The log clock can lag behind `now_ms`, the timestamp that the next entry would get. A key whose
+/// expiry time is between the two is *due*: it may or may not have expired. The view treats a due
+/// key as existing and records that it met one ([`View::met_due`]). The caller must then discard
+/// the result, have the log clock advanced, and read again.
 pub struct View<'a> {
     pub(super) rows: &'a dyn Rows,
     pub(super) database: Database,
     clock_ms: u64,
-    /// Of the log's clock before real time.
+    /// The offset by which the log clock is ahead of real time.
     ahead_ms: i64,
     now_ms: u64,
     seed: Cell<u64>,
-    /// See [`View::latest`]; `None`: as the rows say.
+    /// The result of [`View::latest`], or `None` if it has to be read from the rows.
     latest: Option<Option<Version>>,
     /// See [`View::is_at_least`].
     cluster_version: u16,
-    /// Within an entry: what is kept aside until its end.
+    /// Within an entry, the metadata and removals that are only written at its end.
     entry: Option<(&'a Meta, &'a [Removal])>,
-    /// Unfinished ones of this database.
+    /// The unfinished range removals of this database.
     removals: Vec<Removal>,
     due: Cell<bool>,
     left: Cell<Allowance>,
-    /// Within an entry: its budget.
+    /// Within an entry, the budget that reads are charged to.
     budget: Option<&'a Budget>,
-    /// The reader shall do no more.
+    /// Reads fail once this flag is true.
     stop: Option<&'a AtomicBool>,
     exceeded: Cell<Option<Exceeded>>,
     hits: Cell<u64>,
@@ -61,8 +62,8 @@ pub struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// A view of a logical database, below [`super::DATABASES`]. Anything random is derived from
-    /// `seed`.
+    /// Opens a view of a logical database, whose number must be below [`super::DATABASES`]. All
+    /// random choices are derived from `seed`.
     pub fn open(
         rows: &'a dyn Rows,
         database: u8,
@@ -114,7 +115,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Reads another database at the same moment. What that costs and meets counts for this view.
+    /// Reads another database in the same state. Its cost and any due keys are attributed to this
+    /// view.
     pub fn in_database<T>(
         &self,
         database: u8,
@@ -138,44 +140,45 @@ impl<'a> View<'a> {
         Ok(result)
     }
 
-    /// The log's clock as of the last entry.
+    /// Returns the log clock as of the last entry.
     pub fn clock(&self) -> LogClock {
         LogClock { now_ms: self.clock_ms, ahead_ms: self.ahead_ms }
     }
 
-    /// The same for a reader that may cost so much.
+    /// Returns the view with this quota.
     pub fn allowing(self, allowance: Allowance) -> View<'a> {
         self.allow(allowance);
         self
     }
 
-    /// The same for a reader that may cost nothing more once `stop` is true.
+    /// Returns the view with a cancellation flag. Once `stop` is true, reads fail as if they had
+    /// exceeded their steps.
     pub fn until(self, stop: &'a AtomicBool) -> View<'a> {
         View { stop: Some(stop), ..self }
     }
 
-    /// From now on the reader may cost so much.
+    /// Replaces the remaining quota.
     pub fn allow(&self, allowance: Allowance) {
         self.left.set(allowance);
     }
 
-    /// What the reader may cost yet.
+    /// Returns the remaining quota.
     pub fn left(&self) -> Allowance {
         self.left.get()
     }
 
-    /// What a read would have cost too much of, if one did: its reply is then not to be used.
+    /// Returns the part of the quota that a read exceeded, if any. The reply of that read must not
+    /// be used.
     pub fn exceeded(&self) -> Option<Exceeded> {
         self.exceeded.get()
     }
 
-    /// The same, and the next read begins anew: it answers for what itself costs, not for what the
-    /// one before it did.
+    /// Like [`View::exceeded`], but clears the result so that it does not affect the next read.
     pub fn take_exceeded(&self) -> Option<Exceeded> {
         self.exceeded.take()
     }
 
-    /// Takes steps off what is left.
+    /// Charges steps to the quota, and within an entry also to the budget.
     pub fn spend(&self, steps: u64) -> Result<(), ReadError> {
         let left = self.left.get();
         let stopped = self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
@@ -201,9 +204,9 @@ impl<'a> View<'a> {
         self.budget.filter(|_| self.is_at_least(V2))
     }
 
-    /// Takes a part of a reply, so many bytes of a string, off what is left.
+    /// Charges a reply element with this many bytes to the quota.
     pub fn answer(&self, bytes: usize) -> Result<(), ReadError> {
-        // What a reply costs beside its bytes.
+        // The memory that a reply element takes in addition to its bytes.
         const PART_BYTES: u64 = 64;
         let left = self.left.get();
         let Some(reply_bytes) = left.reply_bytes.checked_sub(bytes as u64 + PART_BYTES) else {
@@ -213,8 +216,8 @@ impl<'a> View<'a> {
         Ok(())
     }
 
-    /// A reply of so many bytes takes the place of what was taken off since there were
-    /// `reply_bytes` left.
+    /// Resets the remaining reply quota to `reply_bytes`, and then charges a reply of `bytes`. This
+    /// replaces the charges for the reply's parts with its actual size.
     pub fn settle(&self, reply_bytes: u64, bytes: usize) -> Result<(), ReadError> {
         self.left.set(Allowance { reply_bytes, ..self.left.get() });
         self.answer(bytes)
@@ -226,7 +229,7 @@ impl<'a> View<'a> {
         ReadError::Exceeded(what)
     }
 
-    /// The same within an entry, see [`View::latest`].
+    /// Returns the view with a fixed result for [`View::latest`], for use within an entry.
     pub(super) fn up_to(self, latest: Option<Version>) -> View<'a> {
         View { latest: Some(latest), ..self }
     }
@@ -236,13 +239,15 @@ impl<'a> View<'a> {
         View { cluster_version, ..self }
     }
 
-    /// Whether reads follow the rules of this cluster version or a later one. A read inside a log entry can decide
-    /// what a script writes, so it follows the entry's version. A read outside the log follows the newest rules.
+    /// Returns whether reads follow the rules of this cluster version or a later one. A read inside
+    /// a log entry can decide what a script writes, so it follows the entry's version. A read
+    /// outside the log follows the newest rules.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.cluster_version >= version
     }
 
-    /// The same with all databases as an unfinished entry has them.
+    /// Returns the view with the metadata of an unfinished entry, which [`View::in_database`] then
+    /// uses.
     pub(super) fn among(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
@@ -253,13 +258,14 @@ impl<'a> View<'a> {
         View { budget: Some(budget), ..self }
     }
 
-    /// From now on anything random is derived from this.
+    /// Sets the seed of all following random choices.
     pub fn reseed(&self, seed: u64) {
         self.seed.set(seed);
     }
 
-    /// No change that this view shows is newer, and whatever comes into being later will say so
-    /// ([`Header::born`]); `None`: it will not, since the cluster is not upgraded yet.
+    /// Returns an upper bound on the versions in this view. Keys created later have a higher
+    /// [`Header::born`]. Returns `None` under cluster version 0, which does not record creation
+    /// versions.
     pub fn latest(&self) -> Result<Option<Version>, StoreError> {
         if let Some(latest) = self.latest {
             return Ok(latest);
@@ -269,28 +275,30 @@ impl<'a> View<'a> {
         Ok(upgraded.then_some(Version { index, place: u32::MAX }))
     }
 
-    /// What anything random is derived from: the same for the same entry on every node.
+    /// Returns the seed for random choices. Within an entry, it is the same on every node.
     pub fn seed(&self) -> u64 {
         self.seed.get() ^ (self.script.command.get() << 32)
     }
 
-    /// The current time of the log, in ms since the epoch; what remaining lifetimes count from.
+    /// Returns the current time on the log clock's scale, in ms since the epoch. Remaining TTLs are
+    /// measured from it.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
 
-    /// Keys in the database, those included that are expired, or hidden by a removal, and whose rows
-    /// are still there.
+    /// Returns the number of keys in the database, including expired and hidden keys whose rows
+    /// still exist.
     pub fn keys(&self) -> u64 {
         self.database.keys
     }
 
-    /// Whether a key or field was met that is due but not yet gone by the log's clock.
+    /// Returns whether a read met a key or field that has expired at [`View::now_ms`] but not yet
+    /// on the log clock.
     pub fn met_due(&self) -> bool {
         self.due.get()
     }
 
-    /// The key, if it is there.
+    /// Returns the key if it exists, and counts a hit or a miss.
     pub fn find(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
         let found = self.look_up(key)?;
         let count = if found.is_some() { &self.hits } else { &self.misses };
@@ -298,7 +306,7 @@ impl<'a> View<'a> {
         Ok(found)
     }
 
-    /// How many keys [`View::find`] found, and missed.
+    /// Returns the numbers of hits and misses of [`View::find`].
     pub fn hits_and_misses(&self) -> (u64, u64) {
         (self.hits.get(), self.misses.get())
     }
@@ -315,14 +323,14 @@ impl<'a> View<'a> {
         Ok(self.is_there(key, &stored.header).then_some(stored))
     }
 
-    /// Says which keys are about to be looked at, see [`Rows::touch`].
+    /// Prefetches keys that are about to be read. See [`Rows::touch`].
     pub fn touch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
         let mut rows = RowList::default();
         keys.for_each(|key| rows.add(&[&prefix(self.database.space, TAG_KEY), key]));
         self.rows.touch(&rows);
     }
 
-    /// The key's version; [`Version::ABSENT`] when it is not there.
+    /// Returns the key's version, or [`Version::ABSENT`] if it does not exist.
     pub fn version(&self, key: &[u8]) -> Result<Version, ReadError> {
         match self.look_up(key)? {
             Some(stored) => self.version_of(&stored),
@@ -330,9 +338,9 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Visits the keys of a range, ascending or, when `reverse`, descending, until `visit` returns
-    /// false. It gets the key, its header and, for a string, the bytes. Fails when the reader may
-    /// cost no more, also when `visit` has found that out.
+    /// Visits the keys of a range in ascending or reverse order until `visit` returns false.
+    /// `visit` receives the key, its header and its content. The scan fails if the quota is
+    /// exceeded, even if that happens inside `visit`.
     pub fn scan(
         &self,
         range: &KeyRange,
@@ -345,8 +353,8 @@ impl<'a> View<'a> {
         self.scan_rows(range, reverse, visit)
     }
 
-    /// The same, ascending, for at most `rows_max` rows, those included whose keys are not there
-    /// any more. Returns the last row's key if there are more.
+    /// Like an ascending [`View::scan`], but examines at most `rows_max` rows, including those of
+    /// deleted, expired and hidden keys. Returns the last examined key if more rows follow.
     pub fn scan_some(
         &self,
         range: &KeyRange,
@@ -369,8 +377,8 @@ impl<'a> View<'a> {
         Ok(more.then(|| last.into()))
     }
 
-    /// A key that none of the range is behind; `None`: the range is empty. Another one may have been there,
-    /// so it is quick.
+    /// Returns an upper bound on the keys in a range, or `None` if it has no rows. The bound may be
+    /// a key that no longer exists, so only one row has to be read.
     pub fn last_key(&self, range: &KeyRange) -> Result<Option<Bytes>, ReadError> {
         let mut last = None;
         self.scan_rows(range, true, &mut |key, _| {
@@ -380,7 +388,7 @@ impl<'a> View<'a> {
         Ok(last)
     }
 
-    /// Visits rows, whether their keys are there or not.
+    /// Visits the rows of a range, including those of deleted, expired and hidden keys.
     fn scan_rows(
         &self,
         range: &KeyRange,
@@ -418,8 +426,8 @@ impl<'a> View<'a> {
         !hidden && !self.has_come(header.gone_ms())
     }
 
-    /// Whether a deadline that was met has come by the log's clock. One that has only by the present time is
-    /// noted.
+    /// Returns whether the log clock has reached an expiry time. If only [`View::now_ms`] has
+    /// reached it, the view records a due key.
     pub(super) fn has_come(&self, deadline_ms: u64) -> bool {
         if is_past(deadline_ms, self.clock_ms) {
             return true;
@@ -433,7 +441,7 @@ impl<'a> View<'a> {
         false
     }
 
-    /// What is due by the present time, but not by the log's clock, was met.
+    /// Records that a read met a due key or field. See [`View::met_due`].
     pub(super) fn note_due(&self) {
         self.due.set(true);
     }

@@ -1,4 +1,4 @@
-//! Changing the keyspace, as one log entry does.
+//! Write access to the keyspace while one log entry is applied.
 
 use bytes::{Bytes, BytesMut};
 
@@ -16,46 +16,46 @@ use crate::keyspace::tree::{Content, Id, Place};
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// With what belongs to them they take a small part of the processor's caches, and more do not come any
-/// quicker.
+/// The number of keys that are prefetched together. They take a small part of the processor's
+/// caches, and larger batches are no faster.
 const EXPECTED_AT_ONCE: usize = 64;
 
-/// The keyspace while one log entry is applied. [`Keyspace::finish`] must be called at the end:
-/// counts and clock are kept aside until then.
+/// The keyspace while one log entry is applied. The counts and the clock are buffered until
+/// [`Keyspace::finish`], which must be called at the end.
 pub struct Keyspace<'a> {
     pub(super) rows: Counted<'a>,
     pub(super) meta: Meta,
     pub(super) database: usize,
     pub(super) version: Version,
     pub(super) changes: u64,
-    /// All that have a row, the oldest first.
+    /// All range removals that have an `R` row, oldest first.
     pub(super) removals: Vec<Removal>,
     /// See [`Keyspace::reply_later`].
     pub(super) replies_later: Option<Version>,
-    /// What running parts began with.
+    /// The open savepoints, innermost last.
     parts: Vec<Before>,
-    /// Whether removals that begin now are bounded.
+    /// Whether new range removals are bounded.
     pub(super) bounded: bool,
     /// The cluster version before this entry.
     cluster_version: u16,
-    /// What anything random in the entry is derived from.
+    /// The seed of all random choices in the entry.
     seed: u64,
     /// See [`Keyspace::seed_scripts`].
     pub(super) script_seed: Option<u64>,
     /// See [`Keyspace::add_script_bytes`].
     pub(super) script_bytes: u64,
-    /// For new values.
+    /// The buffer in which short values are encoded.
     pub(super) room: BytesMut,
-    /// Collections that may have got an id.
+    /// The number of collection ids that this entry has allocated.
     pub(super) collections: u32,
-    /// What was to be done about dead collections before the entry.
+    /// The garbage queue as it was before the entry.
     dead_before: Dead,
     /// See [`Keyspace::take_filled`].
     filled: Vec<Filled>,
     swapped: bool,
     /// See [`Keyspace::publish`].
     pub(super) published: Vec<Published>,
-    /// Which events are wanted.
+    /// The enabled classes of keyspace events.
     pub(super) events: EventClasses,
     /// See [`Keyspace::take_changed`].
     pub(super) touching: Touching,
@@ -63,7 +63,7 @@ pub struct Keyspace<'a> {
     pub(super) expired_fields: usize,
 }
 
-/// What undoing a part brings back.
+/// The state that a rollback restores.
 struct Before {
     meta: Meta,
     removals: Vec<Removal>,
@@ -73,22 +73,24 @@ struct Before {
     events: EventClasses,
 }
 
-/// A list, sorted set or stream that has more elements than before, or a stream whose groups have changed.
+/// A key that blocked clients should check again: a list, sorted set or stream that has grown, or a
+/// stream whose groups have changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filled {
-    /// Logical database.
+    /// The logical database.
     pub db: u8,
-    /// Its key.
+    /// The key.
     pub key: Bytes,
-    /// The type of the waiters that this concerns; `None`: all types.
+    /// The type of key that the affected clients wait for, or `None` for all types.
     pub kind: Option<Type>,
-    /// How many may be taken; of a stream, how many have come.
+    /// The number of elements available. For a stream, it is the number of new entries, or
+    /// `u64::MAX` to wake all clients.
     pub elements: u64,
 }
 
 impl<'a> Keyspace<'a> {
-    /// Begins the entry at `index`, stamped `stamp_ms`. The log's clock never goes back. Anything
-    /// random is derived from `seed`.
+    /// Begins the entry at `index` with the timestamp `stamp_ms`. The log clock never goes back.
+    /// All random choices are derived from `seed`.
     pub fn begin(
         rows: &'a mut dyn RowsMut,
         index: u64,
@@ -128,7 +130,7 @@ impl<'a> Keyspace<'a> {
         })
     }
 
-    /// Writes counts and clock; what the keyspace is after the entry.
+    /// Writes the counts and the clock, and returns the metadata after the entry.
     pub fn finish(mut self) -> Meta {
         assert!(self.parts.is_empty(), "an entry ends inside a part");
         self.finish_burying(self.dead_before);
@@ -140,8 +142,8 @@ impl<'a> Keyspace<'a> {
         self.meta
     }
 
-    /// Lists and sorted sets that were given elements, in order, and whether databases have changed places. To be
-    /// asked at the end.
+    /// Returns the keys that blocked clients should check, in order, and whether a database was
+    /// swapped or flushed. Call this at the end of the entry.
     pub fn take_filled(&mut self) -> (Vec<Filled>, bool) {
         (std::mem::take(&mut self.filled), self.swapped)
     }
@@ -151,37 +153,38 @@ impl<'a> Keyspace<'a> {
         record.adopt(&mut self.rows)
     }
 
-    /// From here on the log's clock counts as so far ahead of real time.
+    /// Sets the offset by which the log clock is ahead of real time.
     pub fn correct_clock(&mut self, ahead_ms: i64) {
         self.meta.ahead_ms = ahead_ms;
     }
 
-    /// The log's clock, for deadlines.
+    /// Returns the log clock, which expiry times refer to.
     pub fn clock(&self) -> LogClock {
         LogClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
     }
 
-    /// Whether what follows is bounded, as `command::batch` says of its levels.
+    /// Sets whether new range removals are bounded, which depends on the item's level
+    /// (`command::batch`).
     pub fn bound(&mut self, bounded: bool) {
         self.bounded = bounded;
     }
 
-    /// The cluster was of this version before the entry; otherwise it is taken to be of version 0.
+    /// Sets the cluster version that was in effect before the entry. The default is 0.
     pub fn know_cluster(&mut self, version: u16) {
         self.cluster_version = version;
     }
 
-    /// Whether the entry is applied by the rules of this cluster version or a later one.
+    /// Returns whether the entry is applied under this cluster version or a later one.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.cluster_version >= version
     }
 
-    /// What follows is the entry's next item, and has another version than what was before.
+    /// Advances to the entry's next item, whose changes get a new version.
     pub fn next_item(&mut self) {
         self.version.place += 1;
     }
 
-    /// Starts a part that can be undone. A part may have others within it.
+    /// Opens a savepoint. Savepoints can be nested.
     pub fn begin_part(&mut self) {
         self.rows.begin_part();
         self.parts.push(Before {
@@ -194,13 +197,13 @@ impl<'a> Keyspace<'a> {
         });
     }
 
-    /// Keeps what was done since [`Keyspace::begin_part`].
+    /// Releases the innermost savepoint and keeps the changes made since.
     pub fn keep_part(&mut self) {
         self.rows.keep_part();
         self.parts.pop();
     }
 
-    /// Undoes what was done since [`Keyspace::begin_part`].
+    /// Rolls back to the innermost savepoint and releases it.
     pub fn undo_part(&mut self) {
         self.rows.undo_part();
         let before = self.parts.pop().expect("the rows have checked that a part was begun");
@@ -210,42 +213,42 @@ impl<'a> Keyspace<'a> {
         self.events = before.events;
     }
 
-    /// What follows concerns this logical database, below [`DATABASES`].
+    /// Selects the logical database for the following calls. Its number must be below
+    /// [`DATABASES`].
     pub fn select(&mut self, database: u8) {
         assert!(usize::from(database) < DATABASES, "database {database} of {DATABASES}");
         self.database = usize::from(database);
     }
 
-    /// The database that [`Keyspace::select`] chose.
+    /// Returns the selected database.
     pub fn selected(&self) -> u8 {
         self.database as u8
     }
 
-    /// The log's clock, in ms since the epoch.
+    /// Returns the log clock, in ms since the epoch.
     pub fn clock_ms(&self) -> u64 {
         self.meta.clock_ms
     }
 
-    /// Changes made to keys since the entry began; deleting expired ones is none.
+    /// Returns the number of changes to keys in this entry. Deleting an expired key is not a
+    /// change.
     pub fn changes(&self) -> u64 {
         self.changes
     }
 
-    /// For an element that has moved from one key to another, as Redis counts it.
+    /// Counts the move of an element between two keys as one change, as Redis does.
     pub fn count_two_changes_as_one(&mut self) {
         self.changes -= 1;
     }
 
-    /// Adds the row of a key in a database, as it is numbered now, to those that
-    /// [`Keyspace::expect`] is to be told of.
+    /// Adds a key's row to a list for [`Keyspace::expect`], using the database's current space.
     pub fn add_expected(&self, rows: &mut RowList, database: u8, key: &[u8]) {
         let space = self.meta.databases[usize::from(database)].space;
         rows.add(&[&prefix(space, TAG_KEY), key]);
     }
 
-    /// Calls `change` with each of `items`, whose keys `key_of` names. The keys of the next ones are looked up
-    /// together first: each is in several far places of the memory, which the processor then fetches beside
-    /// each other.
+    /// Calls `change` for each item, whose key `key_of` returns. The keys are prefetched in
+    /// batches, because each lookup has several cache misses that the processor can then overlap.
     pub fn change_many<T>(
         &mut self,
         items: impl IntoIterator<Item = T>,
@@ -270,16 +273,16 @@ impl<'a> Keyspace<'a> {
         }
     }
 
-    /// Says which rows the next items look at, see [`RowsMut::expect`].
+    /// Prefetches the rows that the next items will access. See [`RowsMut::expect`].
     pub fn expect(&mut self, rows: &RowList) {
         self.rows.expect(rows);
     }
 
-    /// The selected database as it is now.
+    /// Returns a view of the selected database, including the entry's changes so far.
     pub fn view(&self) -> View<'_> {
         let clock_ms = self.meta.clock_ms;
         let rows: &dyn Rows = &*self.rows.uncounted;
-        // Another one for each item.
+        // Each item gets a different seed.
         let seed = self.seed.wrapping_add(u64::from(self.version.place));
         let database = self.meta.databases[self.database];
         View::of(rows, database, self.clock(), clock_ms, seed, &self.removals)
@@ -294,7 +297,7 @@ impl<'a> Keyspace<'a> {
         &self.rows.budget
     }
 
-    /// Starts a client's command or transaction: a part that can be undone, with a budget of its own.
+    /// Starts a client's command or transaction, with its own savepoint and budget.
     pub fn begin_item(&mut self) {
         self.rows.budget.begin_item();
         self.begin_part();
@@ -305,7 +308,8 @@ impl<'a> Keyspace<'a> {
         self.rows.budget.begin_transaction(scans);
     }
 
-    /// Keeps or undoes what was done since [`Keyspace::begin_item`]. Returns the bytes that the item held.
+    /// Keeps or rolls back the changes since [`Keyspace::begin_item`]. Returns the bytes that the
+    /// item held.
     pub fn end_item(&mut self, keep: bool) -> u64 {
         if keep {
             self.keep_part();
@@ -316,7 +320,7 @@ impl<'a> Keyspace<'a> {
         self.rows.budget.end_item()
     }
 
-    /// The key, if it is there. The row of one that is expired or hidden is deleted.
+    /// Returns the key if it exists. Deletes the row of an expired or hidden key.
     pub fn find(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
         let space = self.now().space;
         let Some(row) = with_key_row(space, key, |row| self.rows.get(row))? else {
@@ -326,7 +330,7 @@ impl<'a> Keyspace<'a> {
         Ok(self.keep_visible(key, &stored.header)?.then_some(stored))
     }
 
-    /// The same, for who needs the header alone.
+    /// Like [`Keyspace::find`], but returns only the header.
     pub fn find_header(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
         let space = self.now().space;
         let mut header = None;
@@ -336,7 +340,7 @@ impl<'a> Keyspace<'a> {
         Ok(self.keep_visible(key, &header)?.then_some(header))
     }
 
-    /// Whether a key that has a row is there. The row of one that is not is deleted.
+    /// Returns whether a stored key is visible, and deletes its row if it is expired or hidden.
     fn keep_visible(&mut self, key: &[u8], header: &Header) -> Result<bool, StoreError> {
         let space = self.now().space;
         let hidden = hider(&self.removals, space, key, header).is_some();
@@ -347,8 +351,8 @@ impl<'a> Keyspace<'a> {
         Ok(!gone)
     }
 
-    /// Sets a string. `deadline_ms` 0: it never expires; one not after the log's clock deletes the
-    /// key instead. `old`: what [`Keyspace::find`] just answered.
+    /// Sets a string. A `deadline_ms` of 0 means no expiry, and one that the log clock has reached
+    /// deletes the key. `old` is the current result of [`Keyspace::find`].
     pub fn put_string(
         &mut self,
         key: &[u8],
@@ -363,7 +367,8 @@ impl<'a> Keyspace<'a> {
         self.put(key, header, value, old)
     }
 
-    /// Gives a key another deadline (0: none); one not after the log's clock deletes it.
+    /// Sets a key's expiry time. 0 clears it, and a time that the log clock has reached deletes the
+    /// key.
     pub fn set_deadline(
         &mut self,
         key: &[u8],
@@ -378,7 +383,8 @@ impl<'a> Keyspace<'a> {
         Ok(())
     }
 
-    /// Gives a key another name in the same database. `old`: what [`Keyspace::find`] just answered for that.
+    /// Renames a key within the selected database. `old` is the current result of
+    /// [`Keyspace::find`] for the new name.
     pub fn rename(
         &mut self,
         key: &[u8],
@@ -390,13 +396,13 @@ impl<'a> Keyspace<'a> {
         let content = self.requeue_purge(name, header.kind, stored.content())?;
         self.put(name, header, &content, old)?;
         self.changes += 1;
-        // A collection's nodes are the new key's now.
+        // The tree nodes of a collection now belong to the new key.
         self.remove_row(self.database, key, &stored.header);
         Ok(())
     }
 
-    /// Gives a key of the selected database what a key of database `from` is, deadline included. `old`: what
-    /// [`Keyspace::find`] just answered for the key.
+    /// Copies a value and its expiry time from the database `from` to a key of the selected
+    /// database. `old` is the current result of [`Keyspace::find`] for that key.
     pub fn put_copy(
         &mut self,
         key: &[u8],
@@ -415,7 +421,7 @@ impl<'a> Keyspace<'a> {
         }
     }
 
-    /// A collection's beginning, with copies of all nodes for it.
+    /// Copies all tree nodes of a collection, and returns the content that refers to the copies.
     fn copy_nodes(&mut self, from: u8, source: &Stored) -> Result<Bytes, StoreError> {
         let mut content = Content::decode(&source.content())?;
         let Some(rooted) = &mut content.rooted else { return Ok(source.content()) };
@@ -434,7 +440,7 @@ impl<'a> Keyspace<'a> {
         Ok(content.encode().into())
     }
 
-    /// Lets two databases change places.
+    /// Swaps the contents of two databases.
     pub fn swap_databases(&mut self, one: u8, other: u8) {
         self.changes += 1;
         self.meta.databases.swap(usize::from(one), usize::from(other));
@@ -442,26 +448,26 @@ impl<'a> Keyspace<'a> {
         self.swapped = true;
     }
 
-    /// Deletes a key that is there.
+    /// Deletes an existing key, and emits the `del` event.
     pub fn delete(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
         self.delete_quietly(key, header)?;
         self.notify(EventClass::Generic, "del", key);
         Ok(())
     }
 
-    /// The same, but subscribers are not told.
+    /// Deletes an existing key without emitting an event.
     pub fn delete_quietly(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
         self.changes += 1;
         self.remove(self.database, key, header)
     }
 
-    /// Empties the selected database in constant time.
+    /// Flushes the selected database in constant time.
     pub fn flush_database(&mut self) {
         self.changes += 1;
         self.empty(self.database);
     }
 
-    /// Empties all databases in constant time.
+    /// Flushes all databases in constant time.
     pub fn flush_all(&mut self) {
         self.changes += 1;
         (0..DATABASES).for_each(|database| self.empty(database));
@@ -471,7 +477,8 @@ impl<'a> Keyspace<'a> {
         &mut self.meta.databases[self.database]
     }
 
-    /// `old`: what the key was. Without it the key comes into being now, whatever `header` says.
+    /// Writes a key and frees the tree nodes of its `old` value. If there is no old value, the key
+    /// is created at this version, regardless of `header.born`.
     pub(super) fn put(
         &mut self,
         key: &[u8],
@@ -483,14 +490,15 @@ impl<'a> Keyspace<'a> {
             self.bury(self.database, key)?;
         }
         if header.kind == Type::Stream {
-            // Its groups may be others.
+            // The new value may have different consumer groups.
             self.tell(key, Type::Stream, u64::MAX);
         }
         self.put_row(key, header, content, old);
         Ok(())
     }
 
-    /// The same, where a collection's nodes are still needed or have been seen to.
+    /// Like [`Keyspace::put`], but leaves the old value's tree nodes alone, because they are still
+    /// in use or already freed.
     pub(super) fn put_row(
         &mut self,
         key: &[u8],
@@ -536,7 +544,7 @@ impl<'a> Keyspace<'a> {
         let before = old.filter(|old| old.kind == header.kind).map_or(0, |old| old.size);
         let was_stream = old.is_some_and(|old| old.kind == Type::Stream);
         if was_stream != (header.kind == Type::Stream) {
-            // Groups came or went.
+            // Consumer groups were created or deleted with the stream.
             self.tell(key, Type::Stream, u64::MAX);
         }
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {
@@ -546,13 +554,13 @@ impl<'a> Keyspace<'a> {
         with_key_row(space, key, |row| self.rows.put(row, value));
     }
 
-    /// Whoever waits for this key is to hear that there is something.
+    /// Records that clients blocked on this key should check it again.
     pub(super) fn tell(&mut self, key: &[u8], kind: Type, elements: u64) {
         let (db, key) = (self.database as u8, Bytes::copy_from_slice(key));
         self.filled.push(Filled { db, key, kind: Some(kind), elements });
     }
 
-    /// Removes the row of a key that nobody sees any more.
+    /// Deletes the row of an expired or hidden key.
     pub(super) fn remove_gone(
         &mut self,
         database: usize,
@@ -607,7 +615,8 @@ impl<'a> Keyspace<'a> {
     }
 
     fn empty(&mut self, database: usize) {
-        // Also of an empty one, as in Redis: clients may keep that a key is not there.
+        // As in Redis, this applies to an empty database too, because clients may have cached that
+        // a key is missing.
         self.note_all_changed();
         if self.meta.databases[database].keys == 0 {
             return;

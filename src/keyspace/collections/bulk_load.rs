@@ -1,9 +1,10 @@
 //! Fills a new collection with many elements at once.
 //!
-//! The `load_` methods are for an empty collection, such as one from [`super::Keyspace::replacement`]. They give it the
-//! elements that adding one after the other would, so the last of equal names counts. They do add one after the other
-//! before cluster version 2, whose trees have that shape, and for few elements, which keep their order in a small set
-//! or hash.
+//! The `load_` methods require an empty collection, such as one from
+//! [`crate::keyspace::Keyspace::replacement`]. The result has the same elements as inserting them
+//! one by one, so the last of several equal names wins. Two cases do insert one by one: cluster
+//! versions below 2, whose trees must keep that shape, and few elements, which keep their insertion
+//! order in a small set or hash.
 
 use bytes::Bytes;
 
@@ -21,7 +22,7 @@ pub struct HashField<'a> {
     pub name: &'a [u8],
     /// The field's value.
     pub value: &'a [u8],
-    /// The field's deadline by the log's clock; 0 means none.
+    /// The field's expiry time on the log clock, or 0 if it has none.
     pub deadline_ms: u64,
 }
 
@@ -66,7 +67,7 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Fills an empty hash with `count` fields. Fields whose deadline has passed are left out.
+    /// Fills an empty hash with `count` fields. Fields that have already expired are left out.
     pub fn load_hash<'f>(
         &mut self,
         count: usize,
@@ -130,7 +131,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Builds the tree in which a sorted set finds a member's score. `order` lists the members in hash order.
+    /// Builds the member index, which maps each member of a sorted set to its score. `order` lists
+    /// the members in hash order.
     pub(super) fn build_member_index(&mut self, members: &[(Bytes, f64)], order: &[usize]) {
         self.build(1, FIELDS, |tree| {
             for (member, score) in order.iter().map(|at| &members[*at]) {

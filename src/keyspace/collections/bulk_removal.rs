@@ -1,8 +1,9 @@
 //! Removes many elements of a collection at once.
 //!
-//! Adjacent elements are cut out as whole subtrees, whose rows clock entries delete later (`dead.rs`). Scattered
-//! elements go in one pass over the leaves. Both write rows before [`Collection::finish`], so a command must not refuse
-//! after it has called them.
+//! Adjacent elements are cut out as whole subtrees, whose rows clock entries delete later
+//! (`garbage.rs`). Scattered elements are removed in one pass over the leaves. Both can write rows
+//! before [`Collection::finish`], so a command must not return an error reply after it has called
+//! them.
 
 use std::ops::Range;
 
@@ -25,14 +26,14 @@ const EAGER_MEMBERS_MAX: u64 = 256;
 const EAGER_BYTES_MAX: u64 = 1 << 20;
 
 impl Collection<'_, '_> {
-    /// Whether this many adjacent elements are to be removed with [`Collection::cut_list`] or
-    /// [`Collection::cut_sorted_set`] rather than one by one.
+    /// Returns whether this many adjacent elements should be removed with [`Collection::cut_list`]
+    /// or [`Collection::cut_sorted_set`] rather than one by one.
     pub fn removes_in_bulk(&self, elements: u64) -> bool {
         self.is_at_least(V2) && elements > SINGLY_MAX
     }
 
-    /// Removes neighbours in one of its trees, in time that does not depend on how many they are. The bytes of all
-    /// elements are only estimated afterwards.
+    /// Removes adjacent elements from one tree, in a time that does not depend on their number.
+    /// Afterwards the collection's size in bytes is only an estimate.
     pub(super) fn remove_range(
         &mut self,
         tree: usize,

@@ -1,4 +1,4 @@
-//! Changing a collection.
+//! Edits a collection within a log entry, and writes it back.
 
 use bytes::Bytes;
 
@@ -16,8 +16,8 @@ use crate::keyspace::tree::{
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// A collection while one item of an entry changes it. [`Collection::finish`] writes it; dropped without that, it
-/// has changed nothing.
+/// A collection that one item of an entry is changing. [`Collection::finish`] writes the changes.
+/// Dropping the collection discards them, except after a bulk removal.
 pub struct Collection<'k, 'a> {
     pub(super) keyspace: &'k mut Keyspace<'a>,
     pub(super) key: &'k [u8],
@@ -29,17 +29,17 @@ pub struct Collection<'k, 'a> {
     pub(super) stale: Option<StaleMembers>,
     pub(super) cache: Cache,
     changed: bool,
-    /// What was there has nothing to do with it.
+    /// Whether this collection replaces the key's old value instead of editing it.
     replaces: bool,
-    /// Entries that were added to a stream, for those who wait.
+    /// The number of entries appended to a stream, which blocked clients are signalled about.
     pub(super) news: u64,
-    /// What is told of it, if it is changed.
+    /// The keyspace events to emit if the collection has changed.
     events: Vec<&'static str>,
 }
 
 impl<'a> Keyspace<'a> {
-    /// The collection at a key, to change it. `stored`: what [`Keyspace::find`] just answered; it is of this type,
-    /// or there is none.
+    /// Opens the collection at a key for editing. `stored` is the current result of
+    /// [`Keyspace::find`], and must be of type `kind` or `None`.
     pub fn collection<'k>(
         &'k mut self,
         key: &'k [u8],
@@ -76,7 +76,8 @@ impl<'a> Keyspace<'a> {
 }
 
 impl<'a> Keyspace<'a> {
-    /// A collection that will take the place of whatever is at a key; nothing will be there if it has no elements.
+    /// Returns an empty collection that will replace the key's value. If it stays empty, the key is
+    /// deleted.
     pub fn replacement<'k>(
         &'k mut self,
         key: &'k [u8],
@@ -89,12 +90,12 @@ impl<'a> Keyspace<'a> {
 }
 
 impl<'k, 'a> Collection<'k, 'a> {
-    /// How many elements there are now, expired fields that are still stored included.
+    /// Returns the number of elements, including expired fields that are still stored.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// Whether the entry is applied by the rules of this cluster version or a later one.
+    /// Returns whether the entry is applied under this cluster version or a later one.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.keyspace.is_at_least(version)
     }
@@ -107,7 +108,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         budget.check()
     }
 
-    /// The key counts as changed, whatever becomes of its elements.
+    /// Marks the key as changed even if no element changes.
     pub fn touch(&mut self) {
         self.changed = true;
     }
@@ -153,7 +154,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         read(Reader { nodes: &nodes, form, level: *level, root: node.look() })
     }
 
-    /// The value of a field. A member of a set has an empty one.
+    /// Returns the value of a hash field, or an empty value for a set member.
     pub fn get(&self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if self.is_expired(name)? {
             return Ok(None);
@@ -162,7 +163,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(found.map(|found| found.value))
     }
 
-    /// The element that has so many before it.
+    /// Returns the element at this rank.
     pub fn at(&self, rank: u64) -> Result<Option<Found>, StoreError> {
         let mut at = None;
         self.scan(rank, false, &mut |found| {
@@ -172,7 +173,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(at)
     }
 
-    /// Visits elements as [`super::Elements::scan`] does, as they are now; expired fields too.
+    /// Visits the current elements like [`crate::keyspace::Elements::scan`], but includes expired
+    /// fields.
     pub fn scan(
         &self,
         skip: u64,
@@ -182,11 +184,11 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.reader(0, form_of(self.kind), |reader| reader.scan(skip, reverse, visit))
     }
 
-    /// Gives a field of a hash a value and no deadline, or adds a member with an empty value to a set. What the
-    /// value was.
+    /// Sets a hash field and clears its expiry time, or adds a set member with an empty value.
+    /// Returns the old value.
     pub fn set(&mut self, name: &[u8], value: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if self.is_expired(name)? {
-            // As if it were new: it comes last in a small hash.
+            // An expired field is set like a new one, so it comes last in a small hash.
             self.forget(name)?;
         }
         self.put_deadline(name, 0)?;
@@ -194,32 +196,32 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(old.map(|old| old.value))
     }
 
-    /// Removes a field or a member. What its value was, if it was there.
+    /// Removes a hash field or set member, and returns its value if it existed.
     pub fn remove(&mut self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        // What is expired is left to clock entries: the key does not change.
+        // An expired field is left to clock entries, so the key does not change.
         if self.is_expired(name)? { Ok(None) } else { self.forget(name) }
     }
 
-    /// The same, also if it is expired.
+    /// Like [`Collection::remove`], but also removes an expired field.
     pub(super) fn forget(&mut self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.put_deadline(name, 0)?;
         let old = self.change_first(Seek::Name(name), Action::Remove)?;
         Ok(old.map(|old| old.value))
     }
 
-    /// Puts a string into a list, with so many before it: at most as many as there are.
+    /// Inserts a string into a list at this rank, which must not exceed the list's length.
     pub fn insert(&mut self, rank: u64, string: &[u8]) -> Result<(), StoreError> {
         assert!(rank <= self.count, "place {rank} in a list of {}", self.count);
         self.change_first(Seek::Rank(rank), Action::Insert(string)).map(drop)
     }
 
-    /// Puts a string into a list where another one is.
+    /// Replaces the list element at this rank.
     pub fn replace(&mut self, rank: u64, string: &[u8]) -> Result<(), StoreError> {
         assert!(rank < self.count, "place {rank} in a list of {}", self.count);
         self.change_first(Seek::Rank(rank), Action::Replace(string)).map(drop)
     }
 
-    /// Removes the element that has so many before it. Not for sorted sets.
+    /// Removes and returns the element at this rank. Must not be used on a sorted set.
     pub fn remove_at(&mut self, rank: u64) -> Result<Found, StoreError> {
         assert!(rank < self.count, "place {rank} in a collection of {}", self.count);
         assert_ne!(self.kind, Type::SortedSet, "its members are in two trees");
@@ -227,7 +229,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(old.expect("what has a rank is there"))
     }
 
-    /// The score of a member of a sorted set.
+    /// Returns the score of a member of a sorted set.
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, StoreError> {
         if self.trees.len() > 1 {
             let Some(entry) = self.reader(1, FIELDS, |index| index.find(member))? else {
@@ -247,7 +249,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(score)
     }
 
-    /// Gives a member of a sorted set a score, or adds it. What the score was.
+    /// Sets the score of a member of a sorted set, adding the member if needed. Returns the old
+    /// score.
     pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<Option<f64>, StoreError> {
         assert!(!score.is_nan(), "a score that is no number");
         let old = self.score(member)?;
@@ -274,7 +277,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(old)
     }
 
-    /// Removes a member of a sorted set. What its score was, if it was there.
+    /// Removes a member of a sorted set, and returns its score if it existed.
     pub fn remove_member(&mut self, member: &[u8]) -> Result<Option<f64>, StoreError> {
         let Some(old) = self.score(member)? else { return Ok(None) };
         self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
@@ -287,7 +290,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(Some(old))
     }
 
-    /// Members of a sorted set as [`super::Elements::scan_scored`] visits them, as they are now.
+    /// Visits the current members of a sorted set like [`crate::keyspace::Elements::scan_scored`].
     pub fn scan_scored(
         &self,
         skip: u64,
@@ -300,7 +303,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         })
     }
 
-    /// A sorted set that is no longer in one row gets a second tree, in which a member finds its score.
+    /// Creates the member index for a sorted set that no longer fits in its key's row.
     fn begin_members(&mut self) -> Result<(), StoreError> {
         let mut members = Vec::new();
         self.scan_scored(0, false, &mut |member, score| {
@@ -330,12 +333,12 @@ impl<'k, 'a> Collection<'k, 'a> {
         Ok(())
     }
 
-    /// Subscribers are told of this event when the collection is written, if anything was changed.
+    /// Adds a keyspace event that [`Collection::finish`] emits if the collection has changed.
     pub fn note(&mut self, event: &'static str) {
         self.events.push(event);
     }
 
-    /// [`Collection::note`] and [`Collection::finish`].
+    /// Calls [`Collection::note`] and then [`Collection::finish`].
     pub fn finish_as(mut self, event: &'static str) -> Result<(), StoreError> {
         self.note(event);
         self.finish()
@@ -350,7 +353,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         (keyspace, Content { rooted: is_large.then_some(rooted), bytes, stale, trees })
     }
 
-    /// Writes what was changed. A collection without elements is no more there.
+    /// Writes the changes. An empty collection is deleted, unless it is a stream.
     pub fn finish(mut self) -> Result<(), StoreError> {
         if !self.changed {
             return Ok(());
@@ -364,7 +367,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         }
 
         let is_gone = count == 0 && kind != Type::Stream;
-        // The last field that was there may have gone before expired ones.
+        // The last live field may have been removed while expired fields are still stored.
         if is_gone || is_past(fields.last_ms, keyspace.clock_ms()) {
             keyspace.bury_nodes(space, &content)?;
             match old {

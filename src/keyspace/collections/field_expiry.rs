@@ -1,18 +1,19 @@
-//! Fields of hashes that expire.
+//! Expiry of hash fields.
 //!
-//! A hash that has any has two more trees (`keyspace::tree`); without any it has neither:
+//! A hash has two additional trees exactly while at least one of its fields has an expiry time:
 //!
 //! ```text
-//! second tree: a field's name, its deadline u64      in the order of hashes
-//! third tree:  deadline u64 and name as one string   in the order of bytes
+//! second tree: field name, expiry time u64                    in hash order
+//! third tree:  expiry time u64 and field name as one string   in byte order
 //! ```
 //!
-//! So a field's deadline, the first one, and how many have come are each found in logarithmic time. A field whose
-//! deadline is not after the log's clock is absent, whether it is still stored or not.
+//! A field's expiry time, the earliest expiry time and the number of expired fields can therefore
+//! each be found in logarithmic time. A field is absent once the log clock reaches its expiry time,
+//! even if it is still stored.
 //!
-//! To whoever watches a hash, a field that expires is a change: it adds one to the place of the hash's version
-//! ([`View::version`]). Clock entries that delete fields write that version. So nobody can tell whether a field
-//! was deleted.
+//! For WATCH, the expiry of a field is a change: it adds one to [`Version::place`] in the version
+//! that reads see ([`View::version`]). A clock entry that deletes expired fields writes that same
+//! version, so clients cannot observe when the deletion happens.
 
 use std::collections::HashSet;
 
@@ -26,13 +27,13 @@ use super::{FieldDeadlines, Header, Stored, Type, Version, View};
 use crate::keyspace::tree::{Action, Found, Root, Seek};
 use crate::store::StoreError;
 
-/// Trees of a hash with expiring fields.
+/// The positions of the two additional trees.
 pub(super) const DEADLINES: usize = 1;
 pub(super) const BY_DEADLINE: usize = 2;
 
 const DEADLINE_BYTES: usize = 8;
 
-/// Comes behind all deadlines: none is that late.
+/// Sorts after every encoded expiry time.
 const BEHIND_ALL: &[u8] = &[0xff];
 
 fn deadline_of(bytes: &[u8]) -> Result<u64, StoreError> {
@@ -41,7 +42,7 @@ fn deadline_of(bytes: &[u8]) -> Result<u64, StoreError> {
     Ok(u64::from_be_bytes(*deadline))
 }
 
-/// Comes behind all fields whose deadline has come when a clock shows this.
+/// Returns a bound that sorts after all fields that have expired at `clock_ms`.
 fn after(clock_ms: u64) -> [u8; DEADLINE_BYTES] {
     (clock_ms + 1).to_be_bytes()
 }
@@ -50,12 +51,12 @@ pub(super) fn by_deadline(deadline_ms: u64, field: &[u8]) -> Vec<u8> {
     [&deadline_ms.to_be_bytes(), field].concat()
 }
 
-/// Stored fields of a hash whose deadlines have come for a reader.
+/// The stored fields of a hash that have expired for a view.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Expired {
-    /// By the log's clock: they are absent.
+    /// The number of fields that have expired on the log clock, and are therefore absent.
     gone: u64,
-    /// There are more by the present time, see [`View::met_due`].
+    /// Whether further fields have expired at the view's current time. See [`View::met_due`].
     due: bool,
 }
 
@@ -66,7 +67,8 @@ impl Elements<'_, '_> {
         Ok(Expired { gone, due: tree.rank(&after(self.view().now_ms()))? > gone })
     }
 
-    /// Stored fields that are absent. To be asked by who answers for all fields.
+    /// Returns the number of stored fields that have expired. Call this only if the reply depends
+    /// on all fields, because it records due fields in the view.
     pub(super) fn gone(&self) -> u64 {
         if self.expired.due {
             self.view().note_due();
@@ -74,7 +76,7 @@ impl Elements<'_, '_> {
         self.expired.gone
     }
 
-    /// The names of those.
+    /// Returns the names of the stored fields that have expired.
     pub(super) fn gone_names(&self) -> Result<HashSet<Bytes>, ReadError> {
         let (gone, mut names) = (self.gone(), HashSet::new());
         if gone == 0 {
@@ -89,7 +91,7 @@ impl Elements<'_, '_> {
         Ok(names)
     }
 
-    /// Whether a stored field is there.
+    /// Returns whether a stored field has not expired.
     pub(super) fn shows(&self, field: &[u8]) -> Result<bool, ReadError> {
         if self.expired.gone == 0 && !self.expired.due {
             return Ok(true);
@@ -97,7 +99,7 @@ impl Elements<'_, '_> {
         Ok(!self.view().has_come(self.deadline_ms(field)?))
     }
 
-    /// A field's deadline, by the log's clock in ms since the epoch; 0: it has none.
+    /// Returns a field's expiry time on the log clock, in ms since the epoch, or 0 if it has none.
     pub fn deadline_ms(&self, field: &[u8]) -> Result<u64, ReadError> {
         if !self.has_deadlines() {
             return Ok(0);
@@ -106,17 +108,17 @@ impl Elements<'_, '_> {
         Ok(found.map_or(Ok(0), |found| deadline_of(&found.value))?)
     }
 
-    /// Whether any field has a deadline.
+    /// Returns whether any field has an expiry time.
     pub fn has_deadlines(&self) -> bool {
         self.kind() == Type::Hash && self.trees() > 1
     }
 
-    /// Places in which fields are stored; those of absent ones are free.
+    /// Returns the number of stored fields, including expired ones.
     pub fn places(&self) -> u64 {
         self.count() + self.expired.gone
     }
 
-    /// The field in one of the places; `None`: it is free.
+    /// Returns the stored field at this rank, or `None` if it has expired.
     pub fn at_place(&self, place: u64) -> Result<Option<Found>, ReadError> {
         self.view().spend(1)?;
         let mut at = None;
@@ -132,7 +134,7 @@ impl Elements<'_, '_> {
 }
 
 impl View<'_> {
-    /// The version of a key that was found, expired fields counted as changes.
+    /// Returns the version of an existing key, counting each expired field as a change.
     pub fn version_of(&self, stored: &Stored) -> Result<Version, ReadError> {
         let version = stored.header.version;
         let FieldDeadlines { first_ms, counted_ms, .. } = stored.header.fields;
@@ -145,8 +147,8 @@ impl View<'_> {
     }
 }
 
-/// The version after so many fields have expired. No other change has it: what changes the hash after their
-/// deadlines is a later entry.
+/// Returns the version after this many fields have expired. No write to the hash can have that
+/// version, because any write after their expiry belongs to a later entry.
 fn later(version: Version, expired: u64) -> Version {
     let expired = u32::try_from(expired).unwrap_or(u32::MAX);
     Version { place: version.place.saturating_add(expired), ..version }
@@ -157,7 +159,7 @@ impl Collection<'_, '_> {
         self.kind == Type::Hash && self.trees.len() > 1
     }
 
-    /// A field's deadline, by the log's clock in ms since the epoch; 0: it has none.
+    /// Returns a field's expiry time on the log clock, in ms since the epoch, or 0 if it has none.
     pub fn deadline_ms(&self, field: &[u8]) -> Result<u64, StoreError> {
         if !self.has_deadlines() {
             return Ok(0);
@@ -166,12 +168,13 @@ impl Collection<'_, '_> {
         found.map_or(Ok(0), |found| deadline_of(&found.value))
     }
 
-    /// Whether a field is absent though it may be stored.
+    /// Returns whether a field is stored but has expired.
     pub(super) fn is_expired(&self, field: &[u8]) -> Result<bool, StoreError> {
         Ok(is_past(self.deadline_ms(field)?, self.keyspace.clock_ms()))
     }
 
-    /// Gives a field that is there another deadline (0: none); one not after the log's clock deletes it.
+    /// Sets the expiry time of an existing field. 0 clears it, and a time that the log clock has
+    /// reached deletes the field.
     pub fn set_deadline(&mut self, field: &[u8], deadline_ms: u64) -> Result<(), StoreError> {
         match is_past(deadline_ms, self.keyspace.clock_ms()) {
             true => self.remove(field).map(drop),
@@ -209,7 +212,7 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Gives a field another value. It keeps its deadline, if it is there.
+    /// Sets a field's value. A field that exists keeps its expiry time.
     pub fn update(&mut self, field: &[u8], value: &[u8]) -> Result<(), StoreError> {
         if self.is_expired(field)? {
             self.forget(field)?;
@@ -217,7 +220,7 @@ impl Collection<'_, '_> {
         self.change_first(Seek::Name(field), Action::Set(value)).map(drop)
     }
 
-    /// What the header says of the fields.
+    /// Returns the summary of field expiry times for the key's header.
     pub(super) fn field_deadlines(&self) -> Result<FieldDeadlines, StoreError> {
         if !self.has_deadlines() {
             return Ok(FieldDeadlines::default());
@@ -229,7 +232,7 @@ impl Collection<'_, '_> {
         Ok(FieldDeadlines { first_ms, last_ms, counted_ms })
     }
 
-    /// The first deadline or the last one, and the field that has it.
+    /// Returns the earliest or the latest expiry time, with its field.
     fn deadline_at_end(&self, last: bool) -> Result<Option<(u64, Bytes)>, StoreError> {
         let mut found = None;
         self.reader(BY_DEADLINE, SCORES, |reader| {
@@ -242,8 +245,8 @@ impl Collection<'_, '_> {
         Ok(found)
     }
 
-    /// Deletes expired fields, at most `limit`, and writes the hash as [`Collection::finish`] does, with the
-    /// version that it has for readers already. Some field must be there.
+    /// Deletes at most `limit` expired fields and writes the hash like [`Collection::finish`], but
+    /// with the version that reads already see. The hash must have at least one live field.
     pub(super) fn forget_expired(mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.keyspace.clock_ms();
         if let Some(Header { version, fields, .. }) = self.old {

@@ -29,17 +29,19 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'G'];
 const QUEUE_BYTES: usize = 24;
 const PLACE_BYTES: usize = 4 + 8 + 4;
 
-/// So many nodes are deleted with their key. All nodes must have the same number.
+/// Up to this many leaves are deleted at once instead of being queued. The value is part of the log
+/// format.
 const AT_ONCE_MAX: usize = 32;
-/// Nodes that one clock item deletes at most: about a millisecond's work. All nodes must have the same number.
+/// The most tree nodes that one clock item deletes, about a millisecond of work. The value is part
+/// of the log format.
 const DELETED_PER_CLOCK_MAX: usize = 1000;
 
-/// The queue.
+/// The bounds of the garbage queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Dead {
     first: u64,
     next: u64,
-    /// The log's clock when nodes were last deleted.
+    /// The log clock at the latest collection step.
     stepped_ms: u64,
 }
 
@@ -61,7 +63,7 @@ impl Dead {
         Ok(Dead { first: row.get_u64(), next: row.get_u64(), stepped_ms: row.get_u64() })
     }
 
-    /// The rows of all nodes that are to be deleted.
+    /// Returns the row keys of all tree nodes that await deletion.
     pub(super) fn nodes(&self, rows: &dyn Rows) -> Result<BTreeSet<Bytes>, StoreError> {
         let mut all = BTreeSet::new();
         for number in self.first..self.next {
@@ -108,7 +110,7 @@ impl Dead {
         Ok(Task::Delete(Place { space, id }, NodeList::decode(&value)?))
     }
 
-    /// When a clock entry has to do something.
+    /// Returns when the next step is due, or `None` if the queue is empty.
     pub(super) fn due_ms(&self) -> Option<u64> {
         (self.first < self.next).then(|| self.stepped_ms.saturating_add(STEP_EVERY_MS))
     }
@@ -126,21 +128,22 @@ fn row_of(number: u64) -> [u8; 13] {
 }
 
 impl Keyspace<'_> {
-    /// Deletes the nodes of a collection whose key's row is about to go, now or later.
+    /// Deletes or queues the tree nodes of a collection whose key is about to be deleted or
+    /// overwritten.
     pub(super) fn bury(&mut self, database: usize, key: &[u8]) -> Result<(), StoreError> {
         let space = self.meta.databases[database].space;
         let Some(row) = self.rows.get(&key_row(space, key))? else { return Ok(()) };
         self.bury_nodes(space, &Content::decode(&Stored::decode(row)?.content())?)
     }
 
-    /// The same for a collection that has no row.
+    /// Deletes or queues the tree nodes that this content refers to.
     pub(super) fn bury_nodes(&mut self, space: u32, content: &Content) -> Result<(), StoreError> {
         let Some(rooted) = content.rooted else { return Ok(()) };
         self.bury_below(Place { space, id: rooted.id }, &content.topmost()?);
         Ok(())
     }
 
-    /// Deletes these nodes with all that is below them, now or later.
+    /// Deletes or queues these tree nodes and their subtrees.
     pub(super) fn bury_below(&mut self, place: Place, nodes: &NodeList) {
         if nodes.0.len() <= AT_ONCE_MAX && nodes.0.iter().all(|(level, _)| *level == 0) {
             nodes.0.iter().for_each(|(_, node)| self.rows.delete(&place.row(*node)));
@@ -168,7 +171,7 @@ impl Keyspace<'_> {
         self.rows.put(&row_of(number), value.freeze());
     }
 
-    /// Deletes some more nodes of dead collections, the oldest first.
+    /// Runs one bounded step of garbage collection if one is due, starting with the oldest task.
     pub fn go_on_burying(&mut self) -> Result<(), StoreError> {
         let clock_ms = self.meta.clock_ms;
         if self.meta.dead.due_ms().is_none_or(|due_ms| clock_ms < due_ms) {
@@ -191,7 +194,7 @@ impl Keyspace<'_> {
                     continue;
                 }
             };
-            // Otherwise the nodes have gone with the space.
+            // The nodes of a flushed database were dropped with its space.
             let mut databases = self.meta.databases.iter();
             let is_there = databases.any(|database| database.space == place.space);
             while let Some((level, node)) = nodes.0.pop_if(|_| is_there && left > 0) {
@@ -213,7 +216,7 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// Writes the queue, if it is another one than before the entry.
+    /// Writes the queue's bounds if the entry has changed them.
     pub(super) fn finish_burying(&mut self, before: Dead) {
         let Dead { first, next, stepped_ms } = self.meta.dead;
         if self.meta.dead == before {

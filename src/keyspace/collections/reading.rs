@@ -1,4 +1,4 @@
-//! Reading a collection.
+//! Reads a collection through a view.
 
 use bytes::Bytes;
 
@@ -10,25 +10,25 @@ use super::{Header, Stored, Type, View};
 use crate::keyspace::tree::{Content, Form, Found, Node, Nodes, Order, Place, Reader, read_node};
 use crate::store::StoreError;
 
-/// Strings in a list.
+/// Strings in insertion position: the elements of a list.
 pub(super) const PLACES: Form = Form { order: Order::Place, pairs: false };
-/// Members of a set.
+/// Strings in hash order: the members of a set.
 pub(super) const NAMES: Form = Form { order: Order::Hash, pairs: false };
-/// Fields of a hash; members of a large sorted set, with their scores.
+/// Pairs in hash order: the fields of a hash, or the member index of a sorted set.
 pub(super) const FIELDS: Form = Form { order: Order::Hash, pairs: true };
-/// Members of a sorted set behind their scores.
+/// Strings in byte order, such as the score tree of a sorted set.
 pub(super) const SCORES: Form = Form { order: Order::Bytes, pairs: false };
 
-/// Entries of a stream, and what belongs to it, see `streams.rs`.
+/// Pairs in byte order: all trees of a stream.
 pub(super) const ENTRIES: Form = Form { order: Order::Bytes, pairs: true };
 
-/// So many elements are looked at in one step of an allowance.
+/// Visiting this many elements costs one step.
 pub(super) const ELEMENTS_OF_STEP: u64 = 8;
 
-/// Bytes of a score.
+/// The length of an encoded score.
 pub(super) const SCORE_BYTES: usize = 8;
 
-/// What the first tree of a collection holds.
+/// Returns the layout of a collection's first tree.
 pub(super) fn form_of(kind: Type) -> Form {
     match kind {
         Type::List => PLACES,
@@ -40,39 +40,40 @@ pub(super) fn form_of(kind: Type) -> Form {
     }
 }
 
-/// What each of so many trees of a collection holds.
+/// Returns the layout of each tree of a collection that has this many trees.
 pub(super) fn forms_of(kind: Type, trees: usize) -> Vec<Form> {
     let more = if kind == Type::Stream { [ENTRIES, ENTRIES] } else { [FIELDS, SCORES] };
     let more = more.into_iter().take(trees - 1);
     std::iter::once(form_of(kind)).chain(more).collect()
 }
 
-/// A score as bytes whose order is that of the scores. Zero has one form, since both are equal.
+/// Encodes a score so that byte order equals numeric order. 0 and -0 are equal, so they share one
+/// encoding.
 pub fn score_bytes(score: f64) -> [u8; SCORE_BYTES] {
     let bits = if score == 0.0 { 0 } else { score.to_bits() };
     let ordered = if bits >> 63 == 0 { bits | 1 << 63 } else { !bits };
     ordered.to_be_bytes()
 }
 
-/// The score that has these bytes.
+/// Decodes the score at the start of `bytes`.
 pub fn score_of(bytes: &[u8]) -> Option<f64> {
     let ordered = u64::from_be_bytes(*bytes.first_chunk()?);
     Some(f64::from_bits(if ordered >> 63 == 1 { ordered & !(1 << 63) } else { !ordered }))
 }
 
-/// A member of a sorted set behind its score.
+/// Returns the element of the score tree for a member: the encoded score followed by the member.
 pub(super) fn scored(score: f64, member: &[u8]) -> Vec<u8> {
     [&score_bytes(score), member].concat()
 }
 
-/// Score and member of an element of a sorted set.
+/// Splits an element of the score tree into score and member.
 pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> {
     let score = score_of(element);
     let score = score.ok_or_else(|| StoreError::Damaged("an element without a score".into()))?;
     Ok((score, element.slice(SCORE_BYTES..)))
 }
 
-/// A collection as a view shows it. What reading it costs is taken off what the view allows.
+/// A collection as seen through a view. Reads are charged to the view's quota.
 pub struct Elements<'v, 'a> {
     nodes: ViewNodes<'v, 'a>,
     kind: Type,
@@ -97,7 +98,7 @@ impl Nodes for ViewNodes<'_, '_> {
 }
 
 impl<'a> View<'a> {
-    /// The elements of a key that holds a collection.
+    /// Opens the collection that a key holds.
     pub fn elements<'v>(&'v self, stored: &Stored) -> Result<Elements<'v, 'a>, ReadError> {
         let content = Content::decode(&stored.content())?;
         let id = content.rooted.map(|rooted| rooted.id).unwrap_or_default();
@@ -112,21 +113,21 @@ impl<'a> View<'a> {
     }
 }
 
-/// Gets an element; whether to go on.
+/// A callback that receives an element and returns whether to continue.
 pub type Visit<'f> = dyn FnMut(Found) -> Result<bool, ReadError> + 'f;
 
 impl<'v, 'a> Elements<'v, 'a> {
-    /// How many there are.
+    /// Returns the number of elements, without expired fields.
     pub fn count(&self) -> u64 {
         self.count - self.gone()
     }
 
-    /// What they are.
+    /// Returns the collection's type.
     pub fn kind(&self) -> Type {
         self.kind
     }
 
-    /// Bytes of all elements.
+    /// Returns the size of all elements in bytes.
     pub fn bytes(&self) -> u64 {
         self.content.bytes
     }
@@ -136,7 +137,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         self.content.stale.is_some()
     }
 
-    /// The view that shows them.
+    /// Returns the view that the collection is read through.
     pub fn view(&self) -> &'v View<'a> {
         self.nodes.view
     }
@@ -154,7 +155,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         self.tree(0, form_of(self.kind))
     }
 
-    /// The value of a field. A member of a set has an empty one.
+    /// Returns the value of a hash field, or an empty value for a set member.
     pub fn get(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.view().spend_from_v2(steps_of(name))?;
         match self.first().find(name)? {
@@ -163,7 +164,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         }
     }
 
-    /// The score of a member of a sorted set.
+    /// Returns the score of a member of a sorted set.
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, ReadError> {
         self.view().spend_from_v2(steps_of(member))?;
         if self.content.trees.len() > 1 {
@@ -186,27 +187,29 @@ impl<'v, 'a> Elements<'v, 'a> {
         Ok(score)
     }
 
-    /// How many members of a sorted set come before this one, or before the place where it would be.
+    /// Returns how many members of a sorted set sort before this score and member, which need not
+    /// exist.
     pub fn rank(&self, score: f64, member: &[u8]) -> Result<u64, ReadError> {
         self.first().rank(&scored(score, member))
     }
 
-    /// How many members of a sorted set have a lower score; `or_equal`: or this one.
+    /// Returns how many members of a sorted set have a lower score, or with `or_equal` at most this
+    /// score.
     pub fn below(&self, score: f64, or_equal: bool) -> Result<u64, ReadError> {
         let mut bytes = score_bytes(score);
         if or_equal {
-            // Only "not a number" has all bits set.
+            // This cannot overflow, because only NaN has all bits set.
             bytes = (u64::from_be_bytes(bytes) + 1).to_be_bytes();
         }
         self.first().rank(&bytes)
     }
 
-    /// Visits elements in their order, the one that has `skip` before it first; or backwards, the one that has
-    /// `skip` behind it first. For sorted sets see [`Elements::scan_scored`].
+    /// Visits the elements in order, or in reverse order, after skipping the first `skip`. For
+    /// sorted sets, use [`Elements::scan_scored`].
     pub fn scan(&self, skip: u64, reverse: bool, visit: &mut Visit) -> Result<(), ReadError> {
         self.view().spend(1)?;
         let gone = self.gone_names()?;
-        // Places of absent fields do not count, and only a look at each tells which they are.
+        // Expired fields do not count towards `skip`, so each skipped field has to be examined.
         let (skip, mut skip_seen) = if gone.is_empty() { (skip, 0) } else { (0, skip) };
         let mut visited = 0;
         self.first().scan(skip, reverse, &mut |found| {
@@ -225,7 +228,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         })
     }
 
-    /// The same for sorted sets.
+    /// Like [`Elements::scan`], for the members and scores of a sorted set.
     pub fn scan_scored(
         &self,
         skip: u64,
@@ -238,7 +241,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         })
     }
 
-    /// The element that has so many before it.
+    /// Returns the element at this rank.
     pub fn at(&self, rank: u64) -> Result<Option<Found>, ReadError> {
         let mut at = None;
         self.scan(rank, false, &mut |found| {
@@ -248,8 +251,9 @@ impl<'v, 'a> Elements<'v, 'a> {
         Ok(at)
     }
 
-    /// Visits a page of fields or members, with a score's bytes ([`score_of`]) as the value in sorted sets; answers
-    /// the next cursor, or 0 at the end. Small collections are one page.
+    /// Visits one page of fields or members, and returns the next cursor, or 0 at the end. In a
+    /// sorted set, the value is the encoded score ([`score_of`]). A small collection is a single
+    /// page.
     pub fn page(&self, cursor: u64, count: u64, visit: &mut Visit) -> Result<u64, ReadError> {
         match (self.kind, self.content.trees.len()) {
             (Type::SortedSet, 1) => {

@@ -1,14 +1,15 @@
-//! Which keys an entry has changed and read, for clients who keep values of their own.
+//! The keys that a log entry changed or read, which client-side caching (CLIENT TRACKING) needs.
 
 use bytes::Bytes;
 
 use super::{Keyspace, View};
 use crate::planted::{Bug, plants};
 
-/// Keys that are noted as read by one entry or view. Beyond that, clients are told to forget everything.
+/// The most memory for the read keys of one entry or view. Beyond it, tracking clients must
+/// invalidate their whole cache.
 const READ_BYTES_MAX: usize = 16 << 20;
 
-/// What the keys take that have been noted as read.
+/// The memory used by the keys that have been recorded as read.
 #[derive(Default)]
 pub(super) struct ReadBytes(usize);
 
@@ -23,54 +24,55 @@ impl ReadBytes {
     }
 }
 
-/// A key of any logical database that an entry has to do with.
+/// One access to a key, in any logical database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Touched {
-    /// Its name.
+    /// The key.
     pub key: Bytes,
-    /// The entry's item that did it; `None`: nobody asked for it, as when a key expires.
+    /// The position of the item that accessed the key. `None` if no client caused it, as when a key
+    /// expires.
     pub item: Option<u32>,
-    /// Its value was read, and is as it was.
+    /// Whether the key was only read.
     pub read: bool,
 }
 
-/// More than really changed, where a part was undone.
+/// The key accesses of one entry. They can include changes that were rolled back.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changed {
-    /// In order. One may be there several times.
+    /// The accesses in order. A key can occur several times.
     pub keys: Vec<Touched>,
-    /// Others have changed as well: databases were emptied, or a range of keys.
+    /// Whether unlisted keys may have changed too, for example because a database was flushed.
     pub all: bool,
 }
 
 impl Changed {
-    /// Any key may have changed.
+    /// The value that invalidates all keys.
     pub const ALL: Changed = Changed { keys: Vec::new(), all: true };
 
-    /// Whether there is anything to tell.
+    /// Returns whether there is nothing to report.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty() && !self.all
     }
 }
 
-/// What a keyspace needs for that.
+/// The state for recording key accesses while an entry is applied.
 #[derive(Default)]
 pub(super) struct Touching {
     pub changed: Changed,
     /// See [`Touched::item`].
     item: Option<u32>,
-    /// Somebody wants to know what is read.
+    /// Whether reads are recorded as well as changes.
     notes_reads: bool,
     read_bytes: ReadBytes,
 }
 
 impl Keyspace<'_> {
-    /// From now on what is read is noted as well, if somebody wants to know.
+    /// Sets whether reads are recorded from now on.
     pub fn note_reads(&mut self, wanted: bool) {
         self.touching.notes_reads = wanted;
     }
 
-    /// From now on it is this item that changes and reads keys.
+    /// Attributes the following key accesses to this item.
     pub fn act_for(&mut self, item: Option<u32>) {
         self.touching.item = item;
     }
@@ -84,7 +86,7 @@ impl Keyspace<'_> {
         self.touching.changed.all = true;
     }
 
-    /// A command has read these keys.
+    /// Records that a command read these keys.
     pub fn note_read<'k>(&mut self, keys: impl Iterator<Item = &'k Bytes>) {
         if self.touching.notes_reads && !plants(Bug::ReadsOfLogUntracked) {
             let item = self.touching.item;
@@ -95,20 +97,20 @@ impl Keyspace<'_> {
         }
     }
 
-    /// What the entry has changed. To be asked at the end.
+    /// Returns the entry's key accesses. Call this at the end of the entry.
     pub fn take_changed(&mut self) -> Changed {
         std::mem::take(&mut self.touching.changed)
     }
 }
 
 impl View<'_> {
-    /// A script has read these keys.
+    /// Records that a script read these keys.
     pub fn note_read<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) {
         let (read, bytes) = &mut *self.read_by_script.borrow_mut();
         read.extend(keys.take_while(|key| bytes.admit(key)).cloned());
     }
 
-    /// What scripts have read, in order; `None`: too much to tell.
+    /// Returns the keys that scripts read, in order, or `None` if there were too many to record.
     pub fn take_read_by_script(&self) -> Option<Vec<Bytes>> {
         let (read, bytes) = self.read_by_script.take();
         (!bytes.is_exceeded()).then_some(read)

@@ -1,12 +1,12 @@
-//! Keyspace notifications: what happens to keys, told to the subscribers of channels that Redis has for it.
+//! Keyspace notifications: events about keys, published on the same channels as in Redis.
 //!
 //! ```text
-//! row:    space 0, tag `N`; not there until a client has changed the setting
-//! value:  the letters of the classes, as CONFIG GET shows them
+//! row:    space 0, tag `N`; absent until a client changes `notify-keyspace-events`
+//! value:  the letters of the event classes, as CONFIG GET shows them
 //! ```
 //!
-//! Events are no state: where nodes have different defaults, their subscribers hear different events, and the rows are
-//! the same.
+//! Events are not replicated state. If nodes are configured with different defaults, their
+//! subscribers receive different events, but their rows stay the same.
 
 use std::fmt;
 
@@ -18,36 +18,36 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'N'];
 
-/// What events are about, and which channels they go to.
+/// A flag of `notify-keyspace-events`: a class of events, or a kind of channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventClass {
-    /// Commands for keys of any type.
+    /// Commands that work on keys of any type.
     Generic,
-    /// Commands for strings, and so on.
+    /// String commands.
     String,
-    /// See `String`.
+    /// List commands.
     List,
-    /// See `String`.
+    /// Set commands.
     Set,
-    /// See `String`.
+    /// Hash commands.
     Hash,
-    /// See `String`.
+    /// Sorted set commands.
     SortedSet,
-    /// Keys and fields whose deadlines have come.
+    /// Expired keys.
     Expired,
-    /// There are none: nothing is evicted.
+    /// Never emitted, because keys are not evicted.
     Evicted,
-    /// See `String`.
+    /// Stream commands.
     Stream,
-    /// There are none: nor are there modules.
+    /// Never emitted, because there are no modules.
     Module,
-    /// Keys that come into being.
+    /// Newly created keys.
     New,
-    /// `__keyspace@<db>__:<key>` gets the events.
+    /// Publishes the event's name on `__keyspace@<db>__:<key>`.
     ByKey,
-    /// `__keyevent@<db>__:<event>` gets the keys.
+    /// Publishes the key on `__keyevent@<db>__:<event>`.
     ByEvent,
-    /// There are none: reads are not in the log.
+    /// Key misses. Never emitted, because reads do not go through the log.
     Missed,
 }
 
@@ -56,7 +56,7 @@ use EventClass::{
     Stream, String as Strings,
 };
 
-/// In the order in which Redis writes them.
+/// The letter of each class, in the order in which Redis prints them.
 const LETTERS: [(u8, EventClass); 14] = [
     (b'g', Generic),
     (b'$', Strings),
@@ -74,7 +74,7 @@ const LETTERS: [(u8, EventClass); 14] = [
     (b'm', Missed),
 ];
 
-/// What the letter `A` stands for: so many of them.
+/// The letter `A` is an alias for this many classes at the start of `LETTERS`.
 const ALL: usize = 10;
 
 /// The setting `notify-keyspace-events`.
@@ -85,10 +85,10 @@ impl EventClasses {
     /// No events.
     pub const NONE: EventClasses = EventClasses(0);
 
-    /// All letters there are, in the order of Redis' error.
+    /// All valid letters, in the order in which Redis' error message lists them.
     pub const LETTERS: &str = "Ag$lshzxeKEtmdn";
 
-    /// As Redis reads it; `None`: there is another letter.
+    /// Parses the setting as Redis does. Returns `None` if it contains an unknown letter.
     pub fn parse(letters: &[u8]) -> Option<EventClasses> {
         letters.iter().try_fold(EventClasses::NONE, |classes, letter| match letter {
             b'A' => Some(EventClasses(classes.0 | EventClasses::all().0)),
@@ -111,7 +111,8 @@ impl EventClasses {
         self.0 & 1 << class as u16 != 0
     }
 
-    /// What the cluster was told; `None`: nothing yet, and the config file's value holds.
+    /// Reads the replicated setting. Returns `None` if it was never set, in which case the config
+    /// file's value applies.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<EventClasses>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let damaged = || StoreError::Damaged(format!("the classes of events {row:?}"));
@@ -131,7 +132,7 @@ impl fmt::Display for EventClasses {
     }
 }
 
-/// Something has happened to a key.
+/// An event about one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyEvent {
     db: u8,
@@ -141,7 +142,7 @@ pub struct KeyEvent {
 }
 
 impl KeyEvent {
-    /// What subscribers of this node get, in order.
+    /// Returns the messages for this node's subscribers, in order.
     pub fn messages(&self) -> impl Iterator<Item = ChannelMessage> {
         let KeyEvent { db, event, key, classes } = self;
         let by_key = classes.has(ByKey).then(|| {
@@ -156,7 +157,7 @@ impl KeyEvent {
 }
 
 impl Type {
-    /// Of events about commands for such keys.
+    /// Returns the event class of the commands for this type.
     pub(super) fn event_class(self) -> EventClass {
         match self {
             Type::String => Strings,
@@ -170,28 +171,30 @@ impl Type {
 }
 
 impl Keyspace<'_> {
-    /// These events are wanted from here on; nobody else is told of that.
+    /// Sets the enabled event classes for this entry, without writing the replicated setting.
     pub fn know_events(&mut self, classes: EventClasses) {
         self.events = classes;
     }
 
-    /// Which events are wanted now.
+    /// Returns the enabled event classes.
     pub fn events(&self) -> EventClasses {
         self.events
     }
 
-    /// From here on all nodes tell of these events.
+    /// Writes the replicated setting, which enables these event classes on all nodes.
     pub fn want_events(&mut self, classes: EventClasses) {
         self.rows.put(&ROW, classes.to_string().into());
         self.events = classes;
     }
 
-    /// Tells of an event in the selected database once the entry is applied, unless its part is undone.
+    /// Records an event in the selected database. It is published after the entry is applied,
+    /// unless it is rolled back.
     pub fn notify(&mut self, class: EventClass, event: &'static str, key: &[u8]) {
         self.notify_in(self.database, class, event, key);
     }
 
-    /// Tells of a key that was given a whole value. In Redis one that `was_there` is new as well: it was deleted before.
+    /// Records the events for a key that received a whole value, as in RENAME or COPY. Redis also
+    /// reports a key that `was_there` as new, because it deletes the key first.
     pub fn notify_copied(&mut self, event: &'static str, key: &[u8], was_there: bool) {
         if was_there {
             self.notify(New, "new", key);
@@ -199,7 +202,8 @@ impl Keyspace<'_> {
         self.notify(Generic, event, key);
     }
 
-    /// Tells of a string that was set; `deadline_ms`: with a deadline of its own.
+    /// Records the events for a string that was set. `deadline_ms` is the expiry time that the
+    /// command gave it, if any.
     pub fn notify_set(&mut self, key: &[u8], deadline_ms: Option<u64>) {
         self.notify(Strings, "set", key);
         let Some(deadline_ms) = deadline_ms else { return };
@@ -209,19 +213,20 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Tells of a key that was given this deadline (0: none). One that is past has deleted it, which was told.
+    /// Records the event for a key's new expiry time, where 0 means none. A time in the past has
+    /// deleted the key, which has already emitted its own event.
     pub fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
         if !is_past(deadline_ms, self.meta.clock_ms) {
             self.notify(Generic, if deadline_ms == 0 { "persist" } else { "expire" }, key);
         }
     }
 
-    /// Tells of events about a key of this type.
+    /// Records several events about a key of this type.
     pub(super) fn notify_all(&mut self, kind: Type, events: &[&'static str], key: &[u8]) {
         events.iter().for_each(|event| self.notify(kind.event_class(), event, key));
     }
 
-    /// Tells of a key that is gone because deadlines have come: its own, or those of all its fields.
+    /// Records the events for a key that has expired, or whose fields have all expired.
     pub(super) fn notify_expired(&mut self, database: usize, key: &[u8], header: &Header) {
         if is_past(header.deadline_ms, self.meta.clock_ms) {
             self.notify_in(database, Expired, "expired", key);

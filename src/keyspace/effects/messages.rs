@@ -1,4 +1,5 @@
-//! Messages that an entry, or a script on a view, publishes: kept aside until it is known that it has happened.
+//! Pub/sub messages from a log entry or a read-only script. They are buffered until the outcome is
+//! certain.
 
 use bytes::Bytes;
 
@@ -7,16 +8,18 @@ use super::{KeyEvent, Keyspace, View};
 /// A message for the subscribers of a channel. Channels belong to no logical database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChannelMessage {
-    /// Shard channels have names and subscribers of their own, and no patterns.
+    /// Whether this is a shard channel. Shard channels have a separate namespace and no pattern
+    /// subscriptions.
     pub sharded: bool,
     /// The channel's name.
     pub channel: Bytes,
-    /// What its subscribers get.
+    /// The message's content.
     pub payload: Bytes,
 }
 
 impl ChannelMessage {
-    /// A message with copies of both, so that the buffer they came in is not kept.
+    /// Creates a message from copies of the channel and payload, so that it does not keep their
+    /// buffer in memory.
     pub fn new(sharded: bool, channel: &[u8], payload: &[u8]) -> ChannelMessage {
         let (channel, payload) = (Bytes::copy_from_slice(channel), Bytes::copy_from_slice(payload));
         ChannelMessage { sharded, channel, payload }
@@ -28,35 +31,35 @@ impl ChannelMessage {
     }
 }
 
-/// What an entry has for subscribers.
+/// A message or event that an entry produces for subscribers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Published {
-    /// From a client. The node that proposed the entry sends it to all others.
+    /// A client's message. The node that proposed the entry sends it to all other nodes.
     Message(ChannelMessage),
-    /// Every node has it, and tells its own subscribers.
+    /// A keyspace event. Every node produces it and notifies its own subscribers.
     Event(KeyEvent),
 }
 
 impl Keyspace<'_> {
-    /// Publishes once the entry is applied, unless its part is undone.
+    /// Buffers a message. It is published after the entry is applied, unless it is rolled back.
     pub fn publish(&mut self, message: ChannelMessage) {
         self.budget().hold(message.memory_bytes());
         self.published.push(Published::Message(message));
     }
 
-    /// What the entry publishes, in order. To be asked at the end.
+    /// Returns the entry's messages and events in order. Call this at the end of the entry.
     pub fn take_published(&mut self) -> Vec<Published> {
         std::mem::take(&mut self.published)
     }
 }
 
 impl View<'_> {
-    /// Publishes once the reply of this read is certain.
+    /// Buffers a message. It is published once the reply of this read is certain.
     pub fn publish(&self, message: ChannelMessage) {
         self.published.borrow_mut().push(message);
     }
 
-    /// What was published, in order.
+    /// Returns the buffered messages in order.
     pub fn take_published(&self) -> Vec<ChannelMessage> {
         self.published.take()
     }

@@ -1,7 +1,7 @@
-//! What clock entries do about deadlines: they delete what is expired, a bounded number each.
+//! Active expiry: each clock entry deletes a bounded number of expired keys and hash fields.
 //!
-//! Two indexes say what that is without a look at all keys: one of keys by their deadlines, one of hashes by the
-//! first deadline of a field.
+//! Two indexes avoid a scan of all keys. One orders keys by expiry time, and the other orders
+//! hashes by the earliest expiry time of a field.
 
 use bytes::{Buf, Bytes};
 
@@ -12,21 +12,21 @@ use super::{
 };
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// A deleted field counts as so many keys, since nodes of three trees change: an estimate, not measured. All nodes
-/// must have the same number.
+/// Deleting a field counts as deleting this many keys, because it changes three trees. The value is
+/// an estimate, and is part of the log format.
 const KEYS_PER_FIELD: usize = 4;
 
-/// A part of an index.
+/// The result of scanning an expiry index.
 struct Listed {
-    /// Deadlines that have come, with their keys.
+    /// The expired keys with their expiry times.
     expired: Vec<(u64, Bytes)>,
-    /// The deadline behind them; `u64::MAX`: there is none.
+    /// The next expiry time in the index, or `u64::MAX` if there is none.
     next_ms: u64,
 }
 
 impl Keyspace<'_> {
-    /// Deletes expired keys, at most `limit`, or fewer and some fields, and finds each database's earliest
-    /// deadline anew. Returns how many keys it deleted.
+    /// Deletes at most `limit` expired keys, or fewer keys and some expired fields, and updates
+    /// each database's earliest expiry time. Returns the number of deleted keys.
     pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let (mut deleted, mut left) = (0, limit);
@@ -51,13 +51,13 @@ impl Keyspace<'_> {
         Ok(deleted)
     }
 
-    /// How many fields [`Keyspace::delete_expired`] has deleted since the entry began. A hash that was gone with
-    /// all its fields counts as one.
+    /// Returns how many fields [`Keyspace::delete_expired`] has deleted in this entry. A hash that
+    /// expired as a whole counts as one field.
     pub fn expired_fields(&self) -> usize {
         self.expired_fields
     }
 
-    /// How many it deleted, and the next deadline.
+    /// Deletes expired keys of one database. Returns their number and the next expiry time.
     fn delete_expired_keys(
         &mut self,
         database: usize,
@@ -73,14 +73,15 @@ impl Keyspace<'_> {
             self.remove_gone(database, key, &header)?;
         }
         if let Some((deadline_ms, key)) = expired.last() {
-            // None comes again: what is set has a deadline after the clock, which never goes back.
+            // This range stays empty, because a new expiry time is always after the log clock,
+            // which never goes back.
             let last = deadline_row(space, *deadline_ms, key);
             self.rows.stays_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
         }
         Ok((expired.len(), next_ms))
     }
 
-    /// The same for fields.
+    /// Deletes expired fields of one database. Returns their number and the next expiry time.
     fn delete_expired_fields(
         &mut self,
         database: usize,
@@ -105,12 +106,13 @@ impl Keyspace<'_> {
                 self.delete_fields_of(database, &key, &stored, left)?
             };
         }
-        // A hash may have more expired fields than were deleted, and is still the first then.
+        // A hash may have more expired fields than were deleted. It is then still first in the
+        // index.
         let next_ms = self.first_ms(space, TAG_FIELD_DEADLINE, from_ms)?;
         Ok((limit - left, next_ms))
     }
 
-    /// Deletes expired fields of one hash. That is no change.
+    /// Deletes expired fields of one hash, without counting that as a change.
     fn delete_fields_of(
         &mut self,
         database: usize,
@@ -125,11 +127,11 @@ impl Keyspace<'_> {
         Ok(deleted)
     }
 
-    /// What an index has from a deadline on that has come, at most `limit` keys.
+    /// Returns at most `limit` expired keys of an index, starting at the expiry time `from_ms`.
     fn list(&self, space: u32, tag: u8, from_ms: u64, limit: usize) -> Result<Listed, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let mut listed = Listed { expired: Vec::new(), next_ms: u64::MAX };
-        // Not from the first row that ever was: the store may have to step over those that are gone.
+        // Starting at `from_ms` saves the store from skipping the tombstones of earlier index rows.
         let first = index_row(space, tag, from_ms, b"");
         let mut damage = None;
         self.rows.scan(&first, Some(&prefix(space, tag + 1)), false, &mut |row, _| {
@@ -153,7 +155,8 @@ impl Keyspace<'_> {
         Ok(self.list(space, tag, from_ms, 0)?.next_ms)
     }
 
-    /// Adds a hash of the selected database to those that have expiring fields. `first_ms` 0: it has none.
+    /// Adds a hash of the selected database to the index of expiring fields. Does nothing if
+    /// `first_ms` is 0.
     pub(super) fn index_fields(&mut self, first_ms: u64, key: &[u8]) {
         if first_ms == 0 {
             return;
@@ -165,7 +168,7 @@ impl Keyspace<'_> {
         self.rows.put(&row, Bytes::new());
     }
 
-    /// Removes a hash from those.
+    /// Removes a hash from the index of expiring fields. Does nothing if `first_ms` is 0.
     pub(super) fn unindex_fields(&mut self, database: usize, first_ms: u64, key: &[u8]) {
         if first_ms == 0 {
             return;

@@ -1,4 +1,4 @@
-//! What each key's own row begins with.
+//! The header at the start of each key's row: type, version, expiry time and size.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -6,40 +6,40 @@ use crate::keyspace::tree::Content;
 use crate::store::COPIED_BYTES_MAX;
 use crate::store::StoreError;
 
-/// When a key last changed: the entry's index in the log, and the item's place in the entry's
-/// batch. Ordered as the log is; also of use to clients as a fencing token.
+/// Identifies the last change to a key by its position in the log. Versions are ordered like the
+/// log, so clients can use them as fencing tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
-    /// Index of the log entry, from 1.
+    /// The index of the log entry, starting at 1.
     pub index: u64,
-    /// Place of the item in its batch, from 0.
+    /// The position of the item in its entry, starting at 0.
     pub place: u32,
 }
 
 impl Version {
-    /// The version of a key that is not there.
+    /// The version of a key that does not exist.
     pub const ABSENT: Version = Version { index: 0, place: 0 };
 }
 
 /// The type of a key's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
-    /// A string of bytes, kept behind the header.
+    /// A byte string, stored after the header.
     String,
-    /// The others are collections, see `keyspace::tree`: strings in the order in which they were put,
+    /// A sequence of strings. This type and the following ones are collections (`keyspace::tree`).
     List,
-    /// fields with values,
+    /// A map from fields to values.
     Hash,
-    /// strings without an order,
+    /// An unordered set of strings.
     Set,
-    /// strings in the order of their scores,
+    /// A set of strings ordered by their scores.
     SortedSet,
-    /// lists of fields in the order of their ids.
+    /// A sequence of entries ordered by their ids.
     Stream,
 }
 
 impl Type {
-    /// The name that TYPE answers and SCAN takes.
+    /// Returns the name that TYPE replies with and SCAN accepts.
     pub fn name(self) -> &'static str {
         match self {
             Type::String => "string",
@@ -51,7 +51,7 @@ impl Type {
         }
     }
 
-    /// Whether it may have rows beside the key's.
+    /// Returns whether a value of this type can have rows in addition to the key's own.
     pub fn is_collection(self) -> bool {
         self != Type::String
     }
@@ -73,50 +73,53 @@ impl Type {
     }
 }
 
-/// When fields of a hash expire, by the log's clock in ms since the epoch.
+/// A summary of the expiry times of a hash's fields, on the log clock in ms since the epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FieldDeadlines {
-    /// The earliest deadline of a stored field; 0: none has one.
+    /// The earliest expiry time of a stored field, or 0 if no field has one.
     pub first_ms: u64,
-    /// From then on no field is there; 0: some field never expires.
+    /// The time at which the last field expires, or 0 if some field never expires.
     pub last_ms: u64,
-    /// Fields that have expired since are not in the key's version yet.
+    /// Fields that expired after this time are not yet counted in the key's stored version.
     pub counted_ms: u64,
 }
 
-/// Bytes of an encoded [`Header`], but for what only some keys have.
+/// The length of an encoded [`Header`] without its optional parts.
 pub const HEADER_BYTES: usize = 1 + 8 + 4 + 8 + 8;
-/// Added to the type of an overwritten key: the version in which it came into being stands behind the
-/// rest of the header.
+/// A flag in the type byte of an overwritten key. The key's creation version follows the fixed part
+/// of the header.
 const OVERWRITTEN: u8 = 0x80;
 const BORN_BYTES: usize = 8 + 4;
-/// Added to the type of a hash that has fields with a deadline: [`FieldDeadlines`] are the header's end.
+/// A flag in the type byte of a hash with expiring fields. The header then ends with
+/// [`FieldDeadlines`].
 const FIELDS_EXPIRE: u8 = 0x40;
 const FIELD_DEADLINES_BYTES: usize = 8 + 8 + 8;
-/// What new values share.
+/// The size of the buffer that short encoded values share.
 const ROOM_BYTES: usize = 4 << 10;
 
-/// What the row of a key begins with, whatever its type.
+/// The metadata at the start of a key's row, for every type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// Type of the value.
+    /// The type of the value.
     pub kind: Type,
-    /// Last change.
+    /// The version of the last change.
     pub version: Version,
-    /// The change since which the key has been there, overwritten or not; never after `version`. Rows from
-    /// before the cluster kept it have `version` here.
+    /// The version at which the key was created. Overwriting the key keeps it, so it is never after
+    /// `version`. In rows written under cluster version 0, it equals `version`.
     pub born: Version,
-    /// The key is absent once the log's clock reaches this, in ms since the epoch; 0: never.
+    /// The expiry time in ms since the epoch, or 0 for none. The key is absent once the log clock
+    /// reaches it.
     pub deadline_ms: u64,
-    /// Bytes of a string, elements of a collection; fields count until they are no longer stored.
+    /// The length of a string, or the number of elements of a collection. Expired fields count
+    /// while they are stored.
     pub size: u64,
-    /// Of a hash.
+    /// The expiry times of a hash's fields. All zero for other types.
     pub fields: FieldDeadlines,
 }
 
 impl Header {
-    /// Header and, for a string, its bytes. Short ones are put beside each other in `room`, where the
-    /// processor's caches have them until the store copies them to their places.
+    /// Returns the header followed by `content`. Short results are allocated next to each other in
+    /// `room`, so that they stay in the processor's cache until the store copies them.
     pub fn encode(&self, content: &[u8], room: &mut BytesMut) -> Bytes {
         let size_bytes = self.bytes() + content.len();
         if size_bytes > COPIED_BYTES_MAX {
@@ -131,7 +134,7 @@ impl Header {
         room.split().freeze()
     }
 
-    /// What it takes in front of a string's bytes.
+    /// Returns the length of the encoded header.
     pub fn bytes(&self) -> usize {
         let born = if self.is_overwritten() { BORN_BYTES } else { 0 };
         let fields = if self.fields_expire() { FIELD_DEADLINES_BYTES } else { 0 };
@@ -166,7 +169,7 @@ impl Header {
         row.put_slice(content);
     }
 
-    /// The header of a key's row.
+    /// Decodes the header at the start of a key's row.
     pub fn decode(row: &[u8]) -> Result<Header, StoreError> {
         let damaged = || StoreError::Damaged(format!("key row of {} bytes", row.len()));
         let header = row.first_chunk::<HEADER_BYTES>().ok_or_else(damaged)?;
@@ -198,7 +201,8 @@ impl Header {
         Ok(Header { kind, version, born, deadline_ms: u64_at(13), size: u64_at(21), fields })
     }
 
-    /// From when on the key is gone: its own deadline, or the last one of its fields; 0: never.
+    /// Returns when the key disappears: at its own expiry time or when its last field expires,
+    /// whichever is earlier. 0 means never.
     pub fn gone_ms(&self) -> u64 {
         match (self.deadline_ms, self.fields.last_ms) {
             (0, last_ms) => last_ms,
@@ -207,18 +211,19 @@ impl Header {
         }
     }
 
-    /// Whether the key is gone when the log's clock shows `clock_ms`.
+    /// Returns whether the key has expired when the log clock is at `clock_ms`.
     pub fn gone_at(&self, clock_ms: u64) -> bool {
         is_past(self.gone_ms(), clock_ms)
     }
 }
 
-/// Whether a deadline has come when a clock shows `clock_ms`; 0 never comes.
+/// Returns whether an expiry time has been reached at `clock_ms`. The expiry time 0 is never
+/// reached.
 pub fn is_past(deadline_ms: u64, clock_ms: u64) -> bool {
     deadline_ms != 0 && deadline_ms <= clock_ms
 }
 
-/// A key that is there: its header and its whole row.
+/// An existing key: its decoded header and its whole row.
 #[derive(Clone, Debug)]
 pub struct Stored {
     /// The decoded header.
@@ -231,7 +236,7 @@ impl Stored {
         Ok(Stored { header: Header::decode(&row)?, row })
     }
 
-    /// Bytes of a string, or of all elements.
+    /// Returns the size in bytes of a string, or of all elements of a collection.
     pub fn bytes(&self) -> Result<u64, StoreError> {
         match self.header.kind.is_collection() {
             true => Ok(Content::decode(&self.content())?.bytes),
@@ -239,7 +244,7 @@ impl Stored {
         }
     }
 
-    /// The bytes behind the header: a string's value, or the beginning of a collection.
+    /// Returns the bytes after the header: a string's value, or the roots of a collection.
     pub fn content(&self) -> Bytes {
         self.row.slice(self.header.bytes()..)
     }

@@ -1,17 +1,18 @@
-//! How long keys have still to live, estimated from a few hundred of them.
+//! Estimates the mean TTL of a database's keys from a few hundred samples.
 
 use bytes::Buf;
 
 use super::{Database, PREFIX_BYTES, TAG_DEADLINE, deadline_row, prefix};
 use crate::store::{Rows, StoreError};
 
-/// Rows that are read at a time.
+/// The number of index rows in one sample.
 const SAMPLES: usize = 16;
 
-/// What a database's keys with a deadline have left on average at `now_ms`, in ms; 0: there are none.
+/// Returns the mean remaining TTL in ms of the keys that have one, or 0 if there are none.
 ///
-/// A few neighbours in the index are read, then as many half as far again from now, and so on. What lies
-/// between is taken to be as dense as what was read before it; how many keys that are together is known.
+/// It reads a few adjacent rows of the expiry index, then skips ahead to 1.5 times their TTL, and
+/// repeats. Each skipped interval is assumed to be as dense as the sample before it. The total
+/// number of skipped keys is known exactly.
 pub fn mean_lifetime_ms(
     rows: &(impl Rows + ?Sized),
     database: &Database,
@@ -21,7 +22,8 @@ pub fn mean_lifetime_ms(
     let Some(last) = last.filter(|_| database.keys_with_deadline > 0) else { return Ok(0) };
     let left = |deadline_ms: u64| (deadline_ms - now_ms) as f64;
     let (mut read, mut sum) = (0, 0.0);
-    // Of the stretches between: how many keys each may have, and the same times their mean.
+    // Sums over the skipped intervals: the estimated number of keys, and that number times their
+    // mean TTL.
     let (mut weights, mut weighted) = (0.0, 0.0);
     let mut from = now_ms + 1;
     loop {
@@ -46,7 +48,7 @@ pub fn mean_lifetime_ms(
     Ok(((sum + unread * mean_of_unread) / (read as f64 + unread).max(1.0)) as u64)
 }
 
-/// The first deadlines from a time on, or the last ones after it.
+/// Returns the first `count` expiry times from `from_ms` on, or with `reverse` the last ones.
 fn deadlines(
     rows: &(impl Rows + ?Sized),
     space: u32,
@@ -93,7 +95,7 @@ mod tests {
             assert!(mean.abs_diff(expected) < expected / 10, "{mean} for {expected}");
         };
         close(mean_of((1..=10_000).map(|key| key * 360)), 1_800_000);
-        // All for a day, within a second, and a few for seconds.
+        // Most keys expire within the same second a day from now, and a few within seconds.
         let sessions = (0..10_000).map(|key| 86_400_000 + key / 10);
         close(mean_of((1..=20).map(|key| key * 500).chain(sessions)), 86_400_000);
         close(mean_of((0..5000).map(|_| 60_000)), 60_000);

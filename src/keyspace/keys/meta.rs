@@ -1,7 +1,7 @@
-//! The one row that says which databases there are, what they count, and what time it is.
+//! The meta row, which holds the log clock and each database's space and counts.
 //!
-//! One row, because every batch advances the clock anyway, and a read then needs just one row
-//! besides the key's own.
+//! They share one row because every entry advances the clock anyway, and a read then needs only one
+//! row in addition to the key's own.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -9,25 +9,27 @@ use super::Version;
 use super::dead::Dead;
 use crate::store::{Rows, StoreError};
 
-/// Logical databases, as SELECT counts them from 0.
+/// The number of logical databases. SELECT numbers them from 0.
 pub const DATABASES: usize = 16;
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
-/// Without removals; what every version of this program reads.
+/// The base format, written while there are no range removals. Every release can read it.
 const FORMAT: u8 = 1;
-/// With the two numbers about removals at the end; written only while there are any.
+/// The base format followed by the number of range removals and their due time. It is written only
+/// while there are any.
 const FORMAT_REMOVALS: u8 = 2;
 const REMOVALS_BYTES: usize = 4 + 8;
-/// The same, and then the version of each; written only while there are any of format 2. A reader
-/// then finds them by their names: to scan for them would ask the engine each time, and wait there
-/// for whatever is being drained.
+/// Like `FORMAT_REMOVALS`, followed by the version of each removal. It is written only while there
+/// is a bounded removal. Reads can then fetch the removals by row key, whereas a scan would go to
+/// the engine each time and wait there for a running flush.
 const FORMAT_LISTED: u8 = 3;
 const VERSION_BYTES: usize = 8 + 4;
-/// The same, and then by how much the log's clock is ahead of real time; written only while it is not 0.
+/// Like `FORMAT_LISTED`, followed by the offset of the log clock from real time. It is written only
+/// while that offset is not 0.
 const FORMAT_AHEAD: u8 = 4;
 const AHEAD_BYTES: usize = 8;
-/// Added to any format while fields of hashes have deadlines: how many such hashes each database has is the
-/// row's end.
+/// A flag on any format, set while hashes have expiring fields. The row then ends with the number
+/// of such hashes in each database.
 const WITH_EXPIRING_HASHES: u8 = 0x80;
 const EXPIRING_HASHES_BYTES: usize = DATABASES * 8;
 const DATABASE_BYTES: usize = 4 + 8 + 8 + 8;
@@ -37,16 +39,17 @@ const ROW_BYTES: usize = DATABASES_AT + DATABASES * DATABASE_BYTES;
 /// One logical database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Database {
-    /// Where its rows are.
+    /// The space that holds the database's rows.
     pub space: u32,
-    /// Its keys; keys past their deadline count until their rows are gone.
+    /// The number of keys. Expired keys count until their rows are deleted.
     pub keys: u64,
-    /// Those of them that have a deadline.
+    /// The number of keys that have an expiry time.
     pub keys_with_deadline: u64,
-    /// No deadline of a key or field is earlier, in ms since the epoch; `u64::MAX`: no deadline at
-    /// all. May be too early after a deadline was removed; a clock entry makes it exact.
+    /// A lower bound on the expiry times of all keys and fields, in ms since the epoch, or
+    /// `u64::MAX` if there are none. It can be too low after an expiry time was removed, until a
+    /// clock entry corrects it.
     pub earliest_ms: u64,
-    /// Hashes that have fields with a deadline.
+    /// The number of hashes that have expiring fields.
     pub expiring_hashes: u64,
 }
 
@@ -56,7 +59,7 @@ impl Database {
         Database { space, keys, keys_with_deadline, earliest_ms: u64::MAX, expiring_hashes }
     }
 
-    /// To be called when something is no longer to expire.
+    /// Resets `earliest_ms` if nothing expires any more. Call this after removing an expiry time.
     pub(super) fn forget_earliest(&mut self) {
         if self.keys_with_deadline == 0 && self.expiring_hashes == 0 {
             self.earliest_ms = u64::MAX;
@@ -74,49 +77,50 @@ impl Database {
     }
 }
 
-/// The log's clock.
+/// The log clock: the replicated time that log entries advance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogClock {
-    /// In ms since the epoch; never goes back. Deadlines are kept by it.
+    /// The time in ms since the epoch. It never goes back, and expiry times refer to it.
     pub now_ms: u64,
-    /// By how much it is ahead of real time.
+    /// The offset by which the log clock is ahead of real time.
     pub ahead_ms: i64,
 }
 
 impl LogClock {
-    /// What the log's clock shows at a moment of real time; before the epoch counts as 0.
+    /// Converts real time to the log clock. A result before the epoch becomes 0.
     pub fn at_real_ms(self, real_ms: u64) -> u64 {
         real_ms.saturating_add_signed(self.ahead_ms)
     }
 
-    /// The real time at which the log's clock shows this.
+    /// Converts a time on the log clock to real time.
     pub fn real_ms(self, shown_ms: u64) -> u64 {
         shown_ms.saturating_add_signed(-self.ahead_ms)
     }
 }
 
-/// The keyspace as a whole.
+/// The state of the keyspace that does not belong to a single key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Meta {
-    /// The log's clock: the highest stamp of any applied batch, in ms since the epoch.
+    /// The log clock: the highest timestamp of any applied entry, in ms since the epoch.
     pub clock_ms: u64,
-    /// The space that the next emptied database gets.
+    /// The space that the next flushed database gets.
     pub next_space: u32,
     /// The databases.
     pub databases: [Database; DATABASES],
-    /// Removals that have a row.
+    /// The number of range removals that have an `R` row.
     pub removals: u32,
-    /// When the first of them is due, in ms since the epoch; without meaning when there is none.
+    /// When the next step of a range removal is due, in ms since the epoch. It is unused if
+    /// `removals` is 0.
     pub removals_due_ms: u64,
-    /// By how much the log's clock is ahead of real time. It never goes back, so where it was wrong this
-    /// says so; deadlines are kept by the log's clock.
+    /// The offset by which the log clock is ahead of real time. The log clock cannot go back, so a
+    /// wrong clock is corrected through this offset. Expiry times stay on the log clock.
     pub ahead_ms: i64,
-    /// What is to be done about collections that are gone. In a row of its own.
+    /// The bounds of the garbage queue, which are stored in a separate row.
     pub dead: Dead,
 }
 
 impl Meta {
-    /// The meta row, or what holds before the first batch.
+    /// Reads the meta row. Returns the initial state if no entry has been applied yet.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Meta, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(Meta::initial()) };
         let (checked, dead) = (Checked::new(&row)?, Dead::read(rows)?);
@@ -131,8 +135,8 @@ impl Meta {
         Ok(Meta { clock_ms, next_space, databases, removals, removals_due_ms, ahead_ms, dead })
     }
 
-    /// The log's clock, by how much it is ahead of real time, one database, and where its removals are; the
-    /// rest is not decoded.
+    /// Decodes only what a view needs: the log clock with its offset, one database, and how to find
+    /// the range removals.
     pub(super) fn read_one(
         rows: &(impl Rows + ?Sized),
         database: u8,
@@ -147,7 +151,7 @@ impl Meta {
         }
     }
 
-    /// Where the removals are.
+    /// Returns how to find the range removals.
     pub(super) fn read_removals(rows: &(impl Rows + ?Sized)) -> Result<Removals, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(Removals::None) };
         Ok(Checked::new(&row)?.removals())
@@ -165,8 +169,8 @@ impl Meta {
         Bytes::from_static(&ROW)
     }
 
-    /// `listed`: the versions of all removals, if they are to be listed; they must be while the clock is
-    /// ahead.
+    /// Encodes the row. `listed` holds the versions of all range removals if the row should list
+    /// them, which it must while the clock has an offset.
     pub(super) fn encode(&self, listed: Option<&[Version]>) -> Bytes {
         let is_ahead = self.ahead_ms != 0;
         let with_hashes = self.databases.iter().any(|database| database.expiring_hashes > 0);
@@ -203,7 +207,7 @@ impl Meta {
         row.freeze()
     }
 
-    /// A space that was never used before.
+    /// Allocates a space that has never been used.
     pub(super) fn take_space(&mut self) -> u32 {
         let space = self.next_space;
         assert!(space < u32::MAX, "space {space} belongs to the store");
@@ -211,7 +215,8 @@ impl Meta {
         space
     }
 
-    /// No deadline of any database is earlier, and nothing else is due before; `None`: there is nothing.
+    /// Returns a lower bound on the time at which a clock entry has work: an expiry, a range
+    /// removal step or garbage collection. Returns `None` if there is no such work.
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
         let removals = (self.removals > 0).then_some(self.removals_due_ms);
         let deadlines = self.databases.iter().map(|database| database.earliest_ms);
@@ -220,12 +225,12 @@ impl Meta {
     }
 }
 
-/// A row that is one of this version.
+/// A meta row whose format and length have been validated.
 struct Checked<'a> {
     format: u8,
-    /// All but the numbers of expiring hashes.
+    /// The row without the numbers of expiring hashes.
     row: &'a [u8],
-    /// Of each database; empty: there are none.
+    /// The number of expiring hashes in each database. Empty if there are none.
     expiring_hashes: &'a [u8],
 }
 
@@ -299,18 +304,16 @@ impl<'a> Checked<'a> {
     }
 }
 
-/// Where the rows of removals are.
+/// How to find the rows of the range removals.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Removals {
     None,
-    /// To be searched.
+    /// The rows have to be found by a scan.
     Unlisted,
-    /// Of these versions.
+    /// The rows belong to these versions.
     Listed(Vec<Version>),
 }
 
-/// No key's deadline is earlier, in ms since the epoch, and no removal is due before; `None`: there
-/// is nothing to do. When it is due, a clock entry does it and makes it exact again.
 pub fn earliest_deadline(rows: &(impl Rows + ?Sized)) -> Result<Option<u64>, StoreError> {
     Ok(Meta::read(rows)?.earliest_deadline_ms())
 }

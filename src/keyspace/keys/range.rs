@@ -1,39 +1,38 @@
-//! Ranges of keys, in the order of their bytes.
+//! Ranges of keys in byte order.
 
 use super::{TAG_KEY, prefix};
 
-/// The keys from one on up to before another.
+/// A half-open range of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyRange {
-    /// The first key that may be in it.
+    /// The inclusive lower bound.
     pub first: Vec<u8>,
-    /// The key before which it ends; `None`: it ends with the last key.
+    /// The exclusive upper bound, or `None` if there is none.
     pub end: Option<Vec<u8>>,
 }
 
 impl KeyRange {
-    /// All keys.
+    /// Returns the range of all keys.
     pub fn all() -> KeyRange {
         KeyRange { first: Vec::new(), end: None }
     }
 
-    /// The keys that begin with `prefix`.
+    /// Returns the range of the keys that start with `prefix`.
     pub fn of_prefix(prefix: &[u8]) -> KeyRange {
         KeyRange { first: prefix.to_vec(), end: after_prefix(prefix) }
     }
 
-    /// The same without what is at or before `key`.
+    /// Returns the part of the range that comes after `key`.
     pub fn after(self, key: &[u8]) -> KeyRange {
         KeyRange { first: self.first.max(next_key(key)), ..self }
     }
 
-    /// Whether a key is in it.
+    /// Returns whether the range contains a key.
     pub fn contains(&self, key: &[u8]) -> bool {
         key >= &self.first[..] && self.end.as_ref().is_none_or(|end| key < &end[..])
     }
 
-    /// The first row of the range in a space, and the row before which it ends; `None`: no key can
-    /// be in it.
+    /// Returns the half-open range of row keys in a space, or `None` if the range is empty.
     pub(super) fn rows(&self, space: u32) -> Option<(Vec<u8>, Vec<u8>)> {
         let from = [&prefix(space, TAG_KEY), &self.first[..]].concat();
         let to = match &self.end {
@@ -44,12 +43,13 @@ impl KeyRange {
     }
 }
 
-/// The smallest key above `key`.
+/// Returns the smallest key that is greater than `key`.
 pub fn next_key(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 
-/// The smallest byte string above all that begin with `prefix`; `None`: there is none.
+/// Returns the smallest byte string that is greater than all strings with this prefix, if there is
+/// one.
 pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let kept = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
     let mut after = prefix[..=kept].to_vec();

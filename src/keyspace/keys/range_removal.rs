@@ -1,43 +1,44 @@
-//! Deleting ranges of keys, at once or by a removal whose rows go later.
+//! Deletes ranges of keys, either at once or in steps through a [`Removal`].
 
 use super::removals::{BOUND_BYTES_MAX, KEPT_MS, REMOVALS_MAX, Removal, hider, put_finished};
 use super::{Header, KeyRange, Keyspace, PREFIX_BYTES, Version, next_key, with_key_row};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// How a range was deleted.
+/// The result of deleting a range of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removed {
-    /// Nothing was done: there are many rows, and a bound is longer than [`BOUND_BYTES_MAX`].
+    /// Nothing was deleted, because the range has many rows and a bound is longer than
+    /// [`BOUND_BYTES_MAX`].
     BoundTooLong,
-    /// So many keys were there.
+    /// This many keys were deleted at once.
     Now(u64),
-    /// Nobody sees the keys any more; they are counted by the removal of this version.
+    /// The keys are hidden. The removal with this version will delete and count them.
     Later(Version),
-    /// Not at all: there are as many unfinished removals as there may be.
+    /// Nothing was deleted, because [`REMOVALS_MAX`] removals are unfinished.
     Refused,
 }
 
-/// Rows of a range, and where to go on.
+/// The rows that one scan of a range found.
 struct FoundRows {
     rows: Vec<(Vec<u8>, Header)>,
-    /// `None`: these were the last.
+    /// The key at which to continue, or `None` at the end of the range.
     next: Option<Vec<u8>>,
 }
 
-/// Bytes of values that are read at a time. All nodes must have the same number.
+/// The most bytes that one scan of a bounded removal reads. The value is part of the log format.
 const BYTES_AT_ONCE_MAX: usize = 4 << 20;
-/// A step of a bounded removal looks at so many times the rows that it removes. Newer keys in its
-/// range would have to come at that rate to keep it from ending. All nodes must have the same
-/// number.
+/// A step of a bounded removal may examine this many times as many rows as it may delete. New keys
+/// would have to arrive at that rate to keep it from finishing. The value is part of the log
+/// format.
 const LOOKS: usize = 10;
 
-/// How much is read at a time.
+/// The limits of one scan.
 #[derive(Clone, Copy)]
 struct Portion {
-    /// Rows that are wanted.
+    /// The most rows to return.
     rows: usize,
-    /// Rows that are looked at.
+    /// The most rows to examine.
     looks: usize,
     bytes: usize,
 }
@@ -52,8 +53,8 @@ impl Portion {
 }
 
 impl Keyspace<'_> {
-    /// Deletes all keys of a range of the selected database; at once where there are no more than
-    /// `at_once_max` rows.
+    /// Deletes all keys in a range of the selected database. It does so at once if the range has at
+    /// most `at_once_max` rows.
     pub fn remove_range(
         &mut self,
         range: KeyRange,
@@ -80,7 +81,7 @@ impl Keyspace<'_> {
         if self.unfinished().count() >= REMOVALS_MAX {
             return Ok(Removed::Refused);
         }
-        // What this item sets afterwards is not before the removal.
+        // Keys that this item sets afterwards get the removal's version, so it does not hide them.
         self.version.place += 1;
         self.changes += 1;
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
@@ -93,18 +94,18 @@ impl Keyspace<'_> {
         Ok(Removed::Later(version))
     }
 
-    /// The reply of the command at hand will be the count of this removal.
+    /// Records that the current command's reply will be the key count of this removal.
     pub fn reply_later(&mut self, removal: Version) {
         self.replies_later = Some(removal);
     }
 
-    /// What [`Keyspace::reply_later`] was last told.
+    /// Returns and clears the removal recorded by [`Keyspace::reply_later`].
     pub fn take_replies_later(&mut self) -> Option<Version> {
         self.replies_later.take()
     }
 
-    /// Looks at some more rows of the oldest unfinished removal, at most `limit`, and forgets
-    /// removals that were finished long ago. Whether that removal has ended.
+    /// Deletes at most `limit` rows of the oldest unfinished removal, and drops the records of
+    /// removals that finished long ago. Returns whether this step finished the removal.
     pub fn go_on_removing(&mut self, limit: usize) -> Result<bool, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let long_ago = |removal: &mut Removal| {
@@ -116,7 +117,7 @@ impl Keyspace<'_> {
         let unfinished = self.removals.iter().position(|removal| removal.finished_ms == 0);
         let Some(place) = unfinished else { return Ok(false) };
         let mut removal = self.removals[place].clone();
-        // Other clock entries may come before.
+        // Clock entries for other purposes can arrive before the step is due.
         if clock_ms < removal.due_ms() {
             return Ok(false);
         }
@@ -131,7 +132,7 @@ impl Keyspace<'_> {
             removal.removed += u64::from(!header.gone_at(removal.clock_ms));
             match database {
                 Some(database) => self.remove(database, key, header)?,
-                // An emptied database has no counts any more; but the next removal must not find
+                // A flushed database has no counts to update, but the next removal must not find
                 // the row again.
                 None => with_key_row(removal.space, key, |row| self.rows.delete(row)),
             }
@@ -140,7 +141,7 @@ impl Keyspace<'_> {
         let finished = found.next.is_none();
         match found.next {
             Some(next) => removal.range.first = next,
-            // 0 would mean that it is not finished.
+            // 0 would mean that the removal is unfinished.
             None => removal.finished_ms = clock_ms.max(1),
         }
         let space = removal.space;
@@ -165,22 +166,22 @@ impl Keyspace<'_> {
         Ok(finished)
     }
 
-    /// When a clock entry has to do something about removals; one unfinished removal after the other
-    /// has its turn.
+    /// Returns when a clock entry next has work on removals. Unfinished removals run one after the
+    /// other.
     pub(super) fn removals_due_ms(&self) -> Option<u64> {
         let finished = self.removals.iter().filter(|removal| removal.finished_ms != 0);
         finished.chain(self.unfinished().next()).map(Removal::due_ms).min()
     }
 
-    /// Retires the space of an emptied database, unless keys in it are still to be counted: then it
-    /// is retired when they are.
+    /// Retires the space of a flushed database. If a removal still has to count keys in it, the
+    /// space is retired when that removal finishes.
     pub(super) fn retire_unless_counted(&mut self, space: u32) {
         if !self.unfinished().any(|removal| removal.space == space) {
             self.rows.retire_space(space);
         }
     }
 
-    /// Counts a key whose row is about to go, if a removal hides it.
+    /// Counts a key whose row is about to be deleted, if a removal hides it.
     pub(super) fn count_hidden(&mut self, space: u32, key: &[u8], header: &Header) {
         let Some(place) = hider(&self.removals, space, key, header) else { return };
         if !header.gone_at(self.removals[place].clock_ms) {
@@ -198,12 +199,12 @@ impl Keyspace<'_> {
         self.removals.iter().filter(|removal| removal.finished_ms == 0)
     }
 
-    /// The database whose rows are in this space; `None`: it was emptied.
+    /// Returns the database that uses this space, or `None` if it has been flushed.
     pub(super) fn database_of(&self, space: u32) -> Option<usize> {
         self.meta.databases.iter().position(|database| database.space == space)
     }
 
-    /// The range without what lies behind its last row.
+    /// Shrinks the range so that it ends right after its last row.
     fn up_to_last(&self, space: u32, range: KeyRange) -> Result<KeyRange, StoreError> {
         let Some((from, to)) = range.rows(space) else { return Ok(range) };
         let mut end = None;
@@ -215,7 +216,8 @@ impl Keyspace<'_> {
         Ok(KeyRange { first: range.first, end })
     }
 
-    /// The first wanted rows of a range, whether their keys are there or not.
+    /// Returns the first rows of a range that `wanted` accepts, including those of expired and
+    /// hidden keys.
     fn some_rows(
         &self,
         space: u32,

@@ -1,28 +1,31 @@
-//! Ranges of keys that are gone although their rows are still there.
+//! The record of a range removal: a range of keys that are deleted although their rows still exist.
 //!
-//! To delete a million rows in one log entry would hold up everyone behind it. Instead the entry
-//! writes one row that says: every key of this range is gone that was last changed before this
-//! version. From then on nobody sees those keys. Clock entries remove the rows, a bounded number
-//! each, and count the keys; whoever asked for the removal waits for the count. All of it is rows
-//! and entries, so it is the same on every node.
+//! Deleting a million rows in one log entry would delay all later writes. Instead, the entry writes
+//! one range tombstone, which hides every key in the range that was last changed before its
+//! version. Each clock entry then deletes and counts a bounded number of the hidden keys, while the
+//! client waits for the final count. The progress is stored in rows and advanced by log entries, so
+//! it is the same on every node.
 //!
 //! ```text
 //! row:    space 0, tag `R`, version: index u64, place u32
 //! value:  format u8 = 1 or 2, space u32, clock_ms u64, stepped_ms u64, removed u64,
-//!         finished_ms u64, length of first u32, first, 1 and end, or 0
+//!         finished_ms u64, length of first u32, first, then 1 and end, or 0
 //!
-//! row:    space 0, tag `F`, version as above: a removal of format 2 that is finished
+//! row:    space 0, tag `F`, version as above: a finished removal of format 2
 //! value:  format u8 = 1, removed u64
 //! ```
 //!
-//! A removal outlives the emptying of its database: the space is retired when the count is
-//! complete. The count of a finished one is kept for a while, for whoever still waits for it.
+//! A removal continues after its database is flushed, and the space is retired only when the count
+//! is complete. The count of a finished removal is kept for a while, because a client may still be
+//! waiting for it.
 //!
-//! Format 2 is what entries of a bounded level write (`command::batch`). Its steps are bounded in
-//! bytes too; it ends behind the last key that was there when it began, and a step may look at many
-//! more rows than it removes, so that newer keys in the range cannot keep it from ending; and when
-//! it is finished it leaves the removals that every reader looks at. One of format 1 goes on as the
-//! versions before would have it.
+//! Entries of a bounded level (`command::batch`) write format 2, a *bounded* removal. A removal of
+//! format 1 keeps the behaviour of the release that wrote it. Format 2 differs in three ways:
+//!
+//! - Its steps are also limited in bytes.
+//! - Its range ends after the last key that existed when it began, and a step may examine many more
+//!   rows than it deletes. New keys in the range therefore cannot keep it from finishing.
+//! - When it finishes, its `R` row becomes an `F` row, which reads do not have to check.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -39,49 +42,48 @@ const FINISHED: [u8; 5] = [0, 0, 0, 0, b'F'];
 const FINISHED_END: [u8; 5] = [0, 0, 0, 0, b'F' + 1];
 const FORMAT_FINISHED: u8 = 1;
 
-/// Unfinished removals there may be at once: every read compares keys with all of them.
+/// The most unfinished removals at a time. Every read checks its keys against all of them.
 pub const REMOVALS_MAX: usize = 64;
-/// Longest bound of a removal that is not done at once: all removals stand in the head, and a row of
-/// it is limited. All nodes must have the same number.
+/// The longest bound of a removal that is not done at once. The bounds are stored in a row, and the
+/// rows of a snapshot have a limited size. The value is part of the log format.
 pub const BOUND_BYTES_MAX: usize = 64 << 10;
-/// Between one step and the next of all removals, so that others' updates have most of the time.
+/// The interval between background steps, which leaves most of the time to client writes.
 pub const STEP_EVERY_MS: u64 = 10;
 /// How long the count of a finished removal of format 1 is kept.
 pub const KEPT_MS: u64 = 60_000;
-/// Counts of other finished removals that are kept: the newest. A removal takes a step of
-/// [`STEP_EVERY_MS`] at least, so who asks every second finds the count. All nodes must have the
-/// same number.
+/// The number of most recent `F` rows that are kept. Each removal takes at least [`STEP_EVERY_MS`],
+/// so a client that checks every second finds its count. The value is part of the log format.
 pub const FINISHED_MAX: usize = 256;
 
-/// One removal.
+/// A range removal that has an `R` row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// Keys changed before it are gone. It also names the removal.
+    /// Keys last changed before this version are hidden. It also identifies the removal.
     pub version: Version,
-    /// Where the keys are.
+    /// The space that holds the keys.
     pub space: u32,
-    /// The keys. What lies before its first one has no rows left that the removal hides.
+    /// The keys that remain to be processed. The lower bound advances as rows are deleted.
     pub range: KeyRange,
-    /// The log's clock when it was begun: keys expired by then do not count.
+    /// The log clock when the removal began. Keys that had expired by then are not counted.
     pub clock_ms: u64,
-    /// The log's clock when rows were last removed.
+    /// The log clock at the latest step.
     pub stepped_ms: u64,
-    /// Keys counted so far.
+    /// The number of keys counted so far.
     pub removed: u64,
-    /// When the last row was removed, by the log's clock; 0: there may be more.
+    /// The log clock when the removal finished, or 0 while it is unfinished.
     pub finished_ms: u64,
-    /// Of format 2.
+    /// Whether this is a bounded removal (format 2).
     pub bounded: bool,
 }
 
 impl Removal {
-    /// Whether a key of its space, with this header, is gone.
+    /// Returns whether the removal hides this key, which must be in the removal's space.
     pub fn hides(&self, key: &[u8], header: &Header) -> bool {
         let older = header.version < self.version || plants(Bug::RemovalHidesNewerKeys);
         self.finished_ms == 0 && older && self.range.contains(key)
     }
 
-    /// When a clock entry has to do something about it.
+    /// Returns when the next step is due, or when the row of a finished removal can be deleted.
     pub fn due_ms(&self) -> u64 {
         match self.finished_ms {
             0 => self.stepped_ms.saturating_add(STEP_EVERY_MS),
@@ -137,7 +139,7 @@ impl Removal {
         Some(removal)
     }
 
-    /// All removals, the oldest first.
+    /// Reads all removals, oldest first.
     pub(super) fn read_all(
         rows: &(impl Rows + ?Sized),
         places: Removals,
@@ -177,8 +179,8 @@ impl Removal {
         Ok((unfinished.count(), stepped_ms.unwrap_or(0)))
     }
 
-    /// How many keys a removal has removed once it is finished; `None`: it is not, or it was
-    /// finished so long ago that nobody knows any more.
+    /// Returns the key count of a finished removal as `Some(Some(count))`, and `Some(None)` while
+    /// it is unfinished. Returns `None` if the removal is unknown or its count is no longer kept.
     pub fn finished(rows: &dyn Rows, version: Version) -> Result<Option<Option<u64>>, StoreError> {
         if let Some(mut value) = rows.get(&row_of(&FINISHED, version))? {
             if value.len() != 9 || value.get_u8() != FORMAT_FINISHED {
@@ -202,7 +204,7 @@ fn row_of(prefix: &[u8; 5], version: Version) -> Bytes {
     row.freeze()
 }
 
-/// Keeps the count of a removal, and the newest of those that are there.
+/// Stores the count of a finished removal, and deletes the oldest counts beyond [`FINISHED_MAX`].
 pub(super) fn put_finished(rows: &mut dyn RowsMut, removal: &Removal) -> Result<(), StoreError> {
     let mut value = BytesMut::with_capacity(9);
     value.put_u8(FORMAT_FINISHED);
@@ -219,7 +221,8 @@ pub(super) fn put_finished(rows: &mut dyn RowsMut, removal: &Removal) -> Result<
     Ok(())
 }
 
-/// Place of the removal that a key of this space is gone by: the first one after its last change.
+/// Returns the index of the removal that hides a key: the first matching one after the key's last
+/// change.
 pub(super) fn hider(
     removals: &[Removal],
     space: u32,

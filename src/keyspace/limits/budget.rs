@@ -24,7 +24,8 @@ pub const ROW_BYTES_MAX: usize = 20 << 20;
 
 /// Memory that the entry needs for a changed row, in addition to its bytes.
 const ROW_OVERHEAD_BYTES: u64 = 64;
-/// Up to this total, a row that is written twice counts twice. That spares small items a hash table.
+/// Up to this total, a row that is written twice counts twice, so that small items need no hash
+/// table.
 const UNTRACKED_BYTES_MAX: u64 = 1 << 20;
 
 /// The limit that an item exceeded.
@@ -51,9 +52,11 @@ struct Usage {
 /// Counts the steps of an entry, and enforces the limits of its running item.
 #[derive(Default)]
 pub struct Budget {
-    /// Since the entry began. Scripts are charged the difference around each command, in every cluster version.
+    /// The steps since the entry began. In every cluster version, a script is charged the
+    /// difference across each of its commands.
     steps: Cell<u64>,
-    /// `None` enforces nothing: below cluster version 2, and in the master's own items.
+    /// `None` if no limits apply: below cluster version 2, and in items that the master itself
+    /// proposes.
     usage: Cell<Option<Usage>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
@@ -114,7 +117,7 @@ impl Budget {
         }));
     }
 
-    /// Whether an item runs under limits.
+    /// Returns whether an item is running under limits.
     pub(super) fn is_enforced(&self) -> bool {
         self.usage.get().is_some()
     }

@@ -1,5 +1,5 @@
-//! The rows of an entry, with every read and write charged to the budget. Only rows that exist count, so all nodes
-//! arrive at the same numbers.
+//! Charges every row that an entry reads or writes to the budget. Scans count only rows that exist,
+//! so all nodes arrive at the same numbers.
 
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
@@ -8,16 +8,18 @@ use super::allowance::steps_of;
 use super::budget::Budget;
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// Shorter values are bounded by the arguments and steps that it takes to write them.
+/// Shorter values are not tracked, because the arguments and steps needed to write them already
+/// bound their total.
 const HELD_BYTES_MIN: usize = 256;
 
-/// The long values that have been written. An entry holds the last of each row in memory.
+/// The long values that a script has written. The entry keeps the latest value of each row in
+/// memory.
 #[derive(Default)]
 pub(super) struct Held {
-    /// By the hashes of their rows.
+    /// The length of each value, by the hash of its row key.
     lengths: foldhash::HashMap<u64, usize>,
     pub bytes: usize,
-    /// Deletions of any rows, which it holds as well.
+    /// The number of deleted rows, which the entry also keeps in memory.
     pub deletions: u64,
 }
 
@@ -31,12 +33,12 @@ impl Held {
     }
 }
 
-/// Rows, and the steps that have been taken on them.
+/// The rows of an entry, with the budget that their use is charged to.
 pub(super) struct Counted<'a> {
-    /// For views, which count by themselves.
+    /// Direct access for views, which count their own steps.
     pub uncounted: &'a mut dyn RowsMut,
     pub budget: Budget,
-    /// Only while a script runs.
+    /// `None` unless a script is running.
     pub held: Option<Held>,
 }
 

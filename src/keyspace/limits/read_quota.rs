@@ -1,32 +1,37 @@
-//! What a reader may cost.
+//! The quota that limits the work and the reply size of reads on one view.
+//!
+//! The caller of a read chooses the quota, and may repeat the read with a larger one. The
+//! [`Budget`](crate::keyspace::Budget) of a log item is different: its limits are fixed, and
+//! exceeding one rolls the item back on every node.
 
 use crate::store::StoreError;
 
-/// What is left to a reader.
+/// The work and reply bytes that reads on a view may still use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Allowance {
-    /// Rows looked at; a long value, pattern or table counts as several. About a microsecond each.
+    /// A step is one row read and takes about a microsecond. A long value, pattern or table counts
+    /// as several steps.
     pub steps: u64,
-    /// Bytes of replies, about what they take in memory.
+    /// The approximate memory that replies may take.
     pub reply_bytes: u64,
 }
 
 impl Allowance {
-    /// Everything.
+    /// A quota without limits.
     pub const UNLIMITED: Allowance = Allowance { steps: u64::MAX, reply_bytes: u64::MAX };
 }
 
-/// What of an [`Allowance`] was not enough.
+/// The part of an [`Allowance`] that a read exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exceeded {
-    /// Too much to look at.
+    /// The read needs too many steps.
     Steps,
-    /// Too much to answer.
+    /// The reply is too large.
     ReplyBytes,
 }
 
 impl Exceeded {
-    /// What counts when both were exceeded: steps, because there may be more of them elsewhere.
+    /// Combines two results. `Steps` takes precedence, because a retry with more steps may succeed.
     pub fn and(self, other: Option<Exceeded>) -> Exceeded {
         match (self, other) {
             (Exceeded::ReplyBytes, Some(other)) => other,
@@ -35,19 +40,19 @@ impl Exceeded {
     }
 }
 
-/// Why a read has no result.
+/// The reason why a read failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The store cannot answer.
+    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// It costs more than its reader allows.
+    /// The read exceeded its quota.
     #[error("a read costs more than is allowed: {0:?}")]
     Exceeded(Exceeded),
 }
 
 impl ReadError {
-    /// For a view that only the budget of the running item limits.
+    /// Converts the error of a view that is limited only by the budget of the running item.
     pub fn of_unlimited(self) -> StoreError {
         match self {
             ReadError::Store(error) => error,
@@ -56,10 +61,10 @@ impl ReadError {
     }
 }
 
-/// Bytes of a value that count as one step.
+/// This many bytes of a value count as one step.
 pub(super) const STEP_BYTES: usize = 8 << 10;
 
-/// Looking at a row with such a value.
+/// Returns the steps that it costs to read a row with this value.
 pub(super) fn steps_of(value: &[u8]) -> u64 {
     1 + (value.len() / STEP_BYTES) as u64
 }

@@ -1,10 +1,10 @@
-//! Parts of stored values that go into replies.
+//! Takes slices of stored values without keeping large values in memory.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
-/// A value of up to this size may stay in memory for the sake of a small part of it.
+/// A value of up to this size may be kept in memory by a small slice of it.
 const SHARED_BYTES_MAX: usize = 4 << 10;
 
 /// Returns a part of a value. A small part of a large value is copied: a slice would keep the whole value in memory,

@@ -1,12 +1,12 @@
-//! Libraries of functions, and which function is in which.
+//! Stores function libraries (FUNCTION LOAD), and an index from each function to its library.
 //!
 //! ```text
-//! row:    space 0, tag `B`, the library's name
-//! value:  its code
+//! row:    space 0, tag `B`, library name
+//! value:  the library's code
 //!
-//! row:    space 0, tag `U`, the function's name in lower case
-//! value:  flags u8, 0x80 of them if there is a description; the library's name, 0, the function's, 0,
-//!         the description
+//! row:    space 0, tag `U`, function name in lower case
+//! value:  flags u8 (plus 0x80 if there is a description), library name, 0, function name, 0,
+//!         description
 //! ```
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -21,11 +21,11 @@ const DESCRIBED: u8 = 0x80;
 /// A function of a library.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Function {
-    /// As it was registered; it is found in any case. Without a byte 0.
+    /// The name as it was registered, which contains no zero byte. Lookups ignore case.
     pub name: Bytes,
-    /// What its author says of it.
+    /// The description that was registered with the function.
     pub description: Option<Bytes>,
-    /// Below 0x80. What they mean is not the keyspace's business.
+    /// The function's flags, below 0x80. The keyspace does not interpret them.
     pub flags: u8,
 }
 
@@ -49,7 +49,7 @@ impl Function {
         out.freeze()
     }
 
-    /// The library's name and the function.
+    /// Decodes a function's row into the library's name and the function.
     fn decode(row: &Bytes) -> Result<(Bytes, Function), StoreError> {
         let damaged = || StoreError::Damaged("a function's row is cut short".to_owned());
         let (flags, names) = row.split_first().ok_or_else(damaged)?;
@@ -70,25 +70,25 @@ impl Function {
 }
 
 impl View<'_> {
-    /// The code of this library.
+    /// Returns the code of this library.
     pub fn library(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.spend(1)?;
         Ok(self.rows.get(&row(LIBRARY, name))?)
     }
 
-    /// The function with this name in any case, and the name of its library.
+    /// Returns the library name and the function for this function name, ignoring case.
     pub fn function(&self, name: &[u8]) -> Result<Option<(Bytes, Function)>, ReadError> {
         self.spend(1)?;
         let found = self.rows.get(&function_row(name))?;
         Ok(found.map(|row| Function::decode(&row)).transpose()?)
     }
 
-    /// Names and codes of all libraries, by name.
+    /// Returns the name and code of each library, ordered by name.
     pub fn libraries(&self) -> Result<Vec<(Bytes, Bytes)>, ReadError> {
         self.all_of(LIBRARY)
     }
 
-    /// All functions by name, each with that of its library.
+    /// Returns each function with the name of its library, ordered by function name.
     pub fn functions(&self) -> Result<Vec<(Bytes, Function)>, ReadError> {
         let rows = self.all_of(FUNCTION)?;
         Ok(rows.iter().map(|(_, row)| Function::decode(row)).collect::<Result<_, _>>()?)
@@ -107,7 +107,7 @@ impl View<'_> {
 }
 
 impl Keyspace<'_> {
-    /// Adds a library. Neither it nor one of its functions may be there.
+    /// Adds a library. Neither the library nor any of its functions may exist yet.
     pub fn put_library(&mut self, name: &[u8], code: &Bytes, functions: &[Function]) {
         self.rows.put(&row(LIBRARY, name), code.clone());
         for function in functions {
@@ -115,7 +115,7 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Removes a library with its functions, if it is there.
+    /// Removes a library and its functions, if it exists.
     pub fn delete_library(&mut self, name: &[u8]) -> Result<(), StoreError> {
         let functions = self.view().functions().map_err(ReadError::of_unlimited)?;
         for (_, function) in functions.iter().filter(|(library, _)| library == name) {

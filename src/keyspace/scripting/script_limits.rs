@@ -1,7 +1,8 @@
-//! What a script may use. All nodes must have the same limits, so the log has them, and not a config file.
+//! The resource limits of scripts. All nodes must use the same limits, so they are set through the
+//! log and not in a config file.
 //!
 //! ```text
-//! row:    space 0, tag `X`; not there until a client has changed one
+//! row:    space 0, tag `X`; absent until a client changes a limit
 //! value:  the three limits, each u64 big-endian, in the order of [`ScriptLimits`]
 //! ```
 
@@ -13,14 +14,14 @@ use crate::store::{Rows, RowsMut, StoreError};
 const ROW: [u8; 5] = [0, 0, 0, 0, b'X'];
 const MIB: u64 = 1 << 20;
 
-/// What a script may use until it ends.
+/// The resources that one run of a script may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScriptLimits {
-    /// Instructions of Lua's machine.
+    /// The number of Lua VM instructions.
     pub instructions: u64,
-    /// Memory of Lua's machine.
+    /// The memory of the Lua VM.
     pub memory_bytes: u64,
-    /// What its commands write.
+    /// The bytes that the script's commands write.
     pub written_bytes: u64,
 }
 
@@ -35,14 +36,15 @@ impl Default for ScriptLimits {
 }
 
 impl ScriptLimits {
-    /// More would hold up all updates for a minute. Less is not enough to load a library.
+    /// The valid instruction limits. A higher one could block all writes for a minute, and a lower
+    /// one is too small to load a library.
     pub const INSTRUCTIONS: RangeInclusive<u64> = 10_000_000..=10_000_000_000;
-    /// Less is not enough to load a library.
+    /// The valid memory limits. A lower one is too small to load a library.
     pub const MEMORY_BYTES: RangeInclusive<u64> = 64 * MIB..=4096 * MIB;
-    /// An entry's changes are in memory as a whole.
+    /// The valid write limits. All changes of an entry have to fit in memory.
     pub const WRITTEN_BYTES: RangeInclusive<u64> = MIB..=512 * MIB;
 
-    /// Those that hold in the state that the rows show.
+    /// Reads the current limits, or returns the defaults if none were set.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<ScriptLimits, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(ScriptLimits::default()) };
         let (numbers, rest) = row.as_chunks::<8>();
@@ -56,19 +58,19 @@ impl ScriptLimits {
 }
 
 impl View<'_> {
-    /// What a script may use here.
+    /// Returns the script limits in this view.
     pub fn script_limits(&self) -> Result<ScriptLimits, StoreError> {
         ScriptLimits::read(self.rows)
     }
 }
 
 impl Keyspace<'_> {
-    /// What a script may use now.
+    /// Returns the current script limits.
     pub fn script_limits(&self) -> Result<ScriptLimits, StoreError> {
         ScriptLimits::read(&self.rows)
     }
 
-    /// From here on scripts may use this on all nodes.
+    /// Sets the script limits on all nodes.
     pub fn limit_scripts(&mut self, limits: ScriptLimits) {
         let numbers = [limits.instructions, limits.memory_bytes, limits.written_bytes];
         self.rows.put(&ROW, numbers.map(u64::to_be_bytes).concat().into());

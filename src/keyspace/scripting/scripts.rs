@@ -1,10 +1,10 @@
-//! Scripts that all nodes know by their names, and what a view knows of the script that reads it.
+//! The replicated script cache, and the support for running a script on a view or in an entry.
 //!
 //! ```text
-//! row:    space 0, tag `S`, SHA1 in hexadecimal digits
-//! value:  the script
-//! row:    space 0, tag `Q`; not there without scripts
-//! value:  how many there are, u64 big-endian
+//! row:    space 0, tag `S`, SHA-1 in hexadecimal digits
+//! value:  the script's source
+//! row:    space 0, tag `Q`; absent while there are no scripts
+//! value:  the number of scripts, u64 big-endian
 //! ```
 
 use std::cell::{Cell, RefCell};
@@ -21,17 +21,17 @@ const PREFIX: [u8; 5] = [0, 0, 0, 0, b'S'];
 const PREFIX_END: [u8; 5] = [0, 0, 0, 0, b'S' + 1];
 const COUNT_ROW: [u8; 5] = [0, 0, 0, 0, b'Q'];
 
-/// The script that reads a view.
+/// The state of the script that is running on a view.
 #[derive(Default)]
 pub(super) struct ScriptState {
-    /// Which of its commands runs, from 1; 0: none.
+    /// The number of the script's running command, starting at 1, or 0 if none is running.
     pub command: Cell<u64>,
     killed: RefCell<Option<Arc<AtomicBool>>>,
     /// See [`View::note_write`].
     met_write: Cell<bool>,
 }
 
-/// How many scripts are loaded.
+/// Returns the number of loaded scripts.
 pub fn script_count(rows: &dyn Rows) -> Result<u64, StoreError> {
     let Some(row) = rows.get(&COUNT_ROW)? else { return Ok(0) };
     let damaged = |_| StoreError::Damaged(format!("the count of scripts {row:?}"));
@@ -43,7 +43,8 @@ fn row(name: &[u8]) -> Vec<u8> {
 }
 
 impl View<'_> {
-    /// Runs a script's command with this number, from 1. Each has a [`View::seed`] of its own.
+    /// Runs a script's command with this number, starting at 1. Each number gives a different
+    /// [`View::seed`].
     pub fn for_script<T>(&self, command: u64, run: impl FnOnce() -> T) -> T {
         self.script.command.set(command);
         let result = run();
@@ -51,7 +52,7 @@ impl View<'_> {
         result
     }
 
-    /// Whether the command that reads is a script's.
+    /// Returns whether the running command was called by a script.
     pub fn is_for_script(&self) -> bool {
         self.script.command.get() > 0
     }
@@ -66,7 +67,7 @@ impl View<'_> {
         self.script.met_write.get()
     }
 
-    /// The next script on this view ends once this is true.
+    /// Sets the flag that stops the next script on this view once it is true.
     pub fn set_kill_flag(&self, killed: Arc<AtomicBool>) {
         self.script.killed.replace(Some(killed));
     }
@@ -76,7 +77,7 @@ impl View<'_> {
         self.script.killed.take()
     }
 
-    /// The script of this name.
+    /// Returns the script with this SHA-1.
     pub fn script(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.spend(1)?;
         Ok(self.rows.get(&row(name))?)
@@ -84,8 +85,9 @@ impl View<'_> {
 }
 
 impl Keyspace<'_> {
-    /// Runs a script, and undoes it if that fails. Unlike an undone part it uses up no versions and ids either: how
-    /// often a script is attempted, and how far it gets, differs between nodes.
+    /// Runs a script, and rolls it back if it fails. Unlike a plain rollback, this also restores
+    /// the version and id counters, because nodes differ in how often they attempt a script and how
+    /// far each attempt gets.
     pub fn attempt<T, E>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (database, counters) =
             (self.database, (self.version, self.collections, self.expired_fields));
@@ -109,46 +111,48 @@ impl Keyspace<'_> {
         result
     }
 
-    /// The work of the entry so far, in steps of an [`super::Allowance`]. What a script that may write adds to it is
-    /// the same on every node.
+    /// Returns the steps that the entry has used so far. A script that may write adds the same
+    /// number on every node.
     pub fn steps(&self) -> u64 {
         self.rows.budget.steps()
     }
 
-    /// Of the long values that the running script has written, each as it is now: a short command can make one.
+    /// Returns the total current size of the long values that the running script has written.
+    /// Arguments do not bound it, because a short command can create a long value.
     pub fn held_bytes(&self) -> u64 {
         self.rows.held.as_ref().map_or(0, |held| held.bytes as u64)
     }
 
-    /// Rows that the running script has deleted.
+    /// Returns the number of rows that the running script has deleted.
     pub fn deletions(&self) -> u64 {
         self.rows.held.as_ref().map_or(0, |held| held.deletions)
     }
 
-    /// A script has written and published so much, which stays in memory until the entry ends.
+    /// Records bytes that a script has written or published. They stay in memory until the entry
+    /// ends.
     pub fn add_script_bytes(&mut self, bytes: u64) {
         self.script_bytes += bytes;
     }
 
-    /// What was added since the last call.
+    /// Returns the bytes recorded by [`Keyspace::add_script_bytes`] since the last call.
     pub fn take_script_bytes(&mut self) -> u64 {
         std::mem::take(&mut self.script_bytes)
     }
 
-    /// The seed of the next item's first script that may write; each further one has the next number. `None`: they have
-    /// the entry's.
+    /// Sets the random seed for the next item's first script that may write. Each further script
+    /// gets the next number. With `None`, the seeds are derived from the entry's seed.
     pub fn seed_scripts(&mut self, seed: Option<u64>) {
         self.script_seed = seed;
     }
 
-    /// See [`Keyspace::seed_scripts`].
+    /// Returns the seed for the next script. See [`Keyspace::seed_scripts`].
     pub fn next_script_seed(&mut self) -> u64 {
         let seed = self.script_seed.unwrap_or_else(|| self.view().seed());
         self.script_seed = Some(seed.wrapping_add(1));
         seed
     }
 
-    /// From now on the script has this name.
+    /// Stores a script under its SHA-1, unless it is already stored.
     pub fn keep_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
         let row = row(name);
         if self.rows.get(&row)?.is_none() {
@@ -159,7 +163,7 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// No script has a name any more.
+    /// Deletes all stored scripts.
     pub fn forget_scripts(&mut self) -> Result<(), StoreError> {
         let mut names = Vec::new();
         self.rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, _| {

@@ -1,4 +1,4 @@
-//! Changing a stream.
+//! Changes the entries, consumer groups and pending entries of a stream.
 
 use std::ops::Range;
 
@@ -13,15 +13,16 @@ use crate::keyspace::tree::{Action, Element, Root, Seek, entry_bytes, put_string
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// A pass over a group's pending entries is faster than lookups if at least one entry in this many goes.
+/// A pass over a group's pending entries is faster than lookups if at least one entry in this many
+/// is removed.
 const PASS_RATIO: u64 = 32;
 /// Up to this many pending entries are written one by one.
 const SINGLY_MAX: usize = 16;
-/// More are merged into the tree in batches of about this size.
+/// Larger numbers of pending entries are merged into the tree in batches of about this size.
 const MERGED_BYTES: usize = 256 << 10;
 
 impl Collection<'_, '_> {
-    /// Whether it was not there.
+    /// Sets an element in one of the trees, and returns whether it is new.
     fn put_element(&mut self, tree: usize, name: &[u8], value: &[u8]) -> Result<bool, StoreError> {
         while self.trees.len() <= tree {
             self.trees.push(Root::default());
@@ -62,13 +63,13 @@ impl Collection<'_, '_> {
         self.remove_range(GROUPS, ENTRIES, ranks)
     }
 
-    /// From now on it remembers this. To be called for a new stream as well.
+    /// Stores the stream's state. A new stream needs this call too.
     pub fn put_state(&mut self, state: StreamState) -> Result<(), StoreError> {
         self.touch();
         self.put_element(STATE, b"", &state.encode()).map(drop)
     }
 
-    /// Adds an entry behind all others, with fields and values in turn.
+    /// Appends an entry. `fields` alternates between field names and values.
     pub fn append(&mut self, id: StreamId, fields: &[Bytes]) -> Result<(), StoreError> {
         self.news = self.news.saturating_add(1);
         self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
@@ -87,22 +88,22 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Whether there was such an entry.
+    /// Deletes an entry, and returns whether it existed.
     pub fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
         Ok(self.change(0, ENTRIES, Seek::Name(&id.bytes()), Action::Remove)?.is_some())
     }
 
-    /// Removes the first entries, however many.
+    /// Removes the first `count` entries, in logarithmic time.
     pub fn trim(&mut self, count: u64) -> Result<(), StoreError> {
         self.remove_range(0, ENTRIES, 0..count)
     }
 
-    /// Makes a group, or changes it.
+    /// Creates or updates a consumer group.
     pub fn put_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
         self.put_element(GROUPS, &[&[GROUP], name].concat(), &group.encode()).map(drop)
     }
 
-    /// Deletes a group with its consumers and all that they have.
+    /// Deletes a group with its consumers and pending entries.
     pub fn delete_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
         self.remove_element(&[&[GROUP], name].concat())?;
         for tag in [CONSUMER, PENDING, PENDING_OF] {
@@ -111,12 +112,12 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Whoever waits for entries of a group shall look again, whatever there is.
+    /// Wakes all clients that are blocked on this stream, even if it has no new entries.
     pub fn tell_groups(&mut self) {
         self.news = u64::MAX;
     }
 
-    /// Makes a consumer, or changes it.
+    /// Creates or updates a consumer.
     pub fn put_consumer(
         &mut self,
         group: StreamGroup,
@@ -129,7 +130,7 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Deletes a consumer, whose entries were seen to.
+    /// Deletes a consumer. Its pending entries must have been deleted before.
     pub fn delete_consumer(&mut self, group: StreamGroup, name: &[u8]) -> Result<(), StoreError> {
         self.remove_element(&group.consumer_name(name)).map(drop)
     }
@@ -160,7 +161,8 @@ impl Collection<'_, '_> {
         Ok(own)
     }
 
-    /// An entry waits for an acknowledgement by this consumer; `before`: who had it.
+    /// Creates or updates a pending entry. `before` is its previous record, which may belong to
+    /// another consumer.
     pub fn put_pending(
         &mut self,
         group: StreamGroup,
@@ -176,12 +178,13 @@ impl Collection<'_, '_> {
         self.put_element(GROUPS, &group.pending_name(*id), &pending.encode()).map(drop)
     }
 
-    /// Whether [`Collection::add_all_pending`] is faster for this many entries, and allowed by the cluster's version.
+    /// Returns whether [`Collection::add_all_pending`] is faster for this many entries, and allowed
+    /// by the cluster version.
     pub fn adds_pending_in_bulk(&self, entries: usize) -> bool {
         self.is_at_least(V2) && entries > SINGLY_MAX
     }
 
-    /// Makes entries pending that are not yet. They belong to one consumer of an existing group.
+    /// Adds pending entries. They must be new, and belong to one consumer of an existing group.
     pub fn add_all_pending(
         &mut self,
         group: StreamGroup,
@@ -207,7 +210,7 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// An entry waits no longer.
+    /// Deletes a pending entry.
     pub fn delete_pending(
         &mut self,
         group: StreamGroup,

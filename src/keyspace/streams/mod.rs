@@ -1,18 +1,18 @@
-//! Streams: entries in the order of their ids, and who has read them.
+//! Streams: entries ordered by id, with their consumer groups. A stream has up to three trees:
 //!
 //! ```text
-//! first tree:   id, fields and values: strings          the entries
-//! second tree:  nothing, a `StreamState`                one element, so that it stays in the key's row
-//! third tree:   'g', name of a group                    a `StreamGroup`
-//!               'c', group u32, name of a consumer      a `Consumer`
-//!               'p', group u32, id                      an entry that was delivered and not acknowledged: when u64,
-//!                                                       how often u64, name of the consumer
-//!               'q', group u32, name: string, id        nothing; the same in the order of consumers
+//! first tree:   id -> field names and values as strings   the entries
+//! second tree:  empty name -> `StreamState`               one element, so it stays in the key's row
+//! third tree:   'g', group name -> `StreamGroup`
+//!               'c', group u32, consumer name -> `Consumer`
+//!               'p', group u32, id -> delivery time u64, delivery count u64, consumer name
+//!               'q', group u32, consumer name as a string, id -> empty
 //! id:           ms u64, sequence u64
 //! ```
 //!
-//! The trees know how many elements come before any other, so the entries behind an id and those that wait for a
-//! consumer are counted without a look at them, and removed together.
+//! The `p` records are a group's pending entries, and the `q` records index them by consumer. Trees
+//! know the rank of each element, so a range of entries or pending entries can be counted and
+//! removed without reading it.
 
 mod changing;
 mod lag;

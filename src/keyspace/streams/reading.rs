@@ -1,4 +1,4 @@
-//! Reading a stream.
+//! Reads the entries, consumer groups and pending entries of a stream.
 
 use std::ops::RangeInclusive;
 
@@ -13,27 +13,28 @@ use crate::keyspace::elements::{ELEMENTS_OF_STEP, ENTRIES, Elements};
 use crate::keyspace::tree::Found;
 use crate::store::StoreError;
 
-/// An entry as it is read: its id, fields and values in turn.
+/// A stream entry: its id, and alternating field names and values.
 pub type Entry = (StreamId, Vec<Bytes>);
 
-/// Whether to go on.
+/// A visitor's result: whether to continue.
 type Go<E> = Result<bool, E>;
 
-/// Gets what stands behind a prefix, and the value.
+/// A callback that receives an element's name without the prefix, and its value.
 type VisitRest<'f, E> = dyn FnMut(&[u8], Bytes) -> Go<E> + 'f;
 
-/// Reads a stream, as a view shows it or while an entry of the log changes it.
+/// Reads a stream, either through a view or while a log entry changes it.
 pub trait ReadStream {
-    /// Why there is no answer.
+    /// The error of a failed read.
     type Error: From<StoreError>;
 
-    /// The value of an element of one of the trees.
+    /// Returns the value of an element in one of the trees.
     fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, Self::Error>;
 
-    /// How many elements come before this name.
+    /// Returns how many elements of a tree sort before this name.
     fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, Self::Error>;
 
-    /// Visits elements from the one on that has `skip` before it, or behind it.
+    /// Visits the elements of a tree in order, or in reverse order, after skipping the first
+    /// `skip`.
     fn walk(
         &self,
         tree: usize,
@@ -42,13 +43,13 @@ pub trait ReadStream {
         visit: &mut dyn FnMut(Found) -> Go<Self::Error>,
     ) -> Result<(), Self::Error>;
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     fn entries(&self) -> u64;
 
-    /// Whether the rules of this cluster version or a later one apply.
+    /// Returns whether the rules of this cluster version or a later one apply.
     fn follows(&self, version: u16) -> bool;
 
-    /// What it remembers.
+    /// Returns the stream's state.
     fn state(&self) -> Result<StreamState, Self::Error> {
         match self.element(STATE, b"")? {
             Some(state) => Ok(StreamState::decode(&state)?),
@@ -56,18 +57,18 @@ pub trait ReadStream {
         }
     }
 
-    /// The fields of an entry.
+    /// Returns the field names and values of an entry.
     fn entry(&self, id: StreamId) -> Result<Option<Vec<Bytes>>, Self::Error> {
         let value = self.element(0, &id.bytes())?;
         Ok(value.as_ref().map(strings_of).transpose()?)
     }
 
-    /// How many entries come before this id.
+    /// Returns how many entries have a lower id.
     fn entries_before(&self, id: StreamId) -> Result<u64, Self::Error> {
         self.rank(0, &id.bytes())
     }
 
-    /// Visits the entries between two ids, both included; backwards from the last.
+    /// Visits the entries in a range of ids, in ascending or reverse order.
     fn range(
         &self,
         ids: RangeInclusive<StreamId>,
@@ -88,7 +89,7 @@ pub trait ReadStream {
         })
     }
 
-    /// The first entry, or the last.
+    /// Returns the first or the last entry.
     fn edge(&self, last: bool) -> Result<Option<Entry>, Self::Error> {
         let mut edge = None;
         self.range(StreamId::MIN..=StreamId::MAX, last, &mut |entry| {
@@ -98,7 +99,8 @@ pub trait ReadStream {
         Ok(edge)
     }
 
-    /// Visits all elements with a prefix, in order, from a name on.
+    /// Visits the records of the group tree that have this prefix, in order, starting at the name
+    /// `from`.
     fn walk_from(
         &self,
         prefix: &[u8],
@@ -113,18 +115,18 @@ pub trait ReadStream {
         })
     }
 
-    /// How many elements begin so.
+    /// Returns how many records of the group tree have this prefix.
     fn count_of(&self, prefix: &[u8]) -> Result<u64, Self::Error> {
         Ok(self.rank(GROUPS, &after_all(prefix))? - self.rank(GROUPS, prefix)?)
     }
 
-    /// A group.
+    /// Returns the group with this name.
     fn group(&self, name: &[u8]) -> Result<Option<StreamGroup>, Self::Error> {
         let group = self.element(GROUPS, &[&[GROUP], name].concat())?;
         Ok(group.map(|group| StreamGroup::decode(&group)).transpose()?)
     }
 
-    /// All of them, by their names.
+    /// Returns all groups, ordered by name.
     fn groups(&self) -> Result<Vec<(Bytes, StreamGroup)>, Self::Error> {
         let mut groups = Vec::new();
         self.walk_from(&[GROUP], &[GROUP], &mut |name, group| {
@@ -134,18 +136,18 @@ pub trait ReadStream {
         Ok(groups)
     }
 
-    /// How many there are.
+    /// Returns the number of groups.
     fn group_count(&self) -> Result<u64, Self::Error> {
         self.count_of(&[GROUP])
     }
 
-    /// A consumer of a group.
+    /// Returns the group's consumer with this name.
     fn consumer(&self, group: StreamGroup, name: &[u8]) -> Result<Option<Consumer>, Self::Error> {
         let consumer = self.element(GROUPS, &group.consumer_name(name))?;
         Ok(consumer.map(|consumer| Consumer::decode(&consumer)).transpose()?)
     }
 
-    /// All of a group, by their names.
+    /// Returns all consumers of a group, ordered by name.
     fn consumers(&self, group: StreamGroup) -> Result<Vec<(Bytes, Consumer)>, Self::Error> {
         let (mut consumers, prefix) = (Vec::new(), group.prefix(CONSUMER));
         self.walk_from(&prefix, &prefix, &mut |name, consumer| {
@@ -155,18 +157,18 @@ pub trait ReadStream {
         Ok(consumers)
     }
 
-    /// How many there are.
+    /// Returns the number of consumers in a group.
     fn consumer_count(&self, group: StreamGroup) -> Result<u64, Self::Error> {
         self.count_of(&group.prefix(CONSUMER))
     }
 
-    /// What was delivered of an entry and is not acknowledged.
+    /// Returns the group's pending entry with this id.
     fn pending(&self, group: StreamGroup, id: StreamId) -> Result<Option<Pending>, Self::Error> {
         let pending = self.element(GROUPS, &group.pending_name(id))?;
         Ok(pending.map(|pending| Pending::decode(id, pending)).transpose()?)
     }
 
-    /// How many wait for an acknowledgement, of one consumer or of all.
+    /// Returns the number of pending entries of a group, or of one of its consumers.
     fn pending_count(
         &self,
         group: StreamGroup,
@@ -178,7 +180,8 @@ pub trait ReadStream {
         }
     }
 
-    /// Visits them from an id on.
+    /// Visits the pending entries of a group, or of one of its consumers, starting at the id
+    /// `from`.
     fn all_pending(
         &self,
         group: StreamGroup,
@@ -198,7 +201,7 @@ pub trait ReadStream {
         })
     }
 
-    /// The first and the last id of those that wait, of which there are some.
+    /// Returns the first and the last pending id of a group, which must have pending entries.
     fn pending_ends(&self, group: StreamGroup) -> Result<(StreamId, StreamId), Self::Error> {
         let prefix = group.prefix(PENDING);
         let last = self.rank(GROUPS, &after_all(&prefix))? - 1;
@@ -222,8 +225,8 @@ pub trait ReadStream {
         Ok(Counters { state, first, entries: self.entries() })
     }
 
-    /// How many entries the group has not been given yet, if that is known: not where some of them were deleted, and
-    /// it is not known how many had been read.
+    /// Returns how many entries have not been delivered to the group yet, or `None` if deletions
+    /// make that unknown.
     fn lag(&self, state: &StreamState, group: StreamGroup) -> Result<Option<u64>, Self::Error> {
         if self.follows(V2) {
             return Ok(self.counters(*state)?.lag(group));
@@ -238,8 +241,8 @@ pub trait ReadStream {
         Ok(read.map(|read| state.added.saturating_sub(read)))
     }
 
-    /// How many entries the group will have been given with this one, the next. These are the rules of cluster
-    /// version 1; later versions use [`Counters::read_with`].
+    /// Returns the group's `entries-read` after it has read `id`, its next entry. These are the
+    /// rules of cluster version 1. Later versions use [`Counters::read_with`].
     fn read_with(
         &self,
         state: &StreamState,
@@ -252,7 +255,8 @@ pub trait ReadStream {
         }
     }
 
-    /// Whether this entry or one behind it was deleted while others before it are there.
+    /// Returns whether an entry with at least this id was deleted while earlier entries still
+    /// exist.
     fn has_gap(&self, state: &StreamState, after: StreamId) -> Result<bool, Self::Error> {
         if state.deleted == StreamId::MIN || after > state.deleted {
             return Ok(false);
@@ -260,7 +264,7 @@ pub trait ReadStream {
         Ok(self.edge(false)?.is_some_and(|(first, _)| state.deleted >= first))
     }
 
-    /// How many entries there ever were up to this id, if it can be known.
+    /// Returns how many entries were ever added up to this id, if that can be derived.
     fn read_up_to(&self, state: &StreamState, id: StreamId) -> Result<Option<u64>, Self::Error> {
         if state.added == 0 {
             return Ok(Some(0));

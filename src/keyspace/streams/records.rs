@@ -1,4 +1,4 @@
-//! What a stream's elements are, and the bytes of each.
+//! The records that a stream consists of, and their encodings.
 
 use std::fmt;
 
@@ -15,39 +15,39 @@ pub(super) const PENDING_OF: u8 = b'q';
 /// The highest count of entries or deliveries. Replies and dumps hold these counts as signed numbers.
 pub const COUNTER_MAX: u64 = i64::MAX as u64;
 
-/// Of an entry.
+/// The id of a stream entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId {
-    /// In real time, since the epoch.
+    /// The timestamp, in ms of real time since the epoch.
     pub ms: u64,
-    /// Among those of one millisecond.
+    /// The sequence number within the millisecond.
     pub sequence: u64,
 }
 
 const ID_BYTES: usize = 8 + 8;
 
 impl StreamId {
-    /// No entry has it.
+    /// The lowest id, which no entry can have.
     pub const MIN: StreamId = StreamId { ms: 0, sequence: 0 };
-    /// Nothing comes after it.
+    /// The highest id.
     pub const MAX: StreamId = StreamId { ms: u64::MAX, sequence: u64::MAX };
 
-    /// Both as one, in the same order.
+    /// Returns the id as one number, which preserves the order of ids.
     pub fn number(self) -> u128 {
         u128::from(self.ms) << 64 | u128::from(self.sequence)
     }
 
-    /// The one that has this [`StreamId::number`].
+    /// Returns the id that has this [`StreamId::number`].
     pub fn of_number(number: u128) -> StreamId {
         StreamId { ms: (number >> 64) as u64, sequence: number as u64 }
     }
 
-    /// The first id after it, if there is any.
+    /// Returns the next higher id, if there is one.
     pub fn next(self) -> Option<StreamId> {
         self.number().checked_add(1).map(StreamId::of_number)
     }
 
-    /// The last id before it, if there is any.
+    /// Returns the next lower id, if there is one.
     pub fn previous(self) -> Option<StreamId> {
         self.number().checked_sub(1).map(StreamId::of_number)
     }
@@ -68,49 +68,50 @@ impl fmt::Display for StreamId {
     }
 }
 
-/// What a stream remembers of entries that are gone.
+/// The metadata of a stream, which outlives its entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StreamState {
-    /// No entry had a higher id.
+    /// The last generated id. No entry has had a higher one.
     pub last: StreamId,
-    /// The highest id of an entry that was deleted, not trimmed.
+    /// The highest id of an entry that was deleted other than by trimming.
     pub deleted: StreamId,
-    /// Entries that there ever were.
+    /// The number of entries ever added.
     pub added: u64,
-    /// Of the next group.
+    /// The number that the next group gets.
     pub next_group: u32,
 }
 
-/// Consumers who share the entries among them.
+/// A consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamGroup {
-    /// Which of all that the stream ever had.
+    /// Identifies the group among all groups that the stream has ever had.
     pub number: u32,
-    /// Entries up to here were delivered.
+    /// The id of the last entry delivered to the group.
     pub last: StreamId,
-    /// How many entries of the stream that were, if it is known.
+    /// The group's `entries-read`: how many entries were added up to `last`, if that is known.
     pub read: Option<u64>,
 }
 
-/// One of a group.
+/// A consumer in a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Consumer {
-    /// When it last asked for something, in ms of real time since the epoch.
+    /// The time of the consumer's last attempt to read or claim, in ms of real time since the
+    /// epoch.
     pub seen_ms: u64,
-    /// When it last got something, likewise.
+    /// The time of its last successful attempt, if there was one.
     pub active_ms: Option<u64>,
 }
 
-/// An entry that was delivered and is not acknowledged.
+/// An entry that was delivered but not yet acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pending {
-    /// Of the entry, which may be deleted.
+    /// The id of the entry, which may have been deleted since.
     pub id: StreamId,
-    /// Who has it.
+    /// The name of the consumer that owns the entry.
     pub consumer: Bytes,
-    /// When, in ms of real time since the epoch.
+    /// The time of the last delivery, in ms of real time since the epoch.
     pub delivered_ms: u64,
-    /// How often.
+    /// The number of deliveries.
     pub deliveries: u64,
 }
 
@@ -142,7 +143,7 @@ impl StreamState {
     }
 }
 
-/// Stands for what is not known.
+/// The encoding of `None` in a number field.
 const UNKNOWN: u64 = u64::MAX;
 
 fn known(number: u64) -> Option<u64> {
@@ -166,7 +167,7 @@ impl StreamGroup {
         }
     }
 
-    /// What all elements of a kind that belong to it begin with.
+    /// Returns the common prefix of the group's records with this tag.
     pub(super) fn prefix(self, tag: u8) -> Vec<u8> {
         let mut name = vec![tag];
         name.put_u32(self.number);
@@ -231,7 +232,7 @@ impl Pending {
     }
 }
 
-/// Behind all that begins with this.
+/// Returns the smallest name that is greater than all names with this prefix.
 pub(super) fn after_all(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {
@@ -243,7 +244,7 @@ pub(super) fn after_all(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
-/// The strings of an entry: fields and values in turn.
+/// Decodes an entry into its alternating field names and values.
 pub(super) fn strings_of(value: &Bytes) -> Result<Vec<Bytes>, StoreError> {
     let (mut strings, mut at) = (Vec::new(), 0);
     while at < value.len() {

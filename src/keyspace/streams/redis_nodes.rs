@@ -1,7 +1,9 @@
-//! Where Redis would end the nodes of a stream, because trimming with `~` removes whole nodes only.
+//! Estimates the node boundaries that a stream would have in Redis, because trimming with `~`
+//! removes only whole nodes.
 //!
-//! Redis packs entries into a node (a listpack) until it has 100 of them or the next one would take it to 4 KiB. The
-//! boundaries are not stored here. They are derived from the sizes that the oldest entries would have in a listpack.
+//! Redis packs entries into a node (a listpack) until it has 100 of them or the next one would take
+//! it to 4 KiB. The boundaries are not stored here. They are derived from the sizes that the oldest
+//! entries would have in a listpack.
 
 use bytes::Bytes;
 
@@ -78,7 +80,7 @@ fn entry_bytes(id: StreamId, fields: &[u8], first_id: StreamId, first_fields: &[
         false => 2 + strings(fields).map(string_bytes).sum::<usize>(),
     };
     let deltas = [id.ms.wrapping_sub(first_id.ms), id.sequence.wrapping_sub(first_id.sequence)];
-    // The flags come before the id, and the number of elements behind the values.
+    // A listpack entry has its flags before the id, and its element count after the values.
     2 + deltas.map(|delta| number_bytes(delta as i64)).iter().sum::<usize>() + body + 2
 }
 

@@ -1,5 +1,6 @@
-//! Who still needs an entry that is to be deleted: groups that were not given it yet, and those that have not
-//! acknowledged it.
+//! Handles the references of consumer groups to entries that are being deleted.
+//!
+//! A group *needs* an entry that it has not been delivered yet, or that it has not acknowledged.
 
 use std::ops::Range;
 
@@ -14,27 +15,28 @@ use crate::store::StoreError;
 const BATCH_MAX: usize = 16_384;
 /// A pass over the leaves is faster than cuts between the needed entries if at least one entry in this many is needed.
 const PASS_RATIO: u64 = 256;
-/// Neighbours that are deleted one by one, at most: it is quicker than to cut the tree.
+/// Up to this many adjacent entries are deleted one by one, which is faster than cutting the tree.
 const SINGLY_MAX: u64 = 8;
 
-/// The groups of a stream, for one command that deletes entries. It may acknowledge some meanwhile.
+/// A summary of a stream's groups, for one command that deletes entries. It stays usable if the
+/// command acknowledges entries.
 #[derive(Clone, Debug, Default)]
 pub struct Readers {
-    /// Every group was given all up to here; `None`: there are no groups.
+    /// The highest id that has been delivered to every group, or `None` if there are no groups.
     delivered: Option<StreamId>,
-    /// Those that have something to acknowledge.
+    /// The groups that have pending entries.
     busy: Vec<StreamGroup>,
 }
 
 impl Readers {
-    /// How many groups are looked at for an entry.
+    /// Returns the number of groups that have to be checked for each entry.
     pub fn busy(&self) -> usize {
         self.busy.len()
     }
 }
 
 impl Collection<'_, '_> {
-    /// Its groups as they are now.
+    /// Returns a summary of the stream's current groups.
     pub fn readers(&self) -> Result<Readers, StoreError> {
         let groups = self.groups()?.into_iter().map(|(_, group)| group);
         let mut readers = Readers { delivered: None, busy: Vec::new() };
@@ -48,7 +50,7 @@ impl Collection<'_, '_> {
         Ok(readers)
     }
 
-    /// Whether any group has still to be given this entry, or to acknowledge it.
+    /// Returns whether any group needs this entry.
     pub fn is_needed(&self, readers: &Readers, id: StreamId) -> Result<bool, StoreError> {
         if readers.delivered.is_some_and(|delivered| delivered < id) {
             return Ok(true);
@@ -61,7 +63,7 @@ impl Collection<'_, '_> {
         Ok(false)
     }
 
-    /// Nobody has to acknowledge this entry any more.
+    /// Removes this entry from the pending entries of all groups.
     pub fn release(&mut self, readers: &Readers, id: StreamId) -> Result<(), StoreError> {
         for group in &readers.busy {
             if let Some(pending) = self.pending(*group, id)? {
@@ -71,7 +73,7 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Nobody has to acknowledge any of the first entries any more, however many.
+    /// Removes the stream's first `count` entries from the pending entries of all groups.
     pub fn release_first(&mut self, count: u64) -> Result<(), StoreError> {
         if count == 0 {
             return Ok(());
@@ -88,7 +90,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// In time that grows with what is pending there or with the consumers, whichever are fewer.
+    /// Removes a range of ids from a group's pending entries. The time grows with the number of
+    /// those entries or of the consumers, whichever is smaller.
     fn release_range(
         &mut self,
         group: StreamGroup,
@@ -98,7 +101,8 @@ impl Collection<'_, '_> {
         let places = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
         let count = places.end - places.start;
         if count > self.consumer_count(group)? {
-            // The places of a group's own list are before those of its consumers, and stay right.
+            // The `p` records sort before the `q` records, so their ranks stay valid while these
+            // are cut.
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let places = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
@@ -116,9 +120,10 @@ impl Collection<'_, '_> {
         all.iter().try_for_each(|pending| self.delete_pending(group, pending))
     }
 
-    /// Deletes the first entries before an id that nobody needs, so many at most. How many there were.
+    /// Deletes at most `most` of the oldest entries below the id `before` that no group needs, and
+    /// returns their number.
     ///
-    /// The search ends once it has passed over `passed_over_max` needed entries.
+    /// The search ends once it has skipped `passed_over_max` needed entries.
     pub fn trim_unneeded(
         &mut self,
         before: StreamId,
@@ -130,7 +135,7 @@ impl Collection<'_, '_> {
             Some(undelivered) => before.min(undelivered),
             None => before,
         };
-        // Few are looked up at first: mostly the oldest entries can go.
+        // The first batch is small, because the oldest entries can usually be deleted.
         let (mut begin, mut batch) = (StreamId::MIN, 16);
         let (mut place, mut left, mut passed_over) = (0, most, 0);
         while left > 0 && begin < end && passed_over < passed_over_max {
@@ -159,7 +164,8 @@ impl Collection<'_, '_> {
                 let free = free.min(left);
                 self.remove_places(place..place + free)?;
                 left -= free;
-                // Without anything free before it, what is needed next was deleted already, as was all behind it.
+                // If nothing could be removed before the next needed entry, then that entry and all
+                // later ones have already been deleted.
                 if next.is_none() || free == 0 {
                     break;
                 }
@@ -185,7 +191,8 @@ impl Collection<'_, '_> {
         })
     }
 
-    /// What is pending among these ids, in order, and up to where that is all; so many of each group at most.
+    /// Returns the sorted pending ids in a range, at most `most` per group, and the id below which
+    /// that list is complete.
     fn needed(
         &self,
         readers: &Readers,

@@ -1,4 +1,4 @@
-//! What trimming does to entries that groups need, compared with a plain look at each entry.
+//! Compares the trimming of entries that groups need with a model that checks each entry.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn id(ms: u64) -> StreamId {
     StreamId { ms, sequence: 0 }
 }
 
-/// A group that was given the entries up to `last` and has not acknowledged those from `from` on, one in `step`.
+/// A group that has read up to `last`. Every `step`th entry from `from` on is pending.
 #[derive(Clone, Debug)]
 struct Reads {
     last: u64,
@@ -65,7 +65,7 @@ fn in_version<R>(
     result.expect("it ran")
 }
 
-/// Entries 1 to `count`, without one in `gap`.
+/// Creates entries 1 to `count`, except for the multiples of `gap`, and the groups.
 fn fill(rows: &mut Map, count: u64, gap: u64, groups: &[Reads]) -> BTreeSet<u64> {
     let there: BTreeSet<u64> = (1..=count).filter(|ms| ms % gap != 0).collect();
     with_stream(rows, 1, |stream| {
@@ -100,7 +100,7 @@ fn entries(stream: &Collection) -> BTreeSet<u64> {
     found
 }
 
-/// As the group's own list says, which must be those of its consumers together.
+/// Returns a group's pending ids, and checks that they equal those of its consumers together.
 fn pending(stream: &Collection, number: usize) -> BTreeSet<u64> {
     let group = stream.group(&[number as u8]).unwrap().expect("it is there");
     let list = |consumer: Option<&[u8]>| {

@@ -1,7 +1,7 @@
-//! Hashes with expiring fields, compared with plain maps over random changes.
+//! Compares hashes that have expiring fields with plain maps, under random operations.
 //!
-//! Everything is done to two keyspaces: in one of them clock entries delete what is expired, in the other
-//! nobody does. No reader can tell which one it looks at.
+//! Each operation is applied to two keyspaces. Clock entries delete expired data in only one of
+//! them, and reads must return the same results from both.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,13 @@ use crate::keyspace::tree::{Content, Place};
 
 #[derive(Clone, Debug)]
 enum Action {
-    /// Fields get a value, and a deadline of their own if `lifetime_ms` is not 0.
+    /// Sets fields, with a TTL unless `lifetime_ms` is 0.
     Set {
         key: Key,
         fields: Fields,
         lifetime_ms: u64,
     },
-    /// They keep their deadlines.
+    /// Sets fields and keeps their expiry times.
     Update {
         key: Key,
         fields: Fields,
@@ -26,7 +26,7 @@ enum Action {
         key: Key,
         fields: Fields,
     },
-    /// Those that are there get a deadline so far from now; `None`: none.
+    /// Sets the TTL of the fields that exist. `None` makes them persistent.
     Expire {
         key: Key,
         fields: Fields,
@@ -39,7 +39,7 @@ enum Action {
     Delete {
         key: Key,
     },
-    /// A string takes the place of whatever is there.
+    /// Overwrites the key with a string.
     Overwrite {
         key: Key,
     },
@@ -64,19 +64,19 @@ enum Action {
     Clock,
 }
 
-/// Database and name.
+/// A database and a key of one byte.
 type Key = (u8, u8);
-/// The first and how many.
+/// The number of the first field, and the number of fields.
 type Fields = (u64, u64);
 
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Hash {
     deadline_ms: u64,
-    /// Values and deadlines.
+    /// The value and expiry time of each field.
     fields: BTreeMap<Vec<u8>, (Vec<u8>, u64)>,
 }
 
-/// Hashes by key; a string has no fields.
+/// The expected hashes by key. A string is modelled as a hash without fields.
 type Model = BTreeMap<Key, Hash>;
 
 fn names((first, count): Fields) -> impl Iterator<Item = (u64, Vec<u8>)> {
@@ -277,7 +277,7 @@ fn expire(model: &mut Model, clock_ms: u64, strings: &[Key]) {
     });
 }
 
-/// What readers see, with the versions of the keys.
+/// Returns the data that reads see, and the versions of the keys.
 fn seen(rows: &Map, names: &[Vec<u8>]) -> (Model, Vec<Version>) {
     let (mut model, mut versions) = (Model::default(), Vec::new());
     for db in 0..2 {
@@ -322,7 +322,7 @@ fn seen(rows: &Map, names: &[Vec<u8>]) -> (Model, Vec<Version>) {
     (model, versions)
 }
 
-/// Counts and indexes against the keys, and nodes against the hashes.
+/// Checks the counts and indexes against the keys, and the tree nodes against the hashes.
 fn check_rows(rows: &Map) {
     let meta = Meta::read(rows).unwrap();
     let (mut expected, mut found) = (BTreeSet::new(), BTreeSet::new());
@@ -365,7 +365,7 @@ fn check_rows(rows: &Map) {
     assert_eq!(found, expected);
 }
 
-/// Looks at everything after so many steps each.
+/// Runs random operations, and compares the full state after every `looks_every` of them.
 fn compare(seed: u64, steps: u64, looks_every: u64, fields_max: u64, deleted_at_once: usize) {
     let mut random = fastrand::Rng::with_seed(seed);
     let (mut eager, mut lazy, mut model) = (Map::default(), Map::default(), Model::default());
@@ -385,7 +385,7 @@ fn compare(seed: u64, steps: u64, looks_every: u64, fields_max: u64, deleted_at_
             });
         }
         apply_to_model(&mut model, &action, &value, clock_ms);
-        // In an entry of its own, which other keyspaces need not have.
+        // Expiry runs in a separate entry, which the lazy keyspace does not apply.
         change(&mut eager, index, clock_ms, |keyspace| {
             keyspace.know_cluster(CLUSTER_VERSION);
             keyspace.delete_expired(deleted_at_once).unwrap();
@@ -406,7 +406,7 @@ fn compare(seed: u64, steps: u64, looks_every: u64, fields_max: u64, deleted_at_
     finish(&mut lazy, steps + 1, clock_ms, deleted_at_once);
 }
 
-/// Until all removals and dead nodes are done with, and all that expires.
+/// Applies clock entries until no removal, garbage or expiring data is left, and checks the rows.
 fn finish(rows: &mut Map, index: u64, clock_ms: u64, deleted_at_once: usize) {
     for round in 0..3000 {
         let meta = change(rows, index + round, clock_ms + 10 * round, |keyspace| {
@@ -464,7 +464,7 @@ fn rows_have_new_forms_only_while_a_field_has_a_deadline() {
     };
     let hash = 3;
     assert_eq!(expire(&mut rows, 1, 0), [Some(1), Some(hash)]);
-    // Meta row, index, hash.
+    // The rows are the meta row, the index row and the hash.
     assert_eq!(expire(&mut rows, 2, 20), [Some(0x81), None, Some(hash | 0x40)]);
     assert_eq!(expire(&mut rows, 3, 0), [Some(1), Some(hash)]);
 }

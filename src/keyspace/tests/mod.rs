@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// Rows, and what they were when a part began.
+/// In-memory rows, with a copy for each open savepoint.
 #[derive(Default)]
 pub(super) struct Map(pub BTreeMap<Vec<u8>, Bytes>, Vec<BTreeMap<Vec<u8>, Bytes>>);
 

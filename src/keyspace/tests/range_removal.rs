@@ -112,7 +112,7 @@ fn a_removal_ends_while_newer_keys_keep_coming() {
     while Removal::finished(&rows, version).unwrap() == Some(None) {
         let index = 3 + entries;
         change(&mut rows, index, 10 * index, |keyspace| {
-            // More behind its end, and more in it, than a step removes.
+            // Each entry adds more keys inside and after the range than one step removes.
             for key in 0..20 {
                 set(keyspace, format!("{key:02}{index:04}").as_bytes(), b"new", 0);
                 set(keyspace, format!("9{index:04}{key:02}").as_bytes(), b"new", 0);
@@ -200,7 +200,7 @@ fn two_removals_of_a_database_that_is_emptied_count_each_key_once() {
     assert!(rows.0.keys().all(|row| row[..4] == [0; 4]), "the old space is retired");
 }
 
-/// What a step of the comparison with a plain map does.
+/// One operation of the comparison with a plain map.
 #[derive(Clone, Debug)]
 enum Action {
     Set {
@@ -221,9 +221,9 @@ enum Action {
         db: u8,
     },
     Swap,
-    /// The part is undone.
+    /// Runs the action and rolls it back.
     Undo(Box<Action>),
-    /// Time passes, and a clock entry is applied.
+    /// Advances the time and applies a clock entry.
     Clock {
         ms: u64,
     },
@@ -244,10 +244,11 @@ fn any_action() -> impl Strategy<Value = Action> {
     prop_oneof![6 => plain, 1 => undone, 3 => (0..12u64).prop_map(|ms| Action::Clock { ms })]
 }
 
-/// Two databases: keys and their deadlines, 0 for none.
+/// The keys of two databases, with their expiry times or 0.
 type Model = [BTreeMap<u8, u64>; 2];
 
-/// Does it to both; the removal that began, with the number of keys it must count.
+/// Applies an action to the keyspace and the model. If it starts a range removal, returns its
+/// version and expected key count.
 fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(Version, u64)> {
     match *action {
         Action::Set { db, key, lifetime_ms } => {
@@ -337,7 +338,7 @@ proptest! {
             clock_ms += if let Action::Clock { ms } = action { *ms } else { 1 };
             removals.extend(apply(&mut rows, &mut model, clock_ms, action, *bounded));
         }
-        // Far less than the time that counts are kept.
+        // This takes far less time than the counts of finished removals are kept.
         for _ in 0..400 {
             clock_ms += 10;
             apply(&mut rows, &mut model, clock_ms, &Action::Clock { ms: 10 }, true);

@@ -1,4 +1,4 @@
-//! Nodes that hold other nodes.
+//! Encodes and searches branch nodes.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -11,24 +11,24 @@ use crate::store::StoreError;
 /// Set in a child's node number if its separator is truncated.
 const TRUNCATED: u64 = 1 << 47;
 
-/// A child, by where it is in its branch.
+/// A child of a branch, with its offsets in the branch's bytes.
 #[derive(Clone, Debug)]
 pub struct Child {
-    /// Which of the children, from 0.
+    /// The child's index in the branch, starting at 0.
     pub number: usize,
-    /// Its node.
+    /// The child's node number.
     pub node: u64,
-    /// Elements below it,
+    /// The number of elements in the child's subtree.
     pub count: u64,
-    /// and where that number is.
+    /// The offset of `count` in the branch.
     pub count_at: usize,
-    /// Its separator.
+    /// The offsets of the separator in the branch.
     pub separator: Range<usize>,
     /// Whether the separator is truncated.
     pub is_truncated: bool,
 }
 
-/// The child that begins at `at`; `None`: that is the end.
+/// Decodes the child at the offset `at`. Returns `None` at the end of the branch.
 #[inline]
 pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>, StoreError> {
     if at == branch.len() {
@@ -69,7 +69,8 @@ impl<N: Nodes> Search<'_, N> {
         Ok((child, before))
     }
 
-    /// `pass` gets the offset of each child up to the one that is found, and of that.
+    /// Finds the child for a key. Calls `pass` with the offset of each child up to and including
+    /// that one.
     fn passing(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
         let (branch, mut number, mut found_at, mut at) = (self.branch, 0, 0, 0);
         while at < branch.len() {
@@ -87,7 +88,8 @@ impl<N: Nodes> Search<'_, N> {
         Ok(child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))?)
     }
 
-    /// Whether the key belongs before the child at this offset although it is not before the child's separator.
+    /// Returns whether the key belongs before the child at this offset, although it is not before
+    /// the child's separator.
     #[cold]
     fn is_before_truncated(&self, key: &SortKey, at: usize) -> Result<bool, N::Error> {
         let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("branch"))?;
@@ -115,8 +117,8 @@ impl<N: Nodes> Search<'_, N> {
     }
 }
 
-/// The child in which the element of this rank is, and its rank there. `behind`: the place behind a child's last
-/// element counts as one of the child.
+/// Returns the child that holds the element at this rank, and the rank within that child. With
+/// `behind`, the position right after a child's last element belongs to that child.
 pub fn by_rank(branch: &[u8], rank: u64, behind: bool) -> Result<(Child, u64), StoreError> {
     let (mut at, mut left) = skip_bare(branch, rank);
     let mut number = at / BARE_CHILD_BYTES;
@@ -131,11 +133,12 @@ pub fn by_rank(branch: &[u8], rank: u64, behind: bool) -> Result<(Child, u64), S
     Err(damaged("branch: it has fewer elements than it says"))
 }
 
-/// Bytes of a child without a separator, as all are in lists.
+/// The length of a child with an empty separator, which all children in a list have.
 const BARE_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
 
-/// Passes children without a separator that end before this rank: the offset behind them, and the rank from there. They
-/// are equally long, so no step waits for the one before.
+/// Skips the children with empty separators that end before this rank. Returns the offset after
+/// them and the remaining rank. These children have a fixed length, so the processor can load them
+/// in parallel.
 pub fn skip_bare(branch: &[u8], mut rank: u64) -> (usize, u64) {
     let mut at = 0;
     for child in branch.as_chunks::<BARE_CHILD_BYTES>().0 {
@@ -149,7 +152,7 @@ pub fn skip_bare(branch: &[u8], mut rank: u64) -> (usize, u64) {
     (at, rank)
 }
 
-/// All children, to change them.
+/// Decodes all children for editing.
 pub fn children(branch: &[u8]) -> Result<Vec<Member>, StoreError> {
     let (mut all, mut at) = (Vec::new(), 0);
     while let Some(child) = child_at(branch, at, all.len())? {
@@ -185,7 +188,7 @@ impl Separator {
     }
 }
 
-/// A child by itself.
+/// A decoded child that does not borrow from its branch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     pub node: u64,
@@ -199,7 +202,7 @@ impl Member {
     }
 }
 
-/// The branch that has these children. The first one's separator is left out.
+/// Encodes a branch. The first child's separator is omitted.
 pub fn encode(children: &[Member]) -> Vec<u8> {
     let mut out = Vec::with_capacity(children.iter().map(Member::bytes).sum());
     for (at, child) in children.iter().enumerate() {

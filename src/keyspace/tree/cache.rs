@@ -1,4 +1,4 @@
-//! Nodes while a collection is being changed: each is read once and written once.
+//! Caches tree nodes while a collection is edited, so that each node is read and written once.
 
 use std::collections::BTreeMap;
 use std::ops::{Deref, Range};
@@ -9,17 +9,17 @@ use super::{NODE_BYTES_MAX, Nodes, Place, damaged};
 use crate::keyspace::parts::part_of;
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// A node's bytes.
+/// The bytes of a node, copied on the first write.
 #[derive(Clone, Debug)]
 pub enum Data {
-    /// As they are in the store.
+    /// The bytes as they are in the store.
     Shared(Bytes),
-    /// Changed.
+    /// Modified bytes.
     Own(Vec<u8>),
 }
 
 impl Data {
-    /// Puts `new` where `range` is.
+    /// Replaces the bytes in `range` with `new`.
     pub fn splice(&mut self, range: Range<usize>, new: &[u8]) {
         match self {
             Data::Shared(old) => {
@@ -37,12 +37,12 @@ impl Data {
         }
     }
 
-    /// A part of them.
+    /// Returns a range of the bytes.
     pub fn slice(&self, range: Range<usize>) -> Bytes {
         self.look().slice(range)
     }
 
-    /// To read them.
+    /// Borrows the bytes for reading.
     pub fn look(&self) -> Node<'_> {
         match self {
             Data::Shared(bytes) => Node::Shared(bytes.clone()),
@@ -68,17 +68,17 @@ impl Deref for Data {
     }
 }
 
-/// A node's bytes, to read.
+/// The bytes of a node, for reading.
 #[derive(Clone, Debug)]
 pub enum Node<'a> {
-    /// As they are in the store.
+    /// The bytes as they are in the store.
     Shared(Bytes),
-    /// Changed.
+    /// Modified bytes in the cache.
     Own(&'a [u8]),
 }
 
 impl Node<'_> {
-    /// A part of them.
+    /// Returns a range of the bytes.
     pub fn slice(&self, range: Range<usize>) -> Bytes {
         match self {
             Node::Shared(bytes) => part_of(bytes, range),
@@ -102,24 +102,24 @@ impl Deref for Node<'_> {
 pub struct Cache {
     place: Place,
     next_node: u64,
-    /// Nodes from here on are not in the store yet.
+    /// Nodes with this number or a higher one are not in the store yet.
     first_new: u64,
     /// Whether branches that are split or built get truncated separators, as from cluster version 2 on.
     pub(super) truncates_separators: bool,
-    /// `None`: deleted.
+    /// The cached nodes by number. `None` marks a deleted node.
     nodes: BTreeMap<u64, Option<Data>>,
     /// The total length of `nodes`.
     bytes: usize,
 }
 
 impl Cache {
-    /// `next_node`: no node has this number or a higher one.
+    /// Creates an empty cache. `next_node` must be higher than the number of every existing node.
     pub fn new(place: Place, next_node: u64, truncates_separators: bool) -> Cache {
         let nodes = BTreeMap::new();
         Cache { place, next_node, first_new: next_node, truncates_separators, nodes, bytes: 0 }
     }
 
-    /// Writes what was changed and starts again without cached nodes.
+    /// Writes the changes and empties the cache.
     pub fn flush(&mut self, rows: &mut dyn RowsMut) {
         let empty = Cache::new(self.place, self.next_node, self.truncates_separators);
         std::mem::replace(self, empty).write(rows);
@@ -136,12 +136,12 @@ impl Cache {
         old
     }
 
-    /// Where the nodes are.
+    /// Returns where the nodes are stored.
     pub fn place(&self) -> Place {
         self.place
     }
 
-    /// The number that the next node will have.
+    /// Returns the number that the next new node gets.
     pub fn next_node(&self) -> u64 {
         self.next_node
     }
@@ -164,7 +164,7 @@ impl Cache {
         let node = self.next_node;
         self.next_node += 1;
         let data = match data {
-            // It had another number, if any: it has to be written here.
+            // The bytes are not stored under the new number yet, so they have to be written.
             Data::Shared(bytes) => Data::Own(bytes.into()),
             own => own,
         };
@@ -180,7 +180,7 @@ impl Cache {
         self.release(old);
     }
 
-    /// Writes what was changed.
+    /// Writes the modified nodes and deletes the deleted ones.
     pub fn write(self, rows: &mut dyn RowsMut) {
         for (node, data) in self.nodes {
             let row = self.place.row(node);
@@ -193,26 +193,26 @@ impl Cache {
     }
 }
 
-/// The node of a collection.
+/// Reads a tree node from the rows.
 pub fn read(rows: &dyn Rows, place: Place, node: u64) -> Result<Bytes, StoreError> {
     rows.get(&place.row(node))?
         .inspect(|bytes| prefetch(bytes))
         .ok_or_else(|| damaged("node: it is missing"))
 }
 
-/// Has the processor fetch all of a node at once. A search learns from each element where the next one is, and would wait
-/// for memory line by line.
+/// Loads a whole node into the processor's cache. A search finds each element from the length of
+/// the previous one, and would otherwise wait for one cache line after the other.
 fn prefetch(node: &[u8]) {
     const LINE_BYTES: usize = 64;
     let lines = node[..node.len().min(NODE_BYTES_MAX)].as_chunks::<LINE_BYTES>().0;
     std::hint::black_box(lines.iter().fold(0, |all, line| all ^ line[0]));
 }
 
-/// Reads what was changed so far.
+/// Reads nodes from the cache, or from the rows if they are not cached.
 pub struct Changing<'a> {
-    /// The state before.
+    /// The stored nodes.
     pub rows: &'a dyn Rows,
-    /// What was changed.
+    /// The changes that are not written yet.
     pub cache: &'a Cache,
 }
 

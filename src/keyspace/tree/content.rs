@@ -1,4 +1,5 @@
-//! What of a collection is in its key's row.
+//! The part of a collection that is stored in its key's row: the roots of its trees and their
+//! metadata.
 
 use bytes::{Buf, BufMut, Bytes};
 
@@ -15,15 +16,15 @@ const LARGE_WITH_STALE: u8 = 2;
 const BOUND_BYTES: usize = 32;
 const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 
-/// Bytes of a large one before its trees.
+/// The length of the fixed fields of a large collection.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
 
 /// A tree's root.
 #[derive(Clone, Debug, Default)]
 pub struct Root {
-    /// 0: it is a leaf.
+    /// The root's level, which is 0 for a leaf.
     pub level: u8,
-    /// The node.
+    /// The root's bytes.
     pub node: Data,
 }
 
@@ -38,12 +39,12 @@ impl Root {
     }
 }
 
-/// What nodes outside of the key's row there are.
+/// Identifies and numbers the nodes that are stored outside the key's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rooted {
-    /// The collection's.
+    /// The collection's id.
     pub id: Id,
-    /// No node has this number or a higher one.
+    /// The number that the next new node gets.
     pub next_node: u64,
 }
 
@@ -97,21 +98,21 @@ impl StaleMembers {
     }
 }
 
-/// All that stands behind the header.
+/// The content of a collection's row after the header.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
-    /// `None`: there are no nodes elsewhere.
+    /// `None` for a small collection, which is a single leaf in the key's row.
     pub rooted: Option<Rooted>,
-    /// Bytes of all elements.
+    /// The size of all elements in bytes.
     pub bytes: u64,
     /// `None` unless this is a sorted set whose member index has stale entries.
     pub stale: Option<StaleMembers>,
-    /// At least one.
+    /// The roots of the trees, at least one.
     pub trees: Vec<Root>,
 }
 
 impl Content {
-    /// Reads what [`Content::encode`] wrote.
+    /// Decodes the output of [`Content::encode`].
     pub fn decode(content: &Bytes) -> Result<Content, StoreError> {
         match content.first() {
             Some(&SMALL) => {
@@ -147,7 +148,7 @@ impl Content {
         Ok(Content { rooted: Some(Rooted { id, next_node }), bytes, stale, trees })
     }
 
-    /// The bytes for the row.
+    /// Encodes the content for the key's row.
     pub fn encode(&self) -> Vec<u8> {
         if let ([Root { level: 0, node }], None) = (&self.trees[..], self.rooted) {
             return [&[SMALL], &node[..]].concat();
@@ -172,19 +173,19 @@ impl Content {
     }
 }
 
-/// Nodes with their levels.
+/// A list of nodes, each as level and node number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeList(pub Vec<(u8, u64)>);
 
 impl NodeList {
-    /// Adds the children of a branch of this level.
+    /// Appends the children of a branch that has this level.
     pub fn add_children(&mut self, level: u8, branch: &[u8]) -> Result<(), StoreError> {
         let children = children(branch)?;
         self.0.extend(children.iter().map(|child| (level - 1, child.node)));
         Ok(())
     }
 
-    /// Level u8 and node u48 of each.
+    /// Appends each node as level u8 and node number u48.
     pub fn encode(&self, out: &mut impl BufMut) {
         for (level, node) in &self.0 {
             out.put_u8(*level);
@@ -192,7 +193,7 @@ impl NodeList {
         }
     }
 
-    /// Reads what [`NodeList::encode`] wrote.
+    /// Decodes the output of [`NodeList::encode`].
     pub fn decode(bytes: &[u8]) -> Result<NodeList, StoreError> {
         let nodes = bytes.chunks(1 + U48_BYTES).map(|node| Some((node[0], read_u48(&node[1..])?)));
         nodes.collect::<Option<_>>().map(NodeList).ok_or_else(|| damaged("list of nodes"))
@@ -200,7 +201,7 @@ impl NodeList {
 }
 
 impl Content {
-    /// The nodes right below the roots.
+    /// Returns the children of all roots.
     pub fn topmost(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
         for root in &self.trees {
@@ -209,7 +210,7 @@ impl Content {
         Ok(nodes)
     }
 
-    /// Calls `visit` with all nodes that are not in the key's row.
+    /// Calls `visit` for each node that is stored outside the key's row.
     pub fn all_nodes(
         &self,
         rows: &dyn Rows,

@@ -1,4 +1,4 @@
-//! Removing many elements that are side by side.
+//! Removes a range of adjacent elements by cutting out whole subtrees.
 
 use std::ops::Range;
 
@@ -11,8 +11,9 @@ use super::order::Form;
 use crate::store::{Rows, StoreError};
 
 impl Root {
-    /// Removes the elements at these places, in time that grows with the tree's height only: nodes that go with all
-    /// that is below them are added to `gone`, and are still to be deleted. The cache must not hold changed nodes.
+    /// Removes the elements at these ranks, in a time that depends only on the tree's height.
+    /// Subtrees that are cut out are added to `gone`, and the caller must delete them. The cache
+    /// must not hold modified nodes.
     pub fn remove_range(
         &mut self,
         form: Form,

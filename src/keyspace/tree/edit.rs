@@ -1,9 +1,9 @@
-//! Changing a tree, one element at a time.
+//! Inserts, replaces and removes single elements of a tree.
 //!
-//! An element is sought from the root down, its leaf is changed, and what has become of a node is told to the
-//! branch above it: it is there, it is gone, or it is now several. A node that grows past the limit is split in
-//! halves; if it grew at the tree's end, only the new element goes into a node of its own, so that lists and
-//! streams that are only added to have full nodes.
+//! An edit descends from the root to the element's leaf and changes it. Each node then reports to
+//! its parent whether it still exists, became empty or was split. A node that exceeds the size
+//! limit is split in halves. If it grew at either end of the tree, only the new element moves to a
+//! new node, so that append-only lists and streams have full nodes.
 
 use std::ops::Range;
 
@@ -17,48 +17,48 @@ use super::{JOINED_BYTES_MAX, NODE_BYTES_MAX, NODE_BYTES_MIN, U48_BYTES, damaged
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, StoreError};
 
-/// Where an element is or is to be.
+/// Selects the element to edit.
 #[derive(Clone, Copy, Debug)]
 pub enum Seek<'a> {
-    /// So many are before it.
+    /// Selects it by rank.
     Rank(u64),
-    /// It has this name.
+    /// Selects it by name.
     Name(&'a [u8]),
 }
 
-/// What becomes of it.
+/// The edit to apply to the selected element.
 #[derive(Clone, Copy, Debug)]
 pub enum Action<'a> {
-    /// It has this value; it is added if it is not there.
+    /// Sets the element's value, and adds the element if it is missing.
     Set(&'a [u8]),
-    /// This string comes before what has the rank now.
+    /// Inserts this string before the element at the rank.
     Insert(&'a [u8]),
-    /// This string takes its place.
+    /// Replaces the element with this string.
     Replace(&'a [u8]),
-    /// It goes, if it is there.
+    /// Removes the element if it exists.
     Remove,
 }
 
-/// What has changed.
+/// The effect of an edit on a tree.
 #[derive(Debug, Default)]
 pub struct Changed {
-    /// The element as it was.
+    /// The element before the edit, if it existed.
     pub old: Option<Found>,
-    /// How many more elements there are.
+    /// The change in the number of elements.
     pub elements: i64,
-    /// How many more bytes they have.
+    /// The change in the size of all elements, in bytes.
     pub bytes: i64,
 }
 
 impl Changed {
-    /// Whether the tree is another one.
+    /// Returns whether the number of elements or their size has changed.
     pub fn any(&self) -> bool {
         self.elements != 0 || self.bytes != 0
     }
 }
 
 impl Root {
-    /// Does something to one element. A rank that is asked for must be there.
+    /// Edits one element. A rank must be within the tree.
     pub fn change(
         &mut self,
         form: Form,
@@ -81,13 +81,13 @@ impl Root {
             Seek::Rank(rank) => Some(rank),
             Seek::Name(_) => None,
         };
-        // Elements in the order of hashes come everywhere.
+        // In hash order, insertions do not cluster at the ends of the tree.
         let ordered = form.order != Order::Hash;
         let edge = Edge { first: ordered, last: ordered };
         let before = std::mem::take(&mut self.node);
         let parts = edit.node(self.level, before, rank, edge)?;
         match parts {
-            // Too large for the key's row.
+            // The leaf is too large for the key's row.
             Parts::One(node) if self.level == 0 && node.len() > NODE_BYTES_MAX => {
                 let part = Part { separator: Separator::default(), data: node, count: 1 };
                 self.grow(vec![part], edit.cache);
@@ -100,7 +100,7 @@ impl Root {
         Ok(changed)
     }
 
-    /// The root is now several nodes.
+    /// Adds levels above these nodes, which replace the root, until there is a single root again.
     pub(super) fn grow(&mut self, mut parts: Vec<Part>, cache: &mut Cache) {
         loop {
             let members = parts.into_iter().map(|part| Member {
@@ -117,7 +117,8 @@ impl Root {
         }
     }
 
-    /// A branch with one child only is not needed, unless the child is too large for the key's row.
+    /// Replaces a root that has only one child with that child, unless the child is too large for
+    /// the key's row.
     pub(super) fn sink(&mut self, cache: &mut Cache, rows: &dyn Rows) -> Result<(), StoreError> {
         while self.level > 0 {
             let Some(child) = child_at(&self.node, 0, 0)? else {
@@ -140,25 +141,25 @@ impl Root {
     }
 }
 
-/// Whether a node has the tree's first element, and its last one.
+/// Whether a node holds the first or the last element of the tree.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Edge {
     first: bool,
     last: bool,
 }
 
-/// A node that was made of another one.
+/// One of the nodes that a split produced.
 pub(super) struct Part {
     pub separator: Separator,
     pub data: Data,
     pub count: u64,
 }
 
-/// What became of a node.
+/// The result of editing a node.
 pub(super) enum Parts {
-    /// One; without bytes: there is no element left.
+    /// A single node. It has no bytes if it lost its last element.
     One(Data),
-    /// Several.
+    /// The node was split.
     Many(Vec<Part>),
 }
 
@@ -174,7 +175,7 @@ struct Edit<'e> {
 }
 
 impl Edit<'_> {
-    /// `rank`: of the element in this node, unless it is sought by its name.
+    /// Edits a subtree. `rank` is the element's rank within it, or `None` for a search by name.
     fn node(
         &mut self,
         level: u8,
@@ -233,7 +234,8 @@ impl Edit<'_> {
             Parts::Many(parts) => {
                 let mut members = children(&branch)?;
                 let before = members.remove(child.number);
-                // The node that has not changed need not be written again.
+                // An unchanged part keeps the node's number, so that it does not have to be written
+                // again.
                 let same = parts.iter().position(|part| matches!(part.data, Data::Shared(_)));
                 let same = same.unwrap_or(0);
                 for (at, Part { separator, data, count }) in parts.into_iter().enumerate() {
@@ -252,7 +254,7 @@ impl Edit<'_> {
         }
     }
 
-    /// Joins a child that has become short with one beside it, if they fit.
+    /// Merges a child that has become short with a sibling, if the result is small enough.
     fn join(&mut self, level: u8, branch: Data, short: usize) -> Result<Parts, StoreError> {
         let mut members = children(&branch)?;
         if members.len() == 1 {
@@ -312,7 +314,7 @@ impl Edit<'_> {
         Ok(Parts::One(leaf))
     }
 
-    /// Where the element is or would be, and what is there.
+    /// Returns the offset at which the element is or would be inserted, and its entry if it exists.
     fn seek(&self, leaf: &[u8], rank: Option<u64>) -> Result<(usize, Option<Entry>), StoreError> {
         let mut at = 0;
         match (rank, self.form.order) {
@@ -338,11 +340,11 @@ impl Edit<'_> {
             }
         }
         let entry = entry_at(leaf, at, self.form)?;
-        // What is inserted takes the place of nothing.
+        // An insertion does not replace the element at its rank.
         Ok((at, entry.filter(|_| !matches!(self.action, Action::Insert(_)))))
     }
 
-    /// Makes several leaves of one, with the new element where `range` is.
+    /// Splits a leaf, with the new element replacing the bytes in `range`.
     fn split_leaf(&self, leaf: Data, range: Range<usize>, edge: Edge) -> Result<Parts, StoreError> {
         let mut pieces: Vec<Option<Entry>> =
             entries(&leaf, self.form)?.into_iter().map(Some).collect();
@@ -368,7 +370,7 @@ impl Edit<'_> {
             last: grows && edge.last && pieces.last() == Some(&None),
         };
         let groups = cut(&sizes, 1, edge);
-        // Which is the leaf as it was: at most one.
+        // At most one group is the old leaf, unchanged.
         let same = |group: &Range<usize>| {
             range.is_empty()
                 && group.len() + 1 == pieces.len()
@@ -402,13 +404,13 @@ impl Edit<'_> {
     }
 }
 
-/// One branch of these children, or several.
+/// Encodes these children as one branch, or as several if they are too large.
 pub(super) fn split_branch(mut members: Vec<Member>, edge: Edge, cache: &Cache) -> Parts {
     if cache.truncates_separators {
         members.iter_mut().for_each(|member| member.separator.truncate());
     }
     let sizes: Vec<usize> = members.iter().map(Member::bytes).collect();
-    // With one child each there would be as many nodes on the next level.
+    // Each branch needs two children, or the next level would have just as many nodes.
     let groups = cut(&sizes, 2, edge);
     if groups.len() == 1 {
         return Parts::One(Data::Own(encode(&members)));
@@ -422,8 +424,9 @@ pub(super) fn split_branch(mut members: Vec<Member>, edge: Edge, cache: &Cache) 
     Parts::Many(parts.collect())
 }
 
-/// Groups of neighbours that are nodes of their own, with `least` in each: halves, as long as one is too large.
-/// What grew at one end has only its last `least` there.
+/// Divides items with these sizes into groups of at least `least`, one group per node, by halving
+/// each group that is too large. A node that grew at an `edge` first splits off only the `least`
+/// items at that end.
 fn cut(sizes: &[usize], least: usize, edge: Edge) -> Vec<Range<usize>> {
     let mut left: Vec<Range<usize>> = std::iter::once(0..sizes.len()).collect();
     let mut groups = Vec::new();

@@ -1,4 +1,4 @@
-//! Nodes that hold elements.
+//! Encodes and searches leaf nodes.
 
 use std::ops::Range;
 
@@ -6,30 +6,30 @@ use super::order::Form;
 use super::{NODE_BYTES_MAX, damaged};
 use crate::store::StoreError;
 
-/// An element, by where it is in its leaf.
+/// The offsets of an element in its leaf.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its first byte, that of a length.
+    /// The offset of the element's first length byte.
     pub start: usize,
-    /// Its name, or all there is.
+    /// The name, which is the whole element unless elements are pairs.
     pub name: Range<usize>,
-    /// What stands behind the name; empty where elements are single strings.
+    /// The value, which is empty unless elements are pairs.
     pub value: Range<usize>,
 }
 
 impl Entry {
-    /// Behind its last byte.
+    /// Returns the offset after the entry's last byte.
     pub fn end(&self) -> usize {
         self.name.end.max(self.value.end)
     }
 
-    /// All its bytes.
+    /// Returns the offsets of the whole entry.
     pub fn range(&self) -> Range<usize> {
         self.start..self.end()
     }
 }
 
-/// The entry that begins at `at`; `None`: that is the end.
+/// Decodes the entry at the offset `at`. Returns `None` at the end of the leaf.
 #[inline]
 pub fn entry_at(leaf: &[u8], at: usize, form: Form) -> Result<Option<Entry>, StoreError> {
     if at == leaf.len() {
@@ -43,7 +43,7 @@ pub fn entry_at(leaf: &[u8], at: usize, form: Form) -> Result<Option<Entry>, Sto
     Ok(Some(Entry { start: at, name, value }))
 }
 
-/// All entries.
+/// Decodes all entries.
 pub fn entries(leaf: &[u8], form: Form) -> Result<Vec<Entry>, StoreError> {
     let (mut all, mut at) = (Vec::new(), 0);
     while let Some(entry) = entry_at(leaf, at, form)? {
@@ -53,16 +53,17 @@ pub fn entries(leaf: &[u8], form: Form) -> Result<Vec<Entry>, StoreError> {
     Ok(all)
 }
 
-/// The entry of this name, wherever it is.
+/// Returns the entry with this name. The leaf need not be sorted.
 pub fn find(leaf: &[u8], name: &[u8], form: Form) -> Result<Option<Entry>, StoreError> {
-    // Most that are added are new, and this looks at many bytes at a time. A larger leaf has only one entry.
+    // Most inserted names are new, and a substring search rules them out quickly. A larger leaf has
+    // only one entry.
     if leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none() {
         return Ok(None);
     }
     let (last, mut at) = (name.last(), 0);
     while let Some(entry) = entry_at(leaf, at, form)? {
         let found = &leaf[entry.name.clone()];
-        // Names of one length differ in their last byte more often than in others.
+        // Names of equal length most often differ in their last byte.
         if found.len() == name.len() && found.last() == last && found == name {
             return Ok(Some(entry));
         }
@@ -71,7 +72,7 @@ pub fn find(leaf: &[u8], name: &[u8], form: Form) -> Result<Option<Entry>, Store
     Ok(None)
 }
 
-/// Appends an entry; `value` counts where entries are pairs.
+/// Appends an entry. `value` is ignored unless elements are pairs.
 pub fn put(leaf: &mut Vec<u8>, name: &[u8], value: &[u8], form: Form) {
     put_string(leaf, name);
     if form.pairs {
@@ -79,13 +80,13 @@ pub fn put(leaf: &mut Vec<u8>, name: &[u8], value: &[u8], form: Form) {
     }
 }
 
-/// Bytes of an entry.
+/// Returns the encoded length of an entry.
 pub fn entry_bytes(name: &[u8], value: &[u8], form: Form) -> usize {
     let value_bytes = if form.pairs { length_bytes(value.len()) + value.len() } else { 0 };
     length_bytes(name.len()) + name.len() + value_bytes
 }
 
-/// Where the bytes of the string are whose length is at `at`.
+/// Returns the offsets of the string whose length prefix starts at `at`.
 #[inline]
 pub fn string_at(node: &[u8], at: usize) -> Option<Range<usize>> {
     match node.get(at) {
@@ -112,7 +113,7 @@ fn long_string_at(node: &[u8], at: usize) -> Option<Range<usize>> {
     None
 }
 
-/// Appends a string behind its length.
+/// Appends a string with its length prefix.
 pub fn put_string(out: &mut Vec<u8>, string: &[u8]) {
     let mut length = string.len();
     while length >= 0x80 {

@@ -62,45 +62,46 @@ pub use retain::Keep;
 
 use crate::store::StoreError;
 
-/// A node with more than one element has at most so many bytes.
+/// The maximum size of a node that has more than one element.
 pub const NODE_BYTES_MAX: usize = 2 << 10;
-/// A node that shrinks below this is joined with one beside it,
+/// A node that shrinks below this size is merged with a sibling, subject to [`JOINED_BYTES_MAX`].
 const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
-/// if the two come to no more than this, so that it does not split again soon.
+/// Two nodes are merged only up to this total size, so that the result does not split again soon.
 const JOINED_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
 
 /// A branch holds at most two separators of this length, so it stays far below the row limit.
 pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
 
-/// The tag of the rows of nodes.
+/// The tag of the rows that hold tree nodes.
 pub const NODE_TAG: u8 = crate::store::UNSCANNED_TAG;
 
-/// Bytes of node numbers and counts.
+/// The length of a node number or an element count.
 const U48_BYTES: usize = 6;
 
-/// Which collection a node belongs to: made once for each that grows past its key's row, and never again.
+/// Identifies the collection that a node belongs to. A collection gets an id when it outgrows its
+/// key's row, and ids are never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Id {
-    /// The entry that made it.
+    /// The index of the log entry that allocated the id.
     pub index: u64,
-    /// Which of those that the entry made.
+    /// The id's number within that entry, starting at 1.
     pub number: u32,
 }
 
-/// Where a collection's nodes are.
+/// The common prefix of the rows that hold a collection's nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// Of the database that the key was in when the collection was made.
+    /// The space of the collection's database.
     pub space: u32,
-    /// The collection.
+    /// The collection's id.
     pub id: Id,
 }
 
-/// Bytes of a node's row.
+/// The length of a node's row key.
 const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
 
 impl Place {
-    /// The row of a node.
+    /// Returns the row key of a node.
     pub fn row(&self, node: u64) -> [u8; ROW_BYTES] {
         let mut row = [0; ROW_BYTES];
         row[..4].copy_from_slice(&self.space.to_be_bytes());

@@ -1,37 +1,37 @@
-//! Which element comes before which.
+//! The orders of elements, and the sort keys that implement them.
 
 use std::cmp::Ordering;
 use std::ops::Range;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-/// How a tree's elements are ordered, see the module above.
+/// The order of a tree's elements. The documentation of `tree` has the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// Where they were put.
+    /// By position, as in a list.
     Place,
-    /// By the names' hashes.
+    /// By the hash of the name.
     Hash,
-    /// By the bytes.
+    /// By the bytes of the name.
     Bytes,
 }
 
-/// What a tree's elements are.
+/// The order and shape of a tree's elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Form {
-    /// Their order.
+    /// The order of the elements.
     pub order: Order,
-    /// A name and a value each, not one string.
+    /// Whether each element is a name and a value instead of a single string.
     pub pairs: bool,
 }
 
-/// Bytes of a hash that count.
+/// The number of hash bytes in a sort key.
 const HASH_BYTES: usize = 6;
 
-/// What an element is ordered by: hash and name, or its bytes alone.
+/// The key that an element is sorted by: its hash followed by its name, or the name alone.
 #[derive(Clone, Copy, Debug)]
 pub struct SortKey<'a> {
-    /// Its first bytes.
+    /// The first eight bytes of the key, for fast comparisons.
     first: u64,
     hash: [u8; HASH_BYTES],
     hash_bytes: usize,
@@ -39,7 +39,7 @@ pub struct SortKey<'a> {
 }
 
 impl<'a> SortKey<'a> {
-    /// That of an element with this name.
+    /// Returns the sort key of the element with this name.
     pub fn new(order: Order, name: &'a [u8]) -> SortKey<'a> {
         match order {
             Order::Hash => {
@@ -52,13 +52,14 @@ impl<'a> SortKey<'a> {
         }
     }
 
-    /// What is already a sort key, such as a separator.
+    /// Wraps bytes that already are a sort key, such as a separator.
     pub fn exact(bytes: &'a [u8]) -> SortKey<'a> {
         let first = first_bytes(bytes, 0..bytes.len());
         SortKey { first, hash: [0; HASH_BYTES], hash_bytes: 0, name: bytes }
     }
 
-    /// Against a separator, by where it is in its branch. A search looks at many of them: numbers tell nearly all.
+    /// Compares the key with the separator at these offsets of a branch. A search compares many
+    /// separators, and the first eight bytes decide nearly all of them.
     #[inline]
     pub fn compare(&self, branch: &[u8], separator: Range<usize>) -> Ordering {
         let by_first = self.first.cmp(&first_bytes(branch, separator.clone()));
@@ -69,23 +70,23 @@ impl<'a> SortKey<'a> {
         let hash = &self.hash[..self.hash_bytes];
         match separator.split_at_checked(hash.len()) {
             Some((front, back)) => hash.cmp(front).then_with(|| self.name.cmp(back)),
-            // A beginning of the hash comes before the hash.
+            // A proper prefix of the hash sorts before the hash.
             None => hash[..separator.len()].cmp(separator).then(Ordering::Greater),
         }
     }
 
-    /// Whether its bytes start with this prefix, which is longer than a hash.
+    /// Returns whether the key starts with this prefix, which must be longer than a hash.
     pub fn starts_with(&self, prefix: &[u8]) -> bool {
         let rest = prefix.strip_prefix(&self.hash[..self.hash_bytes]);
         rest.is_some_and(|rest| self.name.starts_with(rest))
     }
 
-    /// The bytes one after the other.
+    /// Returns the key's bytes.
     pub fn to_vec(self) -> Vec<u8> {
         [&self.hash[..self.hash_bytes], self.name].concat()
     }
 
-    /// Its first bytes as the number that cursors are.
+    /// Returns the key's hash as a scan cursor.
     pub fn cursor(&self) -> u64 {
         cursor_of(&self.hash)
     }
@@ -111,8 +112,8 @@ impl PartialEq for SortKey<'_> {
     }
 }
 
-/// The first eight bytes of a string as a number, with zeros for those that it does not have: if the numbers of two
-/// strings differ, the strings have the same order.
+/// Returns the first eight bytes of a string as a number, padded with zeros. If the numbers of two
+/// strings differ, they have the same order as the strings.
 #[inline]
 fn first_bytes(within: &[u8], string: Range<usize>) -> u64 {
     let length = string.len();
@@ -127,13 +128,13 @@ fn first_bytes(within: &[u8], string: Range<usize>) -> u64 {
     }
 }
 
-/// The number of the first hash that is not before these bytes.
+/// Returns the cursor of the lowest hash that is not before these bytes.
 pub fn cursor_of(bytes: &[u8]) -> u64 {
     let byte = |at: usize| u64::from(bytes.get(at).copied().unwrap_or(0));
     (0..HASH_BYTES).fold(0, |number, at| number << 8 | byte(at))
 }
 
-/// The bytes of such a number.
+/// Returns the hash bytes of a cursor.
 pub fn bytes_of_cursor(cursor: u64) -> [u8; HASH_BYTES] {
     let [_, _, bytes @ ..] = cursor.to_be_bytes();
     bytes
@@ -155,7 +156,8 @@ pub fn hash_order<'n>(count: usize, name: impl Fn(usize) -> &'n [u8]) -> Vec<usi
 mod tests {
     use super::*;
 
-    /// Few different bytes, so that many strings begin alike and numbers alone do not tell.
+    /// Returns all strings over a small alphabet, so that many share a prefix and their first bytes
+    /// do not decide a comparison.
     fn short_strings(bytes: &[u8], length_max: u32) -> Vec<Vec<u8>> {
         let all = (0..=length_max).flat_map(|length| {
             (0..bytes.len().pow(length)).map(move |mut number| {

@@ -1,4 +1,4 @@
-//! Looking at a tree's elements.
+//! Finds and scans the elements of a tree.
 
 use bytes::Bytes;
 
@@ -8,21 +8,21 @@ use super::leaf::{Entry, entries, entry_at, find};
 use super::order::{Form, Order, SortKey, bytes_of_cursor, cursor_of};
 use crate::store::StoreError;
 
-/// Where a tree's nodes come from.
+/// A source of tree nodes.
 pub trait Nodes {
-    /// Why there is none.
+    /// The error of a failed read.
     type Error: From<StoreError>;
 
-    /// The bytes of a node.
+    /// Returns the bytes of a node.
     fn node(&self, node: u64) -> Result<Node<'_>, Self::Error>;
 }
 
-/// An element.
+/// An element that was read from a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Its name, or all there is.
+    /// The name, which is the whole element unless elements are pairs.
     pub name: Bytes,
-    /// Its value; empty where elements are single strings.
+    /// The value, which is empty unless elements are pairs.
     pub value: Bytes,
 }
 
@@ -34,13 +34,13 @@ impl Found {
 
 /// Reads one tree.
 pub struct Reader<'a, N> {
-    /// Where its nodes are.
+    /// The source of the tree's nodes.
     pub nodes: &'a N,
-    /// What its elements are.
+    /// The order and shape of the elements.
     pub form: Form,
-    /// Of its root.
+    /// The root's level.
     pub level: u8,
-    /// Its root.
+    /// The root's bytes.
     pub root: Node<'a>,
 }
 
@@ -49,7 +49,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
         Search { nodes: self.nodes, form: self.form, level, branch }
     }
 
-    /// The element of this name.
+    /// Returns the element with this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
         let (key, mut leaf) = (SortKey::new(self.form.order, name), self.root.clone());
         for level in (1..=self.level).rev() {
@@ -58,7 +58,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
         Ok(find(&leaf, name, self.form)?.map(|entry| Found::new(&leaf, &entry)))
     }
 
-    /// How many elements are before these bytes, where they are in the order of theirs.
+    /// Returns how many elements sort before these bytes. The tree must be in byte order.
     pub fn rank(&self, bytes: &[u8]) -> Result<u64, N::Error> {
         let (key, mut rank) = (SortKey::exact(bytes), 0);
         let mut node = self.root.clone();
@@ -78,8 +78,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
         Ok(rank)
     }
 
-    /// Visits elements from the one that has `skip` before it (behind it, when `reverse`) until `visit` answers
-    /// false.
+    /// Visits the elements in order, or in reverse order, after skipping the first `skip`. Stops
+    /// when `visit` returns false.
     pub fn scan(
         &self,
         mut skip: u64,
@@ -89,7 +89,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
         self.walk(&self.root, self.level, &mut skip, reverse, visit).map(drop)
     }
 
-    /// Whether to go on.
+    /// Scans one subtree, and returns whether to continue.
     fn walk(
         &self,
         node: &Node,
@@ -147,9 +147,9 @@ impl<'a, N: Nodes> Reader<'a, N> {
         Ok(true)
     }
 
-    /// Visits elements in the order of hashes from a cursor on, at least `count` if there are as many, and
-    /// answers the next cursor; 0 is the beginning, and the end. An element that is there from the first page to
-    /// the last comes exactly once, whatever happens to the others.
+    /// Visits at least `count` elements in hash order from a cursor on, unless the tree ends first.
+    /// Returns the next cursor. The cursor 0 marks both the start and the end. An element that
+    /// exists during a whole scan is visited exactly once, regardless of other changes.
     pub fn page(
         &self,
         cursor: u64,
@@ -164,7 +164,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             while let Some(entry) = entry_at(&leaf, at, self.form)? {
                 at = entry.end();
                 let name = &leaf[entry.name.clone()];
-                // The leaf may have been joined with one that was visited.
+                // The leaf may have been merged with one that an earlier page visited.
                 if cursor == 0 || SortKey::new(Order::Hash, name).cursor() >= cursor {
                     visited += 1;
                     if !visit(Found::new(&leaf, &entry))? {
@@ -173,7 +173,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
                 }
             }
             let Some(next) = next else { return Ok(0) };
-            // Elements with one hash may be in several leaves; a cursor cannot tell them apart.
+            // Elements with the same hash can span several leaves, and a cursor cannot point
+            // between them.
             let is_clean = next.len() <= bytes_of_cursor(0).len();
             if visited >= count && is_clean {
                 return Ok(cursor_of(&next));
@@ -182,7 +183,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
         }
     }
 
-    /// The leaf in which an element of this key is or would be, and the separator behind it.
+    /// Returns the leaf for this key, and the lower bound of the next leaf if there is one.
     fn leaf_of(&self, key: &SortKey) -> Result<(Node<'a>, Option<Vec<u8>>), N::Error> {
         let (mut node, mut next) = (self.root.clone(), None);
         for level in (1..=self.level).rev() {
@@ -197,7 +198,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
     }
 }
 
-/// How many elements are below a node; an error where a branch counts others. For tests: it looks at all of them.
+/// Counts the elements of a subtree, and fails if a branch stores a different count. It reads all
+/// nodes, and is meant for tests.
 pub fn sum_of_elements(
     level: u8,
     node: &[u8],

@@ -1,4 +1,4 @@
-//! Trees against plain vectors and maps.
+//! Compares trees with plain vectors and maps.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,7 @@ impl Tree {
         self.change_all([(seek, action)]).pop().expect("one answer")
     }
 
-    /// All with one cache, as one command does.
+    /// Applies all changes with one cache, as a single command does.
     fn change_all<'a>(
         &mut self,
         changes: impl IntoIterator<Item = (Seek<'a>, Action<'a>)>,
@@ -96,7 +96,7 @@ impl Tree {
         all
     }
 
-    /// That nodes are neither lost nor left over, not too large, and counted.
+    /// Checks that no node is missing, leaked or too large, and that all counts are right.
     fn check(&self) {
         let mut nodes = Vec::new();
         if self.root.level > 0 {
@@ -131,7 +131,7 @@ impl Tree {
 
 fn string(random: &mut fastrand::Rng, names: u64) -> Vec<u8> {
     let name = random.u64(..names);
-    // The same length each time; a few are long, some longer than a node.
+    // A name always gets the same length. A few are long, and some are longer than a node.
     let bytes = match name % 97 {
         0 => 5000,
         1..4 => 700,
@@ -142,7 +142,8 @@ fn string(random: &mut fastrand::Rng, names: u64) -> Vec<u8> {
     string
 }
 
-/// Grows, stays and shrinks, again and again.
+/// Returns whether this step should add an element. The tree grows, holds its size and shrinks in
+/// cycles.
 fn grows(random: &mut fastrand::Rng, step: usize) -> bool {
     random.usize(..10) < [8, 5, 1][step / 1500 % 3]
 }
@@ -313,7 +314,7 @@ fn a_damaged_node_is_an_error() {
         wrong[random.usize(..right.len())] = random.u8(..);
         wrong.truncate(random.usize(1..=right.len()));
         tree.rows.0.insert(row.clone(), wrong.into());
-        // Whatever it answers, it does not panic.
+        // The reads may return anything, but must not panic.
         let name = random.u32(..1000).to_be_bytes();
         let _ = tree.read(|reader| reader.find(&name).map(drop));
         let _ =
