@@ -77,7 +77,7 @@ impl ClusterRecord {
     /// Reads the record. Returns `None` if no entry has written it yet.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<ClusterRecord>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
-        let damaged = || StoreError::Damaged(format!("cluster row of {} bytes", row.len()));
+        let damaged = || StoreError::Damaged(format!("invalid cluster row of {} bytes", row.len()));
         ClusterRecord::decode(&row).map(Some).ok_or_else(damaged)
     }
 
@@ -111,9 +111,9 @@ impl ClusterRecord {
         bytes.put_u8(FORMAT);
         bytes.put_u16(self.version);
         bytes.put_u128(self.identity.0);
-        bytes.put_u8(u8::try_from(self.members.len()).expect("a cluster has a few nodes"));
+        bytes.put_u8(u8::try_from(self.members.len()).expect("a cluster has at most 255 nodes"));
         for name in &self.members {
-            bytes.put_u16(u16::try_from(name.len()).expect("names are short"));
+            bytes.put_u16(u16::try_from(name.len()).expect("a node name is shorter than 64 KiB"));
             bytes.put_slice(name.as_bytes());
         }
         bytes.freeze()
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_read_as_it_was_written_and_nothing_else_is() {
+    fn a_record_round_trips_and_other_lengths_are_rejected() {
         let members = ["n1", "héron", ""].map(String::from).to_vec();
         let record = ClusterRecord { version: 3, identity: Identity(u128::MAX - 5), members };
         let bytes = record.encode();

@@ -48,59 +48,43 @@
 //!
 //! All results depend only on rows and arguments, so they are the same on every node.
 
-mod allowance;
-mod budget;
-mod bulk_load;
-mod bulk_removal;
-mod changed;
 mod cluster;
-mod collection;
-mod counted;
-mod dead;
-mod elements;
-mod expiring;
-mod fields;
-mod header;
-mod libraries;
-mod lifetimes;
-mod meta;
-mod notifying;
-mod parts;
-mod publishing;
+mod collections;
+mod effects;
+mod keys;
+mod limits;
 mod random;
-mod range;
-mod removals;
-mod removing;
-mod script_limits;
-mod scripts;
+mod row_keys;
+mod scripting;
 mod skipped;
-mod stale_members;
 mod streams;
 pub mod tree;
 mod verify;
 mod view;
 mod writer;
 
-pub use allowance::{Allowance, Exceeded, ReadError};
-pub use budget::{Budget, ITEM_BYTES_MAX, ITEM_STEPS_MAX, Limit, ROW_BYTES_MAX};
-pub use bulk_load::HashField;
-pub use changed::{Changed, Touched};
 pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2};
-pub use collection::Collection;
-pub use elements::{Elements, score_of};
-pub use header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
-pub use libraries::Function;
-pub use lifetimes::mean_lifetime_ms;
-pub use meta::{DATABASES, Database, LogClock, Meta, earliest_deadline};
-pub use notifying::{EventClass, EventClasses, KeyEvent};
-pub use parts::part_of;
-pub use publishing::{ChannelMessage, Published};
+pub use collections::bulk_load::HashField;
+pub use collections::editing::Collection;
+pub use collections::layouts::score_of;
+pub use collections::reading::Elements;
+pub use effects::key_accesses::{Changed, Touched};
+pub use effects::key_events::Published;
+pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
+pub use effects::messages::ChannelMessage;
+pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
+pub use keys::mean_ttl::mean_lifetime_ms;
+pub use keys::meta::{DATABASES, Database, LogClock, Meta};
+pub use keys::range::{KeyRange, after_prefix, next_key};
+pub use keys::range_removal::Removed;
+pub use keys::removal_record::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};
+pub use limits::budget::{Budget, ITEM_BYTES_MAX, ITEM_STEPS_MAX, Limit, ROW_BYTES_MAX};
+pub use limits::read_quota::{Allowance, Exceeded, ReadError};
+pub use limits::slices::part_of;
 pub use random::Random;
-pub use range::{KeyRange, after_prefix, next_key};
-pub use removals::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};
-pub use removing::Removed;
-pub use script_limits::ScriptLimits;
-pub use scripts::script_count;
+pub use scripting::libraries::Function;
+pub use scripting::script_limits::ScriptLimits;
+pub use scripting::scripts::script_count;
 pub use skipped::Skipped;
 pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
@@ -110,59 +94,5 @@ pub use verify::verify;
 pub use view::View;
 pub use writer::{Filled, Keyspace};
 
-use bytes::{BufMut, Bytes, BytesMut};
-
-const TAG_KEY: u8 = crate::store::BULK_TAG;
-const TAG_DEADLINE: u8 = b'D';
-const TAG_FIELD_DEADLINE: u8 = b'H';
-
-/// The length of the space and tag at the start of a row key.
-const PREFIX_BYTES: usize = 5;
-
-fn prefix(space: u32, tag: u8) -> [u8; PREFIX_BYTES] {
-    let [a, b, c, d] = space.to_be_bytes();
-    [a, b, c, d, tag]
-}
-
-/// Returns the row key under which a key is stored.
-fn key_row(space: u32, key: &[u8]) -> Bytes {
-    let mut row = BytesMut::with_capacity(PREFIX_BYTES + key.len());
-    row.put_slice(&prefix(space, TAG_KEY));
-    row.put_slice(key);
-    row.freeze()
-}
-
-/// Returns a key's row key in the index by expiry time.
-fn deadline_row(space: u32, deadline_ms: u64, key: &[u8]) -> Bytes {
-    index_row(space, TAG_DEADLINE, deadline_ms, key)
-}
-
-/// Returns a key's row key in the expiry index with this tag.
-fn index_row(space: u32, tag: u8, deadline_ms: u64, key: &[u8]) -> Bytes {
-    let mut row = BytesMut::with_capacity(PREFIX_BYTES + 8 + key.len());
-    row.put_slice(&prefix(space, tag));
-    row.put_u64(deadline_ms);
-    row.put_slice(key);
-    row.freeze()
-}
-
-/// Calls `with` with the result of [`key_row`], which is built on the stack if the key is short.
-fn with_key_row<R>(space: u32, key: &[u8], with: impl FnOnce(&[u8]) -> R) -> R {
-    let mut buffer = [0u8; 128];
-    let length = PREFIX_BYTES + key.len();
-    if length > buffer.len() {
-        return with(&key_row(space, key));
-    }
-    buffer[..PREFIX_BYTES].copy_from_slice(&prefix(space, TAG_KEY));
-    buffer[PREFIX_BYTES..length].copy_from_slice(key);
-    with(&buffer[..length])
-}
-
-#[cfg(test)]
-mod field_tests;
-#[cfg(test)]
-mod removal_tests;
-#[cfg(test)]
-mod stale_member_tests;
 #[cfg(test)]
 mod tests;

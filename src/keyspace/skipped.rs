@@ -11,7 +11,7 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::Keyspace;
+use super::writer::Keyspace;
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
@@ -30,7 +30,7 @@ impl Skipped {
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<Skipped>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let ([first_index, digest], []) = row.as_chunks::<8>() else {
-            return Err(StoreError::Damaged(format!("the record of skipped commands {row:?}")));
+            return Err(StoreError::Damaged(format!("invalid record of skipped commands {row:?}")));
         };
         let [first_index, digest] = [first_index, digest].map(|it| u64::from_be_bytes(*it));
         Ok(Some(Skipped { first_index, digest }))

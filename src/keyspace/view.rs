@@ -1,21 +1,21 @@
 //! Read access to one logical database.
 
 use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 
-use super::allowance::{Allowance, Exceeded, ReadError, STEP_BYTES, steps_of};
-use super::budget::Budget;
-use super::changed::ReadBytes;
-use super::header::is_past;
-use super::meta::{Database, LogClock, Meta};
-use super::removals::{Removal, hider};
-use super::scripts::ScriptState;
-use super::{
-    CLUSTER_VERSION, ChannelMessage, ClusterRecord, Header, KeyRange, PREFIX_BYTES, Stored,
-    TAG_KEY, V2, Version, prefix, with_key_row,
-};
+use super::cluster::{CLUSTER_VERSION, ClusterRecord, V2};
+use super::effects::key_accesses::ReadBytes;
+use super::effects::messages::ChannelMessage;
+use super::keys::header::{Header, Stored, Version, is_past};
+use super::keys::meta::{Database, LogClock, Meta};
+use super::keys::range::KeyRange;
+use super::keys::removal_record::{Removal, hiding_removal};
+use super::limits::budget::Budget;
+use super::limits::read_quota::{Allowance, Exceeded, ReadError, STEP_BYTES, steps_of};
+use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix, with_key_row};
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, StoreError};
 
@@ -61,6 +61,16 @@ pub struct View<'a> {
     pub(super) script: ScriptState,
 }
 
+/// The state of the script that is running on a view.
+#[derive(Default)]
+pub(super) struct ScriptState {
+    /// The number of the script's running command, starting at 1, or 0 if none is running.
+    pub command: Cell<u64>,
+    pub killed: RefCell<Option<Arc<AtomicBool>>>,
+    /// See [`View::note_write`].
+    pub met_write: Cell<bool>,
+}
+
 impl<'a> View<'a> {
     /// Opens a view of a logical database, whose number must be below [`super::DATABASES`]. All
     /// random choices are derived from `seed`.
@@ -70,7 +80,7 @@ impl<'a> View<'a> {
         now_ms: u64,
         seed: u64,
     ) -> Result<View<'a>, StoreError> {
-        let ((clock_ms, ahead_ms), database, removals) = Meta::read_one(rows, database)?;
+        let ((clock_ms, ahead_ms), database, removals) = Meta::read_for_view(rows, database)?;
         let clock = LogClock { now_ms: clock_ms, ahead_ms };
         let removals = Removal::read_all(rows, removals)?;
         Ok(View::of(rows, database, clock, now_ms, seed, &removals))
@@ -146,8 +156,8 @@ impl<'a> View<'a> {
     }
 
     /// Returns the view with this quota.
-    pub fn allowing(self, allowance: Allowance) -> View<'a> {
-        self.allow(allowance);
+    pub fn allowing(self, quota: Allowance) -> View<'a> {
+        self.allow(quota);
         self
     }
 
@@ -158,8 +168,8 @@ impl<'a> View<'a> {
     }
 
     /// Replaces the remaining quota.
-    pub fn allow(&self, allowance: Allowance) {
-        self.left.set(allowance);
+    pub fn allow(&self, quota: Allowance) {
+        self.left.set(quota);
     }
 
     /// Returns the remaining quota.
@@ -230,7 +240,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns the view with a fixed result for [`View::latest`], for use within an entry.
-    pub(super) fn up_to(self, latest: Option<Version>) -> View<'a> {
+    pub(super) fn with_latest(self, latest: Option<Version>) -> View<'a> {
         View { latest: Some(latest), ..self }
     }
 
@@ -248,12 +258,12 @@ impl<'a> View<'a> {
 
     /// Returns the view with the metadata of an unfinished entry, which [`View::in_database`] then
     /// uses.
-    pub(super) fn among(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
+    pub(super) fn with_entry_meta(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
 
     /// Returns the view with its steps charged to the budget, and its results limited to what the budget can hold.
-    pub(super) fn charging(self, budget: &'a Budget) -> View<'a> {
+    pub(super) fn with_budget(self, budget: &'a Budget) -> View<'a> {
         self.allow(Allowance { reply_bytes: budget.bytes_left(), ..self.left() });
         View { budget: Some(budget), ..self }
     }
@@ -320,7 +330,7 @@ impl<'a> View<'a> {
         self.spend(row.as_ref().map_or(1, |row| steps_of(row)))?;
         let Some(row) = row else { return Ok(None) };
         let stored = Stored::decode(row)?;
-        Ok(self.is_there(key, &stored.header).then_some(stored))
+        Ok(self.is_visible(key, &stored.header).then_some(stored))
     }
 
     /// Prefetches keys that are about to be read. See [`Rows::touch`].
@@ -404,7 +414,7 @@ impl<'a> View<'a> {
                 let Some(value) = value else { return Ok(None) };
                 let header = Header::decode(value)?;
                 let content = value.slice(header.bytes()..);
-                Ok(self.is_there(key, &header).then_some((header, content)))
+                Ok(self.is_visible(key, &header).then_some((header, content)))
             });
             match found {
                 Ok(found) => visit(key, found.as_ref().map(|(header, value)| (header, value))),
@@ -421,14 +431,14 @@ impl<'a> View<'a> {
         }
     }
 
-    fn is_there(&self, key: &[u8], header: &Header) -> bool {
-        let hidden = hider(&self.removals, self.database.space, key, header).is_some();
-        !hidden && !self.has_come(header.gone_ms())
+    fn is_visible(&self, key: &[u8], header: &Header) -> bool {
+        let hidden = hiding_removal(&self.removals, self.database.space, key, header).is_some();
+        !hidden && !self.has_expired(header.gone_ms())
     }
 
     /// Returns whether the log clock has reached an expiry time. If only [`View::now_ms`] has
     /// reached it, the view records a due key.
-    pub(super) fn has_come(&self, deadline_ms: u64) -> bool {
+    pub(super) fn has_expired(&self, deadline_ms: u64) -> bool {
         if is_past(deadline_ms, self.clock_ms) {
             return true;
         }

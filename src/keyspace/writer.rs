@@ -2,28 +2,29 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::budget::Budget;
-use super::changed::Touching;
-use super::counted::Counted;
-use super::dead::Dead;
-use super::meta::{DATABASES, Database, LogClock, Meta};
-use super::removals::{Removal, hider};
-use super::{
-    ClusterRecord, EventClass, EventClasses, FieldDeadlines, Header, Published, Stored, TAG_KEY,
-    Type, V1, Version, View, deadline_row, prefix, with_key_row,
-};
-use crate::keyspace::tree::{Content, Id, Place};
+use super::cluster::{ClusterRecord, V1};
+use super::collections::garbage_queue::GarbageQueue;
+use super::effects::key_accesses::AccessRecorder;
+use super::effects::key_events::{EventClass, EventClasses, Published};
+use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
+use super::keys::meta::{DATABASES, Database, LogClock, Meta};
+use super::keys::removal_record::{Removal, hiding_removal};
+use super::limits::budget::Budget;
+use super::limits::metered_rows::MeteredRows;
+use super::row_keys::{TAG_KEY, deadline_row, prefix, with_key_row};
+use super::tree::{Content, Id, Location};
+use super::view::View;
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// The number of keys that are prefetched together. They take a small part of the processor's
 /// caches, and larger batches are no faster.
-const EXPECTED_AT_ONCE: usize = 64;
+const PREFETCHED_KEYS: usize = 64;
 
 /// The keyspace while one log entry is applied. The counts and the clock are buffered until
 /// [`Keyspace::finish`], which must be called at the end.
 pub struct Keyspace<'a> {
-    pub(super) rows: Counted<'a>,
+    pub(super) rows: MeteredRows<'a>,
     pub(super) meta: Meta,
     pub(super) database: usize,
     pub(super) version: Version,
@@ -33,7 +34,7 @@ pub struct Keyspace<'a> {
     /// See [`Keyspace::reply_later`].
     pub(super) replies_later: Option<Version>,
     /// The open savepoints, innermost last.
-    parts: Vec<Before>,
+    parts: Vec<Savepoint>,
     /// Whether new range removals are bounded.
     pub(super) bounded: bool,
     /// The cluster version before this entry.
@@ -45,30 +46,30 @@ pub struct Keyspace<'a> {
     /// See [`Keyspace::add_script_bytes`].
     pub(super) script_bytes: u64,
     /// The buffer in which short values are encoded.
-    pub(super) room: BytesMut,
+    pub(super) buffer: BytesMut,
     /// The number of collection ids that this entry has allocated.
     pub(super) collections: u32,
     /// The garbage queue as it was before the entry.
-    dead_before: Dead,
+    garbage_before: GarbageQueue,
     /// See [`Keyspace::take_filled`].
-    filled: Vec<Filled>,
+    ready_keys: Vec<Filled>,
     swapped: bool,
     /// See [`Keyspace::publish`].
     pub(super) published: Vec<Published>,
     /// The enabled classes of keyspace events.
     pub(super) events: EventClasses,
     /// See [`Keyspace::take_changed`].
-    pub(super) touching: Touching,
+    pub(super) accesses: AccessRecorder,
     /// See [`Keyspace::expired_fields`].
     pub(super) expired_fields: usize,
 }
 
 /// The state that a rollback restores.
-struct Before {
+struct Savepoint {
     meta: Meta,
     removals: Vec<Removal>,
     changes: u64,
-    filled: usize,
+    ready_keys: usize,
     published: usize,
     events: EventClasses,
 }
@@ -102,10 +103,10 @@ impl<'a> Keyspace<'a> {
         let version = Version { index, place: 0 };
         let removals = Removal::read_all(&*rows, Meta::read_removals(&*rows)?)?;
         let (database, changes, parts, bounded) = (0, 0, Vec::new(), false);
-        let (cluster_version, room, collections) = (0, BytesMut::new(), 0);
-        let dead_before = meta.dead;
+        let (cluster_version, buffer, collections) = (0, BytesMut::new(), 0);
+        let garbage_before = meta.garbage;
         Ok(Keyspace {
-            rows: Counted { uncounted: rows, budget: Budget::default(), held: None },
+            rows: MeteredRows { unmetered: rows, budget: Budget::default(), script_writes: None },
             meta,
             database,
             version,
@@ -118,22 +119,22 @@ impl<'a> Keyspace<'a> {
             seed,
             script_seed: None,
             script_bytes: 0,
-            room,
+            buffer,
             collections,
-            dead_before,
-            filled: Vec::new(),
+            garbage_before,
+            ready_keys: Vec::new(),
             swapped: false,
             published: Vec::new(),
             events: EventClasses::NONE,
-            touching: Touching::default(),
+            accesses: AccessRecorder::default(),
             expired_fields: 0,
         })
     }
 
     /// Writes the counts and the clock, and returns the metadata after the entry.
     pub fn finish(mut self) -> Meta {
-        assert!(self.parts.is_empty(), "an entry ends inside a part");
-        self.finish_burying(self.dead_before);
+        assert!(self.parts.is_empty(), "the entry ended with an open savepoint");
+        self.meta.garbage.write(&mut self.rows, self.garbage_before);
         self.meta.removals = self.removals.len() as u32;
         self.meta.removals_due_ms = self.removals_due_ms().unwrap_or(0);
         let listed = self.meta.ahead_ms != 0 || self.removals.iter().any(|removal| removal.bounded);
@@ -145,7 +146,7 @@ impl<'a> Keyspace<'a> {
     /// Returns the keys that blocked clients should check, in order, and whether a database was
     /// swapped or flushed. Call this at the end of the entry.
     pub fn take_filled(&mut self) -> (Vec<Filled>, bool) {
-        (std::mem::take(&mut self.filled), self.swapped)
+        (std::mem::take(&mut self.ready_keys), self.swapped)
     }
 
     /// See [`ClusterRecord::adopt`].
@@ -187,11 +188,11 @@ impl<'a> Keyspace<'a> {
     /// Opens a savepoint. Savepoints can be nested.
     pub fn begin_part(&mut self) {
         self.rows.begin_part();
-        self.parts.push(Before {
+        self.parts.push(Savepoint {
             meta: self.meta,
             removals: self.removals.clone(),
             changes: self.changes,
-            filled: self.filled.len(),
+            ready_keys: self.ready_keys.len(),
             published: self.published.len(),
             events: self.events,
         });
@@ -206,9 +207,9 @@ impl<'a> Keyspace<'a> {
     /// Rolls back to the innermost savepoint and releases it.
     pub fn undo_part(&mut self) {
         self.rows.undo_part();
-        let before = self.parts.pop().expect("the rows have checked that a part was begun");
+        let before = self.parts.pop().expect("the store has checked that a savepoint is open");
         (self.meta, self.removals, self.changes) = (before.meta, before.removals, before.changes);
-        self.filled.truncate(before.filled);
+        self.ready_keys.truncate(before.ready_keys);
         self.published.truncate(before.published);
         self.events = before.events;
     }
@@ -216,7 +217,7 @@ impl<'a> Keyspace<'a> {
     /// Selects the logical database for the following calls. Its number must be below
     /// [`DATABASES`].
     pub fn select(&mut self, database: u8) {
-        assert!(usize::from(database) < DATABASES, "database {database} of {DATABASES}");
+        assert!(usize::from(database) < DATABASES, "database {database} is out of range");
         self.database = usize::from(database);
     }
 
@@ -256,9 +257,9 @@ impl<'a> Keyspace<'a> {
         mut change: impl FnMut(&mut Keyspace<'a>, T) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut items = items.into_iter();
-        let (mut next, mut rows) = (Vec::with_capacity(EXPECTED_AT_ONCE), RowList::default());
+        let (mut next, mut rows) = (Vec::with_capacity(PREFETCHED_KEYS), RowList::default());
         loop {
-            next.extend(items.by_ref().take(EXPECTED_AT_ONCE));
+            next.extend(items.by_ref().take(PREFETCHED_KEYS));
             if next.is_empty() {
                 return Ok(());
             }
@@ -281,15 +282,15 @@ impl<'a> Keyspace<'a> {
     /// Returns a view of the selected database, including the entry's changes so far.
     pub fn view(&self) -> View<'_> {
         let clock_ms = self.meta.clock_ms;
-        let rows: &dyn Rows = &*self.rows.uncounted;
+        let rows: &dyn Rows = &*self.rows.unmetered;
         // Each item gets a different seed.
         let seed = self.seed.wrapping_add(u64::from(self.version.place));
         let database = self.meta.databases[self.database];
         View::of(rows, database, self.clock(), clock_ms, seed, &self.removals)
-            .up_to(self.is_at_least(V1).then_some(self.version))
+            .with_latest(self.is_at_least(V1).then_some(self.version))
             .in_cluster_version(self.cluster_version)
-            .among(&self.meta, &self.removals)
-            .charging(&self.rows.budget)
+            .with_entry_meta(&self.meta, &self.removals)
+            .with_budget(&self.rows.budget)
     }
 
     /// Returns the budget that all reads and writes of the entry are charged to.
@@ -322,28 +323,28 @@ impl<'a> Keyspace<'a> {
 
     /// Returns the key if it exists. Deletes the row of an expired or hidden key.
     pub fn find(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
-        let space = self.now().space;
+        let space = self.selected_mut().space;
         let Some(row) = with_key_row(space, key, |row| self.rows.get(row))? else {
             return Ok(None);
         };
         let stored = Stored::decode(row)?;
-        Ok(self.keep_visible(key, &stored.header)?.then_some(stored))
+        Ok(self.check_visible(key, &stored.header)?.then_some(stored))
     }
 
     /// Like [`Keyspace::find`], but returns only the header.
     pub fn find_header(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
-        let space = self.now().space;
+        let space = self.selected_mut().space;
         let mut header = None;
         let mut decode = |row: &[u8]| header = Some(Header::decode(row));
         with_key_row(space, key, |row| self.rows.peek(row, &mut decode))?;
         let Some(header) = header.transpose()? else { return Ok(None) };
-        Ok(self.keep_visible(key, &header)?.then_some(header))
+        Ok(self.check_visible(key, &header)?.then_some(header))
     }
 
     /// Returns whether a stored key is visible, and deletes its row if it is expired or hidden.
-    fn keep_visible(&mut self, key: &[u8], header: &Header) -> Result<bool, StoreError> {
-        let space = self.now().space;
-        let hidden = hider(&self.removals, space, key, header).is_some();
+    fn check_visible(&mut self, key: &[u8], header: &Header) -> Result<bool, StoreError> {
+        let space = self.selected_mut().space;
+        let hidden = hiding_removal(&self.removals, space, key, header).is_some();
         let gone = hidden || header.gone_at(self.meta.clock_ms);
         if gone {
             self.remove_gone(self.database, key, header)?;
@@ -424,14 +425,14 @@ impl<'a> Keyspace<'a> {
     /// Copies all tree nodes of a collection, and returns the content that refers to the copies.
     fn copy_nodes(&mut self, from: u8, source: &Stored) -> Result<Bytes, StoreError> {
         let mut content = Content::decode(&source.content())?;
-        let Some(rooted) = &mut content.rooted else { return Ok(source.content()) };
+        let Some(allocation) = &mut content.allocation else { return Ok(source.content()) };
         let space = self.meta.databases[usize::from(from)].space;
-        let place = Place { space, id: rooted.id };
+        let location = Location { space, id: allocation.id };
         self.collections += 1;
-        rooted.id = Id { index: self.version.index, number: self.collections };
-        let copy = Place { space: self.now().space, id: rooted.id };
+        allocation.id = Id { index: self.version.index, number: self.collections };
+        let copy = Location { space: self.selected_mut().space, id: allocation.id };
         let (mut nodes, mut total) = (Vec::new(), 0);
-        content.all_nodes(&self.rows, place, &mut |node, bytes| {
+        content.all_nodes(&self.rows, location, &mut |node, bytes| {
             total += bytes.len() as u64;
             self.rows.budget.reserve(total);
             nodes.push((node, bytes));
@@ -473,7 +474,7 @@ impl<'a> Keyspace<'a> {
         (0..DATABASES).for_each(|database| self.empty(database));
     }
 
-    pub(super) fn now(&mut self) -> &mut Database {
+    pub(super) fn selected_mut(&mut self) -> &mut Database {
         &mut self.meta.databases[self.database]
     }
 
@@ -487,11 +488,11 @@ impl<'a> Keyspace<'a> {
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
         if old.is_some_and(|old| old.kind.is_collection()) {
-            self.bury(self.database, key)?;
+            self.free_collection(self.database, key)?;
         }
         if header.kind == Type::Stream {
             // The new value may have different consumer groups.
-            self.tell(key, Type::Stream, u64::MAX);
+            self.signal_ready(key, Type::Stream, u64::MAX);
         }
         self.put_row(key, header, content, old);
         Ok(())
@@ -518,13 +519,13 @@ impl<'a> Keyspace<'a> {
             }
             return;
         }
-        let space = self.now().space;
+        let space = self.selected_mut().space;
         let old_deadline_ms = old.map_or(0, |old| old.deadline_ms);
         if old_deadline_ms != header.deadline_ms {
             self.unindex(self.database, old_deadline_ms, key);
             if header.deadline_ms != 0 {
                 self.rows.put(&deadline_row(space, header.deadline_ms, key), Bytes::new());
-                let database = self.now();
+                let database = self.selected_mut();
                 database.keys_with_deadline += 1;
                 database.earliest_ms = database.earliest_ms.min(header.deadline_ms);
             }
@@ -538,26 +539,26 @@ impl<'a> Keyspace<'a> {
             self.index_fields(header.fields.first_ms, key);
         }
         if old.is_none() {
-            self.now().keys += 1;
+            self.selected_mut().keys += 1;
             self.notify(EventClass::New, "new", key);
         }
         let before = old.filter(|old| old.kind == header.kind).map_or(0, |old| old.size);
         let was_stream = old.is_some_and(|old| old.kind == Type::Stream);
         if was_stream != (header.kind == Type::Stream) {
             // Consumer groups were created or deleted with the stream.
-            self.tell(key, Type::Stream, u64::MAX);
+            self.signal_ready(key, Type::Stream, u64::MAX);
         }
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {
-            self.tell(key, header.kind, header.size);
+            self.signal_ready(key, header.kind, header.size);
         }
-        let value = header.encode(content, &mut self.room);
+        let value = header.encode(content, &mut self.buffer);
         with_key_row(space, key, |row| self.rows.put(row, value));
     }
 
     /// Records that clients blocked on this key should check it again.
-    pub(super) fn tell(&mut self, key: &[u8], kind: Type, elements: u64) {
+    pub(super) fn signal_ready(&mut self, key: &[u8], kind: Type, elements: u64) {
         let (db, key) = (self.database as u8, Bytes::copy_from_slice(key));
-        self.filled.push(Filled { db, key, kind: Some(kind), elements });
+        self.ready_keys.push(Filled { db, key, kind: Some(kind), elements });
     }
 
     /// Deletes the row of an expired or hidden key.
@@ -568,7 +569,7 @@ impl<'a> Keyspace<'a> {
         header: &Header,
     ) -> Result<(), StoreError> {
         let space = self.meta.databases[database].space;
-        match hider(&self.removals, space, key, header) {
+        match hiding_removal(&self.removals, space, key, header) {
             Some(_) => self.count_hidden(space, key, header),
             None => self.notify_expired(database, key, header),
         }
@@ -582,7 +583,7 @@ impl<'a> Keyspace<'a> {
         header: &Header,
     ) -> Result<(), StoreError> {
         if header.kind.is_collection() {
-            self.bury(database, key)?;
+            self.free_collection(database, key)?;
         }
         self.remove_row(database, key, header);
         Ok(())
@@ -592,12 +593,12 @@ impl<'a> Keyspace<'a> {
         self.note_changed(key);
         if header.kind == Type::Stream {
             let (db, key) = (database as u8, Bytes::copy_from_slice(key));
-            self.filled.push(Filled { db, key, kind: Some(Type::Stream), elements: u64::MAX });
+            self.ready_keys.push(Filled { db, key, kind: Some(Type::Stream), elements: u64::MAX });
         }
         self.unindex(database, header.deadline_ms, key);
         self.unindex_fields(database, header.fields.first_ms, key);
         let counts = &mut self.meta.databases[database];
-        assert!(counts.keys > 0, "deleting {key:?} from a database of {} keys", counts.keys);
+        assert!(counts.keys > 0, "cannot delete {key:?} from an empty database");
         counts.keys -= 1;
         with_key_row(counts.space, key, |row| self.rows.delete(row));
     }
@@ -607,10 +608,12 @@ impl<'a> Keyspace<'a> {
             return;
         }
         let counts = &mut self.meta.databases[database];
-        let expiring = counts.keys_with_deadline;
-        assert!(expiring > 0, "key {key:?} with a deadline in a database of {expiring}");
+        assert!(
+            counts.keys_with_deadline > 0,
+            "key {key:?} is not counted as having an expiry time"
+        );
         counts.keys_with_deadline -= 1;
-        counts.forget_earliest();
+        counts.reset_earliest();
         self.rows.delete(&deadline_row(counts.space, deadline_ms, key));
     }
 

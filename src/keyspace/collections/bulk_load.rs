@@ -8,11 +8,12 @@
 
 use bytes::Bytes;
 
-use super::elements::{FIELDS, NAMES, PLACES, SCORES, score_bytes};
-use super::fields::{BY_DEADLINE, DEADLINES, by_deadline};
-use super::header::is_past;
-use super::tree::{Builder, Form, NODE_BYTES_MAX, Root, hash_order};
-use super::{Collection, V2};
+use super::editing::Collection;
+use super::field_expiry::{BY_DEADLINE, DEADLINES, by_deadline};
+use super::layouts::{HASHED_NAMES, HASHED_PAIRS, SEQUENCE, SORTED_NAMES, score_bytes};
+use crate::keyspace::V2;
+use crate::keyspace::keys::header::is_past;
+use crate::keyspace::tree::{Builder, Layout, NODE_BYTES_MAX, Root, hash_order};
 use crate::store::StoreError;
 
 /// A field for [`Collection::load_hash`].
@@ -27,16 +28,21 @@ pub struct HashField<'a> {
 }
 
 /// More elements than this never fit one leaf, since all but one of them take at least two bytes.
-const SINGLY_MAX: usize = NODE_BYTES_MAX / 2;
+const ONE_BY_ONE_MAX: usize = NODE_BYTES_MAX / 2;
 
 impl Collection<'_, '_> {
-    pub(super) fn loads_in_bulk(&self, elements: usize) -> bool {
-        self.is_at_least(V2) && self.count == 0 && elements > SINGLY_MAX
+    pub(in crate::keyspace) fn loads_in_bulk(&self, elements: usize) -> bool {
+        self.is_at_least(V2) && self.count == 0 && elements > ONE_BY_ONE_MAX
     }
 
     /// Builds one of the trees, which must be empty or missing, from the elements that `fill` pushes.
-    pub(super) fn build(&mut self, tree: usize, form: Form, fill: impl FnOnce(&mut Builder)) {
-        let mut builder = Builder::new(form, &mut self.cache);
+    pub(in crate::keyspace) fn build(
+        &mut self,
+        tree: usize,
+        layout: Layout,
+        fill: impl FnOnce(&mut Builder),
+    ) {
+        let mut builder = Builder::new(layout, &mut self.cache);
         fill(&mut builder);
         let (root, count, bytes) = builder.finish();
         self.trees.resize_with(self.trees.len().max(tree + 1), Root::default);
@@ -53,7 +59,7 @@ impl Collection<'_, '_> {
         if !self.loads_in_bulk(elements.len()) {
             return elements.iter().try_for_each(|element| self.insert(self.count, element));
         }
-        self.build(0, PLACES, |tree| elements.iter().for_each(|element| tree.push(element, &[])));
+        self.build(0, SEQUENCE, |tree| elements.iter().for_each(|element| tree.push(element, &[])));
         Ok(())
     }
 
@@ -63,7 +69,9 @@ impl Collection<'_, '_> {
             return members.iter().try_for_each(|member| self.set(member, &[]).map(drop));
         }
         let order = hash_order(members.len(), |at| &members[at]);
-        self.build(0, NAMES, |tree| order.iter().for_each(|at| tree.push(&members[*at], &[])));
+        self.build(0, HASHED_NAMES, |tree| {
+            order.iter().for_each(|at| tree.push(&members[*at], &[]))
+        });
         Ok(())
     }
 
@@ -84,7 +92,7 @@ impl Collection<'_, '_> {
         }
         let mut order = hash_order(count, |at| field(at).name);
         order.retain(|at| !is_past(field(*at).deadline_ms, self.keyspace.clock_ms()));
-        self.build(0, FIELDS, |tree| {
+        self.build(0, HASHED_PAIRS, |tree| {
             order.iter().map(|at| field(*at)).for_each(|it| tree.push(it.name, it.value));
         });
         let mut expiring: Vec<HashField> =
@@ -92,11 +100,11 @@ impl Collection<'_, '_> {
         if expiring.is_empty() {
             return Ok(());
         }
-        self.build(DEADLINES, FIELDS, |tree| {
+        self.build(DEADLINES, HASHED_PAIRS, |tree| {
             expiring.iter().for_each(|it| tree.push(it.name, &it.deadline_ms.to_be_bytes()));
         });
         expiring.sort_unstable_by_key(|it| (it.deadline_ms, it.name));
-        self.build(BY_DEADLINE, SCORES, |tree| {
+        self.build(BY_DEADLINE, SORTED_NAMES, |tree| {
             expiring.iter().for_each(|it| tree.push(&by_deadline(it.deadline_ms, it.name), &[]));
         });
         Ok(())
@@ -109,14 +117,14 @@ impl Collection<'_, '_> {
                 .iter()
                 .try_for_each(|(name, score)| self.set_score(name, *score).map(drop));
         }
-        assert!(!members.iter().any(|(_, score)| score.is_nan()), "a score that is no number");
+        assert!(!members.iter().any(|(_, score)| score.is_nan()), "a score must not be NaN");
         let order = hash_order(members.len(), |at| &members[at].0);
         let scored = |at: &usize| (u64::from_be_bytes(score_bytes(members[*at].1)), *at);
         let mut by_score: Vec<(u64, usize)> = order.iter().map(scored).collect();
         by_score.sort_unstable_by(|(score, at), (other_score, other)| {
             score.cmp(other_score).then_with(|| members[*at].0.cmp(&members[*other].0))
         });
-        self.build(0, SCORES, |tree| {
+        self.build(0, SORTED_NAMES, |tree| {
             let mut element = Vec::new();
             for (score, at) in by_score {
                 element.clear();
@@ -134,7 +142,7 @@ impl Collection<'_, '_> {
     /// Builds the member index, which maps each member of a sorted set to its score. `order` lists
     /// the members in hash order.
     pub(super) fn build_member_index(&mut self, members: &[(Bytes, f64)], order: &[usize]) {
-        self.build(1, FIELDS, |tree| {
+        self.build(1, HASHED_PAIRS, |tree| {
             for (member, score) in order.iter().map(|at| &members[*at]) {
                 tree.push(member, &score_bytes(*score));
             }

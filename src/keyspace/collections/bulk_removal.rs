@@ -9,13 +9,14 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::elements::{FIELDS, PLACES, SCORES};
-use super::tree::{Action, Form, Keep, NodeList, Seek, hash_order};
-use super::{Collection, V2};
+use super::editing::Collection;
+use super::layouts::{HASHED_PAIRS, SEQUENCE, SORTED_NAMES};
+use crate::keyspace::V2;
+use crate::keyspace::tree::{Action, Keep, Layout, NodeList, Seek, hash_order};
 use crate::store::StoreError;
 
 /// Up to this many elements are removed one by one, which also merges short nodes and counts bytes exactly.
-const SINGLY_MAX: u64 = 16;
+const ONE_BY_ONE_MAX: u64 = 16;
 /// A sorted set rebuilds its member index if at most one member in this many remains.
 const REBUILD_RATIO: u64 = 8;
 /// It does so only if the remaining elements of both trees take at most this many bytes.
@@ -29,25 +30,25 @@ impl Collection<'_, '_> {
     /// Returns whether this many adjacent elements should be removed with [`Collection::cut_list`]
     /// or [`Collection::cut_sorted_set`] rather than one by one.
     pub fn removes_in_bulk(&self, elements: u64) -> bool {
-        self.is_at_least(V2) && elements > SINGLY_MAX
+        self.is_at_least(V2) && elements > ONE_BY_ONE_MAX
     }
 
     /// Removes adjacent elements from one tree, in a time that does not depend on their number.
     /// Afterwards the collection's size in bytes is only an estimate.
-    pub(super) fn remove_range(
+    pub(in crate::keyspace) fn remove_range(
         &mut self,
         tree: usize,
-        form: Form,
-        places: Range<u64>,
+        layout: Layout,
+        ranks: Range<u64>,
     ) -> Result<(), StoreError> {
-        if places.is_empty() {
+        if ranks.is_empty() {
             return Ok(());
         }
         self.cache.flush(&mut self.keyspace.rows);
         let (rows, mut gone) = (&self.keyspace.rows, NodeList::default());
-        let removed = places.end - places.start;
-        self.trees[tree].remove_range(form, places, rows, &mut self.cache, &mut gone)?;
-        self.keyspace.bury_below(self.cache.place(), &gone);
+        let removed = ranks.end - ranks.start;
+        self.trees[tree].remove_range(layout, ranks, rows, &mut self.cache, &mut gone)?;
+        self.keyspace.free_subtrees(self.cache.location(), &gone);
         self.touch();
         if tree == 0 {
             let bytes = u128::from(self.bytes) * u128::from(removed) / u128::from(self.count);
@@ -58,16 +59,17 @@ impl Collection<'_, '_> {
     }
 
     /// Removes those elements at these ranks of a tree that `keep` rejects, and returns their number.
-    pub(super) fn retain(
+    pub(in crate::keyspace) fn retain(
         &mut self,
         tree: usize,
-        form: Form,
+        layout: Layout,
         ranks: Range<u64>,
         keep: &mut Keep,
     ) -> Result<u64, StoreError> {
         let rows = &self.keyspace.rows;
         let bytes_max = rows.budget.bytes_left();
-        let changed = self.trees[tree].retain(form, ranks, keep, rows, &mut self.cache, bytes_max);
+        let changed =
+            self.trees[tree].retain(layout, ranks, keep, rows, &mut self.cache, bytes_max);
         // This records the limit in the budget if the pass has stopped at it.
         self.reserve(0)?;
         let changed = changed?;
@@ -84,12 +86,12 @@ impl Collection<'_, '_> {
 
     /// Removes the elements at these ranks of a list, in logarithmic time.
     pub fn cut_list(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
-        self.remove_range(0, PLACES, ranks)
+        self.remove_range(0, SEQUENCE, ranks)
     }
 
     /// Removes the elements at these ranks of a list that equal `element`, and returns their number.
     pub fn remove_equal(&mut self, ranks: Range<u64>, element: &[u8]) -> Result<u64, StoreError> {
-        self.retain(0, PLACES, ranks, &mut |found, _| found != element)
+        self.retain(0, SEQUENCE, ranks, &mut |found, _| found != element)
     }
 
     /// Removes the members at these ranks of a sorted set. The range must not be empty.
@@ -104,7 +106,7 @@ impl Collection<'_, '_> {
         if self.trees.len() > 1 && !rebuilds {
             if removed <= EAGER_MEMBERS_MAX && removed * member_bytes <= EAGER_BYTES_MAX {
                 for (member, _) in self.members_at(ranks.clone())? {
-                    self.change(1, FIELDS, Seek::Name(&member), Action::Remove)?;
+                    self.change(1, HASHED_PAIRS, Seek::Name(&member), Action::Remove)?;
                 }
             } else {
                 self.mark_stale(ranks.clone())?;
@@ -112,7 +114,7 @@ impl Collection<'_, '_> {
         }
         // Both trees hold the same bytes, so the cut estimates the loss of both.
         self.bytes = bytes;
-        self.remove_range(0, SCORES, ranks)?;
+        self.remove_range(0, SORTED_NAMES, ranks)?;
         if self.trees.len() > 1 && (rebuilds || self.trees[0].level == 0) {
             self.rebuild_member_index()?;
         }
@@ -124,7 +126,7 @@ impl Collection<'_, '_> {
         self.stale = None;
         self.cache.flush(&mut self.keyspace.rows);
         let old = self.trees.remove(1).children()?;
-        self.keyspace.bury_below(self.cache.place(), &old);
+        self.keyspace.free_subtrees(self.cache.location(), &old);
         if self.trees[0].level > 0 {
             let members = self.members_at(0..self.count)?;
             self.bytes = 0;

@@ -2,37 +2,37 @@
 
 use bytes::Bytes;
 
-use super::allowance::STEP_BYTES;
-use super::elements::{
-    FIELDS, SCORE_BYTES, SCORES, form_of, score_bytes, score_of, scored, split_scored,
+use super::layouts::{
+    HASHED_PAIRS, SCORE_BYTES, SORTED_NAMES, is_valid, layout_of, score_bytes, score_of, scored,
+    split_scored,
 };
-use super::header::is_past;
-use super::stale_members::is_valid;
-use super::{EventClass, Header, Keyspace, Stored, Type, V2};
+use crate::keyspace::keys::header::is_past;
+use crate::keyspace::limits::read_quota::STEP_BYTES;
 use crate::keyspace::tree::{
-    Action, Cache, Changing, Content, Form, Found, Id, Place, Reader, Root, Rooted, Seek,
-    StaleMembers, entry_bytes,
+    Action, Allocation, Cache, CachedNodes, Content, Found, Id, Layout, Location, Reader, Root,
+    Seek, StaleMembers, entry_bytes,
 };
+use crate::keyspace::{EventClass, Header, Keyspace, Stored, Type, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
 /// A collection that one item of an entry is changing. [`Collection::finish`] writes the changes.
 /// Dropping the collection discards them, except after a bulk removal.
 pub struct Collection<'k, 'a> {
-    pub(super) keyspace: &'k mut Keyspace<'a>,
-    pub(super) key: &'k [u8],
-    pub(super) old: Option<Header>,
-    pub(super) kind: Type,
-    pub(super) count: u64,
-    pub(super) bytes: u64,
-    pub(super) trees: Vec<Root>,
-    pub(super) stale: Option<StaleMembers>,
-    pub(super) cache: Cache,
+    pub(in crate::keyspace) keyspace: &'k mut Keyspace<'a>,
+    pub(in crate::keyspace) key: &'k [u8],
+    pub(in crate::keyspace) old: Option<Header>,
+    pub(in crate::keyspace) kind: Type,
+    pub(in crate::keyspace) count: u64,
+    pub(in crate::keyspace) bytes: u64,
+    pub(in crate::keyspace) trees: Vec<Root>,
+    pub(in crate::keyspace) stale: Option<StaleMembers>,
+    pub(in crate::keyspace) cache: Cache,
     changed: bool,
     /// Whether this collection replaces the key's old value instead of editing it.
     replaces: bool,
     /// The number of entries appended to a stream, which blocked clients are signalled about.
-    pub(super) news: u64,
+    pub(in crate::keyspace) appended: u64,
     /// The keyspace events to emit if the collection has changed.
     events: Vec<&'static str>,
 }
@@ -51,12 +51,15 @@ impl<'a> Keyspace<'a> {
             None => Content { trees: vec![Root::default()], ..Content::default() },
         };
         let space = self.meta.databases[self.database].space;
-        let Rooted { id, next_node } = content.rooted.unwrap_or_else(|| {
+        let Allocation { id, next_node } = content.allocation.unwrap_or_else(|| {
             self.collections += 1;
-            Rooted { id: Id { index: self.version.index, number: self.collections }, next_node: 0 }
+            Allocation {
+                id: Id { index: self.version.index, number: self.collections },
+                next_node: 0,
+            }
         });
         let old = stored.map(|stored| stored.header);
-        let cache = Cache::new(Place { space, id }, next_node, self.is_at_least(V2));
+        let cache = Cache::new(Location { space, id }, next_node, self.is_at_least(V2));
         Ok(Collection {
             keyspace: self,
             key,
@@ -69,7 +72,7 @@ impl<'a> Keyspace<'a> {
             cache,
             changed: false,
             replaces: false,
-            news: 0,
+            appended: 0,
             events: Vec::new(),
         })
     }
@@ -113,16 +116,16 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.changed = true;
     }
 
-    pub(super) fn change(
+    pub(in crate::keyspace) fn change(
         &mut self,
         tree: usize,
-        form: Form,
+        layout: Layout,
         seek: Seek,
         action: Action,
     ) -> Result<Option<Found>, StoreError> {
         let rows = &self.keyspace.rows;
-        let changed = self.trees[tree].change(form, seek, action, rows, &mut self.cache)?;
-        if self.keyspace.is_at_least(super::V2) {
+        let changed = self.trees[tree].change(layout, seek, action, rows, &mut self.cache)?;
+        if self.keyspace.is_at_least(V2) {
             rows.budget.spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
             self.reserve(0)?;
         }
@@ -140,18 +143,18 @@ impl<'k, 'a> Collection<'k, 'a> {
         seek: Seek,
         action: Action,
     ) -> Result<Option<Found>, StoreError> {
-        self.change(0, form_of(self.kind), seek, action)
+        self.change(0, layout_of(self.kind), seek, action)
     }
 
-    pub(super) fn reader<R>(
+    pub(in crate::keyspace) fn reader<R>(
         &self,
         tree: usize,
-        form: Form,
-        read: impl FnOnce(Reader<Changing>) -> Result<R, StoreError>,
+        layout: Layout,
+        read: impl FnOnce(Reader<CachedNodes>) -> Result<R, StoreError>,
     ) -> Result<R, StoreError> {
-        let nodes = Changing { rows: &self.keyspace.rows, cache: &self.cache };
+        let nodes = CachedNodes { rows: &self.keyspace.rows, cache: &self.cache };
         let Root { level, node } = &self.trees[tree];
-        read(Reader { nodes: &nodes, form, level: *level, root: node.look() })
+        read(Reader { nodes: &nodes, layout, level: *level, root: node.as_node() })
     }
 
     /// Returns the value of a hash field, or an empty value for a set member.
@@ -159,7 +162,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         if self.is_expired(name)? {
             return Ok(None);
         }
-        let found = self.reader(0, form_of(self.kind), |reader| reader.find(name))?;
+        let found = self.reader(0, layout_of(self.kind), |reader| reader.find(name))?;
         Ok(found.map(|found| found.value))
     }
 
@@ -181,7 +184,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         reverse: bool,
         visit: &mut dyn FnMut(Found) -> Result<bool, StoreError>,
     ) -> Result<(), StoreError> {
-        self.reader(0, form_of(self.kind), |reader| reader.scan(skip, reverse, visit))
+        self.reader(0, layout_of(self.kind), |reader| reader.scan(skip, reverse, visit))
     }
 
     /// Sets a hash field and clears its expiry time, or adds a set member with an empty value.
@@ -189,7 +192,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     pub fn set(&mut self, name: &[u8], value: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if self.is_expired(name)? {
             // An expired field is set like a new one, so it comes last in a small hash.
-            self.forget(name)?;
+            self.remove_stored(name)?;
         }
         self.put_deadline(name, 0)?;
         let old = self.change_first(Seek::Name(name), Action::Set(value))?;
@@ -199,11 +202,14 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// Removes a hash field or set member, and returns its value if it existed.
     pub fn remove(&mut self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
         // An expired field is left to clock entries, so the key does not change.
-        if self.is_expired(name)? { Ok(None) } else { self.forget(name) }
+        if self.is_expired(name)? { Ok(None) } else { self.remove_stored(name) }
     }
 
     /// Like [`Collection::remove`], but also removes an expired field.
-    pub(super) fn forget(&mut self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
+    pub(in crate::keyspace) fn remove_stored(
+        &mut self,
+        name: &[u8],
+    ) -> Result<Option<Bytes>, StoreError> {
         self.put_deadline(name, 0)?;
         let old = self.change_first(Seek::Name(name), Action::Remove)?;
         Ok(old.map(|old| old.value))
@@ -211,32 +217,32 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Inserts a string into a list at this rank, which must not exceed the list's length.
     pub fn insert(&mut self, rank: u64, string: &[u8]) -> Result<(), StoreError> {
-        assert!(rank <= self.count, "place {rank} in a list of {}", self.count);
+        assert!(rank <= self.count, "rank {rank} is outside a list of length {}", self.count);
         self.change_first(Seek::Rank(rank), Action::Insert(string)).map(drop)
     }
 
     /// Replaces the list element at this rank.
     pub fn replace(&mut self, rank: u64, string: &[u8]) -> Result<(), StoreError> {
-        assert!(rank < self.count, "place {rank} in a list of {}", self.count);
+        assert!(rank < self.count, "rank {rank} is outside a list of length {}", self.count);
         self.change_first(Seek::Rank(rank), Action::Replace(string)).map(drop)
     }
 
     /// Removes and returns the element at this rank. Must not be used on a sorted set.
     pub fn remove_at(&mut self, rank: u64) -> Result<Found, StoreError> {
-        assert!(rank < self.count, "place {rank} in a collection of {}", self.count);
-        assert_ne!(self.kind, Type::SortedSet, "its members are in two trees");
+        assert!(rank < self.count, "rank {rank} is outside a collection of size {}", self.count);
+        assert_ne!(self.kind, Type::SortedSet, "a sorted set must also update its member index");
         let old = self.change_first(Seek::Rank(rank), Action::Remove)?;
-        Ok(old.expect("what has a rank is there"))
+        Ok(old.expect("the rank is within the collection"))
     }
 
     /// Returns the score of a member of a sorted set.
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, StoreError> {
         if self.trees.len() > 1 {
-            let Some(entry) = self.reader(1, FIELDS, |index| index.find(member))? else {
+            let Some(entry) = self.reader(1, HASHED_PAIRS, |index| index.find(member))? else {
                 return Ok(None);
             };
-            let valid =
-                self.reader(0, SCORES, |scores| is_valid(self.stale.as_ref(), &entry, &scores))?;
+            let valid = self
+                .reader(0, SORTED_NAMES, |scores| is_valid(self.stale.as_ref(), &entry, &scores))?;
             return Ok(score_of(&entry.value).filter(|_| valid));
         }
         let mut score = None;
@@ -252,7 +258,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// Sets the score of a member of a sorted set, adding the member if needed. Returns the old
     /// score.
     pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<Option<f64>, StoreError> {
-        assert!(!score.is_nan(), "a score that is no number");
+        assert!(!score.is_nan(), "a score must not be NaN");
         let old = self.score(member)?;
         if old == Some(score) {
             return Ok(old);
@@ -263,16 +269,16 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.change_first(Seek::Name(&scored(score, member)), Action::Set(&[]))?;
         if self.trees.len() > 1 && !(old.is_some() && plants(Bug::ScoreInOneTree)) {
             let value = score_bytes(score);
-            let replaced = self.change(1, FIELDS, Seek::Name(member), Action::Set(&value))?;
+            let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
             if old.is_none() && replaced.is_some() {
                 // The replaced entry was stale, so the size estimate did not include it.
-                self.bytes += entry_bytes(member, &value, FIELDS) as u64;
+                self.bytes += entry_bytes(member, &value, HASHED_PAIRS) as u64;
                 self.reduce_stale(1);
             } else if old.is_none() {
                 self.limit_stale()?;
             }
         } else if self.trees[0].level > 0 {
-            self.begin_members()?;
+            self.create_member_index()?;
         }
         Ok(old)
     }
@@ -282,9 +288,9 @@ impl<'k, 'a> Collection<'k, 'a> {
         let Some(old) = self.score(member)? else { return Ok(None) };
         self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
         if self.trees.len() > 1 {
-            self.change(1, FIELDS, Seek::Name(member), Action::Remove)?;
+            self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Remove)?;
             if self.trees[0].level == 0 {
-                self.end_members()?;
+                self.drop_member_index()?;
             }
         }
         Ok(Some(old))
@@ -304,7 +310,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     }
 
     /// Creates the member index for a sorted set that no longer fits in its key's row.
-    fn begin_members(&mut self) -> Result<(), StoreError> {
+    fn create_member_index(&mut self) -> Result<(), StoreError> {
         let mut members = Vec::new();
         self.scan_scored(0, false, &mut |member, score| {
             members.push((member, score));
@@ -312,12 +318,12 @@ impl<'k, 'a> Collection<'k, 'a> {
         })?;
         self.trees.push(Root::default());
         for (member, score) in members {
-            self.change(1, FIELDS, Seek::Name(&member), Action::Set(&score_bytes(score)))?;
+            self.change(1, HASHED_PAIRS, Seek::Name(&member), Action::Set(&score_bytes(score)))?;
         }
         Ok(())
     }
 
-    fn end_members(&mut self) -> Result<(), StoreError> {
+    fn drop_member_index(&mut self) -> Result<(), StoreError> {
         if self.stale.is_some() {
             return self.rebuild_member_index();
         }
@@ -327,7 +333,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             Ok(true)
         })?;
         for member in members {
-            self.change(1, FIELDS, Seek::Name(&member), Action::Remove)?;
+            self.change(1, HASHED_PAIRS, Seek::Name(&member), Action::Remove)?;
         }
         self.trees.truncate(1);
         Ok(())
@@ -347,10 +353,10 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// Writes the changed nodes, and returns the content for the key's row.
     pub(super) fn write_nodes(self) -> (&'k mut Keyspace<'a>, Content) {
         let Collection { keyspace, bytes, stale, trees, cache, .. } = self;
-        let rooted = Rooted { id: cache.place().id, next_node: cache.next_node() };
+        let allocation = Allocation { id: cache.location().id, next_node: cache.next_node() };
         cache.write(&mut keyspace.rows);
         let is_large = trees.len() > 1 || trees[0].level > 0;
-        (keyspace, Content { rooted: is_large.then_some(rooted), bytes, stale, trees })
+        (keyspace, Content { allocation: is_large.then_some(allocation), bytes, stale, trees })
     }
 
     /// Writes the changes. An empty collection is deleted, unless it is a stream.
@@ -359,17 +365,17 @@ impl<'k, 'a> Collection<'k, 'a> {
             return Ok(());
         }
         let fields = self.field_deadlines()?;
-        let Collection { key, old, kind, count, replaces, news, .. } = self;
-        let (space, events) = (self.cache.place().space, std::mem::take(&mut self.events));
+        let Collection { key, old, kind, count, replaces, appended, .. } = self;
+        let (space, events) = (self.cache.location().space, std::mem::take(&mut self.events));
         let (keyspace, content) = self.write_nodes();
-        if news > 0 {
-            keyspace.tell(key, Type::Stream, news);
+        if appended > 0 {
+            keyspace.signal_ready(key, Type::Stream, appended);
         }
 
         let is_gone = count == 0 && kind != Type::Stream;
         // The last live field may have been removed while expired fields are still stored.
         if is_gone || is_past(fields.last_ms, keyspace.clock_ms()) {
-            keyspace.bury_nodes(space, &content)?;
+            keyspace.free_nodes(space, &content)?;
             match old {
                 Some(old) if replaces => keyspace.delete(key, &old)?,
                 Some(old) => {

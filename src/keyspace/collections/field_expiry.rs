@@ -19,12 +19,12 @@ use std::collections::HashSet;
 
 use bytes::{Buf, Bytes};
 
-use super::allowance::ReadError;
-use super::collection::Collection;
-use super::elements::{ELEMENTS_OF_STEP, Elements, FIELDS, SCORES};
-use super::header::is_past;
-use super::{FieldDeadlines, Header, Stored, Type, Version, View};
+use super::editing::Collection;
+use super::layouts::{HASHED_PAIRS, SORTED_NAMES};
+use super::reading::{ELEMENTS_PER_STEP, Elements, Expired};
+use crate::keyspace::keys::header::is_past;
 use crate::keyspace::tree::{Action, Found, Root, Seek};
+use crate::keyspace::{FieldDeadlines, Header, ReadError, Stored, Type, Version, View};
 use crate::store::StoreError;
 
 /// The positions of the two additional trees.
@@ -34,11 +34,12 @@ pub(super) const BY_DEADLINE: usize = 2;
 const DEADLINE_BYTES: usize = 8;
 
 /// Sorts after every encoded expiry time.
-const BEHIND_ALL: &[u8] = &[0xff];
+const AFTER_ALL: &[u8] = &[0xff];
 
 fn deadline_of(bytes: &[u8]) -> Result<u64, StoreError> {
     let deadline = bytes.first_chunk::<DEADLINE_BYTES>();
-    let deadline = deadline.ok_or_else(|| StoreError::Damaged("a field's deadline".into()))?;
+    let deadline = deadline
+        .ok_or_else(|| StoreError::Damaged("invalid expiry time of a hash field".into()))?;
     Ok(u64::from_be_bytes(*deadline))
 }
 
@@ -51,25 +52,16 @@ pub(super) fn by_deadline(deadline_ms: u64, field: &[u8]) -> Vec<u8> {
     [&deadline_ms.to_be_bytes(), field].concat()
 }
 
-/// The stored fields of a hash that have expired for a view.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Expired {
-    /// The number of fields that have expired on the log clock, and are therefore absent.
-    gone: u64,
-    /// Whether further fields have expired at the view's current time. See [`View::met_due`].
-    due: bool,
-}
-
 impl Elements<'_, '_> {
     pub(super) fn count_expired(&self) -> Result<Expired, ReadError> {
-        let tree = self.tree(BY_DEADLINE, SCORES);
+        let tree = self.tree(BY_DEADLINE, SORTED_NAMES);
         let gone = tree.rank(&after(self.view().clock().now_ms))?;
         Ok(Expired { gone, due: tree.rank(&after(self.view().now_ms()))? > gone })
     }
 
     /// Returns the number of stored fields that have expired. Call this only if the reply depends
     /// on all fields, because it records due fields in the view.
-    pub(super) fn gone(&self) -> u64 {
+    pub(in crate::keyspace) fn gone(&self) -> u64 {
         if self.expired.due {
             self.view().note_due();
         }
@@ -77,13 +69,13 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the names of the stored fields that have expired.
-    pub(super) fn gone_names(&self) -> Result<HashSet<Bytes>, ReadError> {
+    pub(super) fn expired_names(&self) -> Result<HashSet<Bytes>, ReadError> {
         let (gone, mut names) = (self.gone(), HashSet::new());
         if gone == 0 {
             return Ok(names);
         }
-        self.view().spend(gone / ELEMENTS_OF_STEP + 1)?;
-        self.tree(BY_DEADLINE, SCORES).scan(0, false, &mut |mut found| {
+        self.view().spend(gone / ELEMENTS_PER_STEP + 1)?;
+        self.tree(BY_DEADLINE, SORTED_NAMES).scan(0, false, &mut |mut found| {
             found.name.advance(DEADLINE_BYTES.min(found.name.len()));
             names.insert(found.name);
             Ok((names.len() as u64) < gone)
@@ -92,11 +84,11 @@ impl Elements<'_, '_> {
     }
 
     /// Returns whether a stored field has not expired.
-    pub(super) fn shows(&self, field: &[u8]) -> Result<bool, ReadError> {
+    pub(super) fn is_live(&self, field: &[u8]) -> Result<bool, ReadError> {
         if self.expired.gone == 0 && !self.expired.due {
             return Ok(true);
         }
-        Ok(!self.view().has_come(self.deadline_ms(field)?))
+        Ok(!self.view().has_expired(self.deadline_ms(field)?))
     }
 
     /// Returns a field's expiry time on the log clock, in ms since the epoch, or 0 if it has none.
@@ -104,7 +96,7 @@ impl Elements<'_, '_> {
         if !self.has_deadlines() {
             return Ok(0);
         }
-        let found = self.tree(DEADLINES, FIELDS).find(field)?;
+        let found = self.tree(DEADLINES, HASHED_PAIRS).find(field)?;
         Ok(found.map_or(Ok(0), |found| deadline_of(&found.value))?)
     }
 
@@ -127,7 +119,7 @@ impl Elements<'_, '_> {
             Ok(false)
         })?;
         match at {
-            Some(found) if self.shows(&found.name)? => Ok(Some(found)),
+            Some(found) if self.is_live(&found.name)? => Ok(Some(found)),
             _ => Ok(None),
         }
     }
@@ -138,11 +130,11 @@ impl View<'_> {
     pub fn version_of(&self, stored: &Stored) -> Result<Version, ReadError> {
         let version = stored.header.version;
         let FieldDeadlines { first_ms, counted_ms, .. } = stored.header.fields;
-        if !self.has_come(first_ms) {
+        if !self.has_expired(first_ms) {
             return Ok(version);
         }
         let hash = self.elements(stored)?;
-        let counted = hash.tree(BY_DEADLINE, SCORES).rank(&after(counted_ms))?;
+        let counted = hash.tree(BY_DEADLINE, SORTED_NAMES).rank(&after(counted_ms))?;
         Ok(later(version, hash.gone() - counted))
     }
 }
@@ -164,7 +156,7 @@ impl Collection<'_, '_> {
         if !self.has_deadlines() {
             return Ok(0);
         }
-        let found = self.reader(DEADLINES, FIELDS, |reader| reader.find(field))?;
+        let found = self.reader(DEADLINES, HASHED_PAIRS, |reader| reader.find(field))?;
         found.map_or(Ok(0), |found| deadline_of(&found.value))
     }
 
@@ -196,16 +188,16 @@ impl Collection<'_, '_> {
         }
         if old_ms != 0 {
             let old = by_deadline(old_ms, field);
-            self.change(BY_DEADLINE, SCORES, Seek::Name(&old), Action::Remove)?;
+            self.change(BY_DEADLINE, SORTED_NAMES, Seek::Name(&old), Action::Remove)?;
         }
         if deadline_ms != 0 {
             let new = by_deadline(deadline_ms, field);
-            self.change(BY_DEADLINE, SCORES, Seek::Name(&new), Action::Set(&[]))?;
+            self.change(BY_DEADLINE, SORTED_NAMES, Seek::Name(&new), Action::Set(&[]))?;
             let deadline = Action::Set(&deadline_ms.to_be_bytes());
-            self.change(DEADLINES, FIELDS, Seek::Name(field), deadline)?;
+            self.change(DEADLINES, HASHED_PAIRS, Seek::Name(field), deadline)?;
             return Ok(());
         }
-        self.change(DEADLINES, FIELDS, Seek::Name(field), Action::Remove)?;
+        self.change(DEADLINES, HASHED_PAIRS, Seek::Name(field), Action::Remove)?;
         if self.trees[DEADLINES].node.is_empty() {
             self.trees.truncate(DEADLINES);
         }
@@ -215,7 +207,7 @@ impl Collection<'_, '_> {
     /// Sets a field's value. A field that exists keeps its expiry time.
     pub fn update(&mut self, field: &[u8], value: &[u8]) -> Result<(), StoreError> {
         if self.is_expired(field)? {
-            self.forget(field)?;
+            self.remove_stored(field)?;
         }
         self.change_first(Seek::Name(field), Action::Set(value)).map(drop)
     }
@@ -226,7 +218,7 @@ impl Collection<'_, '_> {
             return Ok(FieldDeadlines::default());
         }
         let (first, last) = (self.deadline_at_end(false)?, self.deadline_at_end(true)?);
-        let expiring = self.reader(BY_DEADLINE, SCORES, |reader| reader.rank(BEHIND_ALL))?;
+        let expiring = self.reader(BY_DEADLINE, SORTED_NAMES, |reader| reader.rank(AFTER_ALL))?;
         let (first_ms, counted_ms) = (first.map_or(0, |(deadline_ms, _)| deadline_ms), 0);
         let last_ms = last.filter(|_| expiring == self.count()).map_or(0, |(last_ms, _)| last_ms);
         Ok(FieldDeadlines { first_ms, last_ms, counted_ms })
@@ -235,7 +227,7 @@ impl Collection<'_, '_> {
     /// Returns the earliest or the latest expiry time, with its field.
     fn deadline_at_end(&self, last: bool) -> Result<Option<(u64, Bytes)>, StoreError> {
         let mut found = None;
-        self.reader(BY_DEADLINE, SCORES, |reader| {
+        self.reader(BY_DEADLINE, SORTED_NAMES, |reader| {
             reader.scan(0, last, &mut |element| {
                 let deadline_ms = deadline_of(&element.name)?;
                 found = Some((deadline_ms, element.name.slice(DEADLINE_BYTES..)));
@@ -247,10 +239,10 @@ impl Collection<'_, '_> {
 
     /// Deletes at most `limit` expired fields and writes the hash like [`Collection::finish`], but
     /// with the version that reads already see. The hash must have at least one live field.
-    pub(super) fn forget_expired(mut self, limit: usize) -> Result<usize, StoreError> {
+    pub(in crate::keyspace) fn delete_expired(mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.keyspace.clock_ms();
         if let Some(Header { version, fields, .. }) = self.old {
-            let rank = |bytes| self.reader(BY_DEADLINE, SCORES, |reader| reader.rank(bytes));
+            let rank = |bytes| self.reader(BY_DEADLINE, SORTED_NAMES, |reader| reader.rank(bytes));
             let expired = rank(&after(clock_ms))? - rank(&after(fields.counted_ms))?;
             self.keyspace.version = later(version, expired);
         }
@@ -260,7 +252,7 @@ impl Collection<'_, '_> {
             let Some((_, field)) = first.filter(|(first_ms, _)| *first_ms <= clock_ms) else {
                 break;
             };
-            self.forget(&field)?;
+            self.remove_stored(&field)?;
             deleted += 1;
         }
         if deleted > 0 {

@@ -6,7 +6,7 @@
 //! outside that range is valid. An entry inside it is valid only if the score tree has its element.
 //!
 //! Clock entries purge the index in bounded steps, which they take from the garbage queue
-//! (`dead.rs`). A purge changes neither the key's version nor its members. While more than half of
+//! (`garbage.rs`). A purge changes neither the key's version nor its members. While more than half of
 //! an index is stale, each insertion purges a few entries as well, so that the index cannot keep
 //! growing when clients are faster than clock entries.
 
@@ -14,9 +14,11 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::elements::{FIELDS, SCORES};
-use super::tree::{Content, Found, Nodes, Reader, StaleMembers};
-use super::{Collection, Keyspace, Stored, Type, key_row};
+use super::editing::Collection;
+use super::layouts::{HASHED_PAIRS, SORTED_NAMES, is_valid};
+use crate::keyspace::row_keys::key_row;
+use crate::keyspace::tree::{Content, StaleMembers};
+use crate::keyspace::{Keyspace, Stored, Type};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// Purge work is counted in index entries. A long entry counts once more per this many bytes.
@@ -30,18 +32,6 @@ const ENTRIES_PER_INSERTION: usize = 4;
 /// The most work that an insertion spends on them.
 const WORK_PER_INSERTION_MAX: usize = 1 << 16;
 
-/// Returns whether an entry of the member index is valid. `scores` reads the score tree.
-pub(super) fn is_valid<N: Nodes>(
-    stale: Option<&StaleMembers>,
-    entry: &Found,
-    scores: &Reader<N>,
-) -> Result<bool, N::Error> {
-    if !stale.is_some_and(|stale| stale.covers(&entry.value, &entry.name)) {
-        return Ok(true);
-    }
-    Ok(scores.find(&[&entry.value[..], &entry.name].concat())?.is_some())
-}
-
 impl Collection<'_, '_> {
     /// Records that the index entries of the members at these ranks are about to become stale.
     pub(super) fn mark_stale(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
@@ -51,7 +41,7 @@ impl Collection<'_, '_> {
         };
         let (low, high) = (bound(ranks.start)?, bound(ranks.end - 1)?);
         let stale = self.stale.get_or_insert_with(|| {
-            let queue_number = self.keyspace.queue_purge(self.cache.place().space, self.key);
+            let queue_number = self.keyspace.queue_purge(self.cache.location().space, self.key);
             StaleMembers { count: 0, next_rank: 0, queue_number, low, high }
         });
         stale.count += ranks.end - ranks.start;
@@ -84,8 +74,8 @@ impl Collection<'_, '_> {
         let start = if stale.next_rank < entries { stale.next_rank } else { 0 };
         let needs_lookups = self.has_members_in(&stale)?;
         let (mut valid, mut work) = (Vec::new(), LOOKUP_WORK);
-        self.reader(0, SCORES, |scores| {
-            self.reader(1, FIELDS, |index| {
+        self.reader(0, SORTED_NAMES, |scores| {
+            self.reader(1, HASHED_PAIRS, |index| {
                 index.scan(start, false, &mut |entry| {
                     let is_covered = stale.covers(&entry.value, &entry.name);
                     let looks_up = is_covered && needs_lookups;
@@ -99,7 +89,7 @@ impl Collection<'_, '_> {
         let (ranks, bytes) = (start..start + valid.len() as u64, self.bytes);
         let mut valid = valid.into_iter();
         let removed =
-            self.retain(1, FIELDS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
+            self.retain(1, HASHED_PAIRS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
         // The size estimate does not include stale entries.
         self.bytes = bytes;
         // The next pass starts right away. Otherwise insertions would keep moving the end of this one.
@@ -113,7 +103,7 @@ impl Collection<'_, '_> {
     fn has_members_in(&self, stale: &StaleMembers) -> Result<bool, StoreError> {
         // An element that is shorter than a bound sorts before the bound's padding.
         let length = stale.low.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        let rank = self.reader(0, SCORES, |scores| scores.rank(&stale.low[..length]))?;
+        let rank = self.reader(0, SORTED_NAMES, |scores| scores.rank(&stale.low[..length]))?;
         Ok(self.at(rank)?.is_some_and(|element| stale.covers(&element.name, &[])))
     }
 }
@@ -121,7 +111,7 @@ impl Collection<'_, '_> {
 impl Keyspace<'_> {
     /// Returns the content for a key that becomes the new name or a copy of a value. The garbage
     /// queue finds a sorted set by its key, so one with stale entries is queued again.
-    pub(super) fn requeue_purge(
+    pub(in crate::keyspace) fn requeue_purge(
         &mut self,
         key: &[u8],
         kind: Type,
@@ -132,7 +122,7 @@ impl Keyspace<'_> {
         }
         let mut decoded = Content::decode(&content)?;
         let Some(stale) = &mut decoded.stale else { return Ok(content) };
-        let space = self.now().space;
+        let space = self.selected_mut().space;
         stale.queue_number = self.queue_purge(space, key);
         Ok(decoded.encode().into())
     }
@@ -167,7 +157,7 @@ impl Keyspace<'_> {
         if let Some(stale) = &mut content.stale {
             stale.queue_number = keyspace.queue_purge(space, key);
         }
-        let value = stored.header.encode(&content.encode(), &mut keyspace.room);
+        let value = stored.header.encode(&content.encode(), &mut keyspace.buffer);
         keyspace.rows.put(&row, value);
         Ok(row_cost + work / WORK_PER_NODE)
     }

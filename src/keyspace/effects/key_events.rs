@@ -12,11 +12,11 @@ use std::fmt;
 
 use bytes::Bytes;
 
-use super::header::is_past;
-use super::{ChannelMessage, Header, Keyspace, Published, Type};
-use crate::store::{Rows, RowsMut, StoreError};
+use super::messages::ChannelMessage;
+use crate::keyspace::Type;
+use crate::store::{Rows, StoreError};
 
-const ROW: [u8; 5] = [0, 0, 0, 0, b'N'];
+pub(super) const ROW: [u8; 5] = [0, 0, 0, 0, b'N'];
 
 /// A flag of `notify-keyspace-events`: a class of events, or a kind of channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,7 +107,7 @@ impl EventClasses {
         EventClasses(self.0 | 1 << class as u16)
     }
 
-    fn has(self, class: EventClass) -> bool {
+    pub(super) fn has(self, class: EventClass) -> bool {
         self.0 & 1 << class as u16 != 0
     }
 
@@ -115,7 +115,7 @@ impl EventClasses {
     /// file's value applies.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<EventClasses>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
-        let damaged = || StoreError::Damaged(format!("the classes of events {row:?}"));
+        let damaged = || StoreError::Damaged(format!("invalid notify-keyspace-events row {row:?}"));
         EventClasses::parse(&row).map(Some).ok_or_else(damaged)
     }
 }
@@ -135,10 +135,10 @@ impl fmt::Display for EventClasses {
 /// An event about one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyEvent {
-    db: u8,
-    event: &'static str,
-    key: Bytes,
-    classes: EventClasses,
+    pub(super) db: u8,
+    pub(super) event: &'static str,
+    pub(super) key: Bytes,
+    pub(super) classes: EventClasses,
 }
 
 impl KeyEvent {
@@ -156,6 +156,15 @@ impl KeyEvent {
     }
 }
 
+/// A message or event that an entry produces for subscribers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Published {
+    /// A client's message. The node that proposed the entry sends it to all other nodes.
+    Message(ChannelMessage),
+    /// A keyspace event. Every node produces it and notifies its own subscribers.
+    Event(KeyEvent),
+}
+
 impl Type {
     /// Returns the event class of the commands for this type.
     pub(super) fn event_class(self) -> EventClass {
@@ -166,81 +175,6 @@ impl Type {
             Type::Hash => Hash,
             Type::SortedSet => SortedSet,
             Type::Stream => Stream,
-        }
-    }
-}
-
-impl Keyspace<'_> {
-    /// Sets the enabled event classes for this entry, without writing the replicated setting.
-    pub fn know_events(&mut self, classes: EventClasses) {
-        self.events = classes;
-    }
-
-    /// Returns the enabled event classes.
-    pub fn events(&self) -> EventClasses {
-        self.events
-    }
-
-    /// Writes the replicated setting, which enables these event classes on all nodes.
-    pub fn want_events(&mut self, classes: EventClasses) {
-        self.rows.put(&ROW, classes.to_string().into());
-        self.events = classes;
-    }
-
-    /// Records an event in the selected database. It is published after the entry is applied,
-    /// unless it is rolled back.
-    pub fn notify(&mut self, class: EventClass, event: &'static str, key: &[u8]) {
-        self.notify_in(self.database, class, event, key);
-    }
-
-    /// Records the events for a key that received a whole value, as in RENAME or COPY. Redis also
-    /// reports a key that `was_there` as new, because it deletes the key first.
-    pub fn notify_copied(&mut self, event: &'static str, key: &[u8], was_there: bool) {
-        if was_there {
-            self.notify(New, "new", key);
-        }
-        self.notify(Generic, event, key);
-    }
-
-    /// Records the events for a string that was set. `deadline_ms` is the expiry time that the
-    /// command gave it, if any.
-    pub fn notify_set(&mut self, key: &[u8], deadline_ms: Option<u64>) {
-        self.notify(Strings, "set", key);
-        let Some(deadline_ms) = deadline_ms else { return };
-        self.notify(Generic, "expire", key);
-        if is_past(deadline_ms, self.meta.clock_ms) {
-            self.notify(Expired, "expired", key);
-        }
-    }
-
-    /// Records the event for a key's new expiry time, where 0 means none. A time in the past has
-    /// deleted the key, which has already emitted its own event.
-    pub fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
-        if !is_past(deadline_ms, self.meta.clock_ms) {
-            self.notify(Generic, if deadline_ms == 0 { "persist" } else { "expire" }, key);
-        }
-    }
-
-    /// Records several events about a key of this type.
-    pub(super) fn notify_all(&mut self, kind: Type, events: &[&'static str], key: &[u8]) {
-        events.iter().for_each(|event| self.notify(kind.event_class(), event, key));
-    }
-
-    /// Records the events for a key that has expired, or whose fields have all expired.
-    pub(super) fn notify_expired(&mut self, database: usize, key: &[u8], header: &Header) {
-        if is_past(header.deadline_ms, self.meta.clock_ms) {
-            self.notify_in(database, Expired, "expired", key);
-        } else {
-            self.notify_in(database, Hash, "hexpired", key);
-            self.notify_in(database, Generic, "del", key);
-        }
-    }
-
-    fn notify_in(&mut self, database: usize, class: EventClass, event: &'static str, key: &[u8]) {
-        let classes = self.events;
-        if classes.has(class) && (classes.has(ByKey) || classes.has(ByEvent)) {
-            let (db, key) = (database as u8, Bytes::copy_from_slice(key));
-            self.published.push(Published::Event(KeyEvent { db, event, key, classes }));
         }
     }
 }
@@ -259,7 +193,7 @@ mod tests {
             ("AKEnm", "AnKEm"),
             ("m", "m"),
         ] {
-            let classes = EventClasses::parse(letters.as_bytes()).expect("letters of classes");
+            let classes = EventClasses::parse(letters.as_bytes()).expect("the letters are valid");
             assert_eq!(classes.to_string(), shown);
             assert_eq!(EventClasses::parse(shown.as_bytes()), Some(classes));
         }

@@ -5,10 +5,12 @@
 
 use bytes::{Buf, Bytes};
 
-use super::removals::hider;
-use super::{
-    DATABASES, Header, Keyspace, PREFIX_BYTES, Stored, TAG_DEADLINE, TAG_FIELD_DEADLINE, Type,
-    deadline_row, index_row, key_row, prefix,
+use super::header::{Header, Stored, Type};
+use super::meta::DATABASES;
+use super::removal_record::hiding_removal;
+use crate::keyspace::Keyspace;
+use crate::keyspace::row_keys::{
+    PREFIX_BYTES, TAG_DEADLINE, TAG_FIELD_DEADLINE, deadline_row, index_row, key_row, prefix,
 };
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -17,7 +19,7 @@ use crate::store::{Rows, RowsMut, StoreError};
 const KEYS_PER_FIELD: usize = 4;
 
 /// The result of scanning an expiry index.
-struct Listed {
+struct IndexScan {
     /// The expired keys with their expiry times.
     expired: Vec<(u64, Bytes)>,
     /// The next expiry time in the index, or `u64::MAX` if there is none.
@@ -65,11 +67,15 @@ impl Keyspace<'_> {
         limit: usize,
     ) -> Result<(usize, u64), StoreError> {
         let space = self.meta.databases[database].space;
-        let Listed { expired, next_ms } = self.list(space, TAG_DEADLINE, from_ms, limit)?;
+        let IndexScan { expired, next_ms } =
+            self.scan_index(space, TAG_DEADLINE, from_ms, limit)?;
         for (deadline_ms, key) in &expired {
             let row = self.rows.get(&key_row(space, key))?.unwrap_or_default();
             let header = Header::decode(&row)?;
-            assert_eq!(header.deadline_ms, *deadline_ms, "the index and key {key:?} differ");
+            assert_eq!(
+                header.deadline_ms, *deadline_ms,
+                "the expiry index disagrees with key {key:?}"
+            );
             self.remove_gone(database, key, &header)?;
         }
         if let Some((deadline_ms, key)) = expired.last() {
@@ -90,15 +96,20 @@ impl Keyspace<'_> {
     ) -> Result<(usize, u64), StoreError> {
         let space = self.meta.databases[database].space;
         let mut left = limit;
-        for (deadline_ms, key) in self.list(space, TAG_FIELD_DEADLINE, from_ms, limit)?.expired {
+        for (deadline_ms, key) in
+            self.scan_index(space, TAG_FIELD_DEADLINE, from_ms, limit)?.expired
+        {
             if left == 0 {
                 break;
             }
             let row = self.rows.get(&key_row(space, &key))?.unwrap_or_default();
             let stored = Stored::decode(row)?;
             let header = &stored.header;
-            assert_eq!(header.fields.first_ms, deadline_ms, "the index and hash {key:?} differ");
-            let hidden = hider(&self.removals, space, &key, header).is_some();
+            assert_eq!(
+                header.fields.first_ms, deadline_ms,
+                "the expiry index disagrees with hash {key:?}"
+            );
+            let hidden = hiding_removal(&self.removals, space, &key, header).is_some();
             left -= if hidden || header.gone_at(self.meta.clock_ms) {
                 self.remove_gone(database, &key, header)?;
                 1
@@ -122,46 +133,52 @@ impl Keyspace<'_> {
     ) -> Result<usize, StoreError> {
         let before = (self.database, self.version, self.changes);
         self.database = database;
-        let deleted = self.collection(key, Type::Hash, Some(stored))?.forget_expired(limit)?;
+        let deleted = self.collection(key, Type::Hash, Some(stored))?.delete_expired(limit)?;
         (self.database, self.version, self.changes) = before;
         Ok(deleted)
     }
 
     /// Returns at most `limit` expired keys of an index, starting at the expiry time `from_ms`.
-    fn list(&self, space: u32, tag: u8, from_ms: u64, limit: usize) -> Result<Listed, StoreError> {
+    fn scan_index(
+        &self,
+        space: u32,
+        tag: u8,
+        from_ms: u64,
+        limit: usize,
+    ) -> Result<IndexScan, StoreError> {
         let clock_ms = self.meta.clock_ms;
-        let mut listed = Listed { expired: Vec::new(), next_ms: u64::MAX };
+        let mut scan = IndexScan { expired: Vec::new(), next_ms: u64::MAX };
         // Starting at `from_ms` saves the store from skipping the tombstones of earlier index rows.
         let first = index_row(space, tag, from_ms, b"");
         let mut damage = None;
         self.rows.scan(&first, Some(&prefix(space, tag + 1)), false, &mut |row, _| {
             let mut rest = &row[PREFIX_BYTES..];
             if rest.len() < 8 {
-                damage = Some(format!("deadline row of {} bytes", row.len()));
+                damage = Some(format!("invalid expiry index row of {} bytes", row.len()));
                 return false;
             }
             let deadline_ms = rest.get_u64();
-            if deadline_ms > clock_ms || listed.expired.len() == limit {
-                listed.next_ms = deadline_ms;
+            if deadline_ms > clock_ms || scan.expired.len() == limit {
+                scan.next_ms = deadline_ms;
                 return false;
             }
-            listed.expired.push((deadline_ms, Bytes::copy_from_slice(rest)));
+            scan.expired.push((deadline_ms, Bytes::copy_from_slice(rest)));
             true
         })?;
-        damage.map_or(Ok(listed), |damage| Err(StoreError::Damaged(damage)))
+        damage.map_or(Ok(scan), |damage| Err(StoreError::Damaged(damage)))
     }
 
     fn first_ms(&self, space: u32, tag: u8, from_ms: u64) -> Result<u64, StoreError> {
-        Ok(self.list(space, tag, from_ms, 0)?.next_ms)
+        Ok(self.scan_index(space, tag, from_ms, 0)?.next_ms)
     }
 
     /// Adds a hash of the selected database to the index of expiring fields. Does nothing if
     /// `first_ms` is 0.
-    pub(super) fn index_fields(&mut self, first_ms: u64, key: &[u8]) {
+    pub(in crate::keyspace) fn index_fields(&mut self, first_ms: u64, key: &[u8]) {
         if first_ms == 0 {
             return;
         }
-        let database = self.now();
+        let database = self.selected_mut();
         database.expiring_hashes += 1;
         database.earliest_ms = database.earliest_ms.min(first_ms);
         let row = index_row(database.space, TAG_FIELD_DEADLINE, first_ms, key);
@@ -169,15 +186,22 @@ impl Keyspace<'_> {
     }
 
     /// Removes a hash from the index of expiring fields. Does nothing if `first_ms` is 0.
-    pub(super) fn unindex_fields(&mut self, database: usize, first_ms: u64, key: &[u8]) {
+    pub(in crate::keyspace) fn unindex_fields(
+        &mut self,
+        database: usize,
+        first_ms: u64,
+        key: &[u8],
+    ) {
         if first_ms == 0 {
             return;
         }
         let counts = &mut self.meta.databases[database];
-        let expiring = counts.expiring_hashes;
-        assert!(expiring > 0, "hash {key:?} with expiring fields in a database of {expiring}");
+        assert!(
+            counts.expiring_hashes > 0,
+            "hash {key:?} is not counted as having expiring fields"
+        );
         counts.expiring_hashes -= 1;
-        counts.forget_earliest();
+        counts.reset_earliest();
         self.rows.delete(&index_row(counts.space, TAG_FIELD_DEADLINE, first_ms, key));
     }
 }

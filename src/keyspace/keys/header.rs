@@ -89,13 +89,13 @@ pub const HEADER_BYTES: usize = 1 + 8 + 4 + 8 + 8;
 /// A flag in the type byte of an overwritten key. The key's creation version follows the fixed part
 /// of the header.
 const OVERWRITTEN: u8 = 0x80;
-const BORN_BYTES: usize = 8 + 4;
+const CREATED_BYTES: usize = 8 + 4;
 /// A flag in the type byte of a hash with expiring fields. The header then ends with
 /// [`FieldDeadlines`].
 const FIELDS_EXPIRE: u8 = 0x40;
 const FIELD_DEADLINES_BYTES: usize = 8 + 8 + 8;
 /// The size of the buffer that short encoded values share.
-const ROOM_BYTES: usize = 4 << 10;
+const BUFFER_BYTES: usize = 4 << 10;
 
 /// The metadata at the start of a key's row, for every type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,24 +119,24 @@ pub struct Header {
 
 impl Header {
     /// Returns the header followed by `content`. Short results are allocated next to each other in
-    /// `room`, so that they stay in the processor's cache until the store copies them.
-    pub fn encode(&self, content: &[u8], room: &mut BytesMut) -> Bytes {
+    /// `buffer`, so that they stay in the processor's cache until the store copies them.
+    pub fn encode(&self, content: &[u8], buffer: &mut BytesMut) -> Bytes {
         let size_bytes = self.bytes() + content.len();
         if size_bytes > COPIED_BYTES_MAX {
             let mut row = BytesMut::with_capacity(size_bytes);
             self.write(content, &mut row);
             return row.freeze();
         }
-        if room.capacity() < size_bytes {
-            room.reserve(ROOM_BYTES);
+        if buffer.capacity() < size_bytes {
+            buffer.reserve(BUFFER_BYTES);
         }
-        self.write(content, room);
-        room.split().freeze()
+        self.write(content, buffer);
+        buffer.split().freeze()
     }
 
     /// Returns the length of the encoded header.
     pub fn bytes(&self) -> usize {
-        let born = if self.is_overwritten() { BORN_BYTES } else { 0 };
+        let born = if self.is_overwritten() { CREATED_BYTES } else { 0 };
         let fields = if self.fields_expire() { FIELD_DEADLINES_BYTES } else { 0 };
         HEADER_BYTES + born + fields
     }
@@ -171,7 +171,7 @@ impl Header {
 
     /// Decodes the header at the start of a key's row.
     pub fn decode(row: &[u8]) -> Result<Header, StoreError> {
-        let damaged = || StoreError::Damaged(format!("key row of {} bytes", row.len()));
+        let damaged = || StoreError::Damaged(format!("invalid key row of {} bytes", row.len()));
         let header = row.first_chunk::<HEADER_BYTES>().ok_or_else(damaged)?;
         let u64_at = |at: usize| {
             let mut bytes = [0; 8];
@@ -186,7 +186,7 @@ impl Header {
         let mut rest = &row[HEADER_BYTES..];
         let born = match header[0] & OVERWRITTEN {
             0 => version,
-            _ if rest.len() < BORN_BYTES => return Err(damaged()),
+            _ if rest.len() < CREATED_BYTES => return Err(damaged()),
             _ => Version { index: rest.get_u64(), place: rest.get_u32() },
         };
         let fields = match header[0] & FIELDS_EXPIRE {
@@ -232,7 +232,7 @@ pub struct Stored {
 }
 
 impl Stored {
-    pub(super) fn decode(row: Bytes) -> Result<Stored, StoreError> {
+    pub(in crate::keyspace) fn decode(row: Bytes) -> Result<Stored, StoreError> {
         Ok(Stored { header: Header::decode(&row)?, row })
     }
 

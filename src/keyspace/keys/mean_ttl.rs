@@ -2,7 +2,8 @@
 
 use bytes::Buf;
 
-use super::{Database, PREFIX_BYTES, TAG_DEADLINE, deadline_row, prefix};
+use super::meta::Database;
+use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_DEADLINE, deadline_row, prefix};
 use crate::store::{Rows, StoreError};
 
 /// The number of index rows in one sample.
@@ -69,28 +70,28 @@ fn deadlines(
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{Map, change, set};
     use super::*;
+    use crate::keyspace::tests::{Map, change, set};
 
-    fn mean_of(lifetimes_ms: impl Iterator<Item = u64>) -> u64 {
+    fn mean_of(ttls_ms: impl Iterator<Item = u64>) -> u64 {
         let mut rows = Map::default();
         let meta = change(&mut rows, 1, 1000, |keyspace| {
-            for (key, lifetime_ms) in lifetimes_ms.enumerate() {
-                set(keyspace, format!("{key}").as_bytes(), b"", 1000 + lifetime_ms);
+            for (key, ttl_ms) in ttls_ms.enumerate() {
+                set(keyspace, format!("{key}").as_bytes(), b"", 1000 + ttl_ms);
             }
         });
         mean_lifetime_ms(&rows, &meta.databases[0], 1000).unwrap()
     }
 
     #[test]
-    fn few_keys_are_all_read() {
+    fn the_mean_of_few_keys_is_exact() {
         assert_eq!(mean_of(std::iter::empty()), 0);
         assert_eq!(mean_of([100_000].into_iter()), 100_000);
         assert_eq!(mean_of([1000, 2000, 6000].into_iter()), 3000);
     }
 
     #[test]
-    fn many_keys_are_estimated() {
+    fn the_mean_of_many_keys_is_estimated() {
         let close = |mean: u64, expected: u64| {
             assert!(mean.abs_diff(expected) < expected / 10, "{mean} for {expected}");
         };

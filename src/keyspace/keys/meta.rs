@@ -5,8 +5,8 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::Version;
-use super::dead::Dead;
+use super::header::Version;
+use crate::keyspace::collections::garbage_queue::GarbageQueue;
 use crate::store::{Rows, StoreError};
 
 /// The number of logical databases. SELECT numbers them from 0.
@@ -54,13 +54,13 @@ pub struct Database {
 }
 
 impl Database {
-    pub(super) fn empty(space: u32) -> Database {
+    pub(in crate::keyspace) fn empty(space: u32) -> Database {
         let (keys, keys_with_deadline, expiring_hashes) = (0, 0, 0);
         Database { space, keys, keys_with_deadline, earliest_ms: u64::MAX, expiring_hashes }
     }
 
     /// Resets `earliest_ms` if nothing expires any more. Call this after removing an expiry time.
-    pub(super) fn forget_earliest(&mut self) {
+    pub(in crate::keyspace) fn reset_earliest(&mut self) {
         if self.keys_with_deadline == 0 && self.expiring_hashes == 0 {
             self.earliest_ms = u64::MAX;
         }
@@ -116,14 +116,14 @@ pub struct Meta {
     /// wrong clock is corrected through this offset. Expiry times stay on the log clock.
     pub ahead_ms: i64,
     /// The bounds of the garbage queue, which are stored in a separate row.
-    pub dead: Dead,
+    pub garbage: GarbageQueue,
 }
 
 impl Meta {
     /// Reads the meta row. Returns the initial state if no entry has been applied yet.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Meta, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(Meta::initial()) };
-        let (checked, dead) = (Checked::new(&row)?, Dead::read(rows)?);
+        let (checked, garbage) = (Checked::new(&row)?, GarbageQueue::read(rows)?);
         let (clock_ms, ahead_ms) = (checked.clock_ms(), checked.ahead_ms());
         let next_space = (&row[9..]).get_u32();
         let databases = std::array::from_fn(|database| checked.database(database));
@@ -132,28 +132,32 @@ impl Meta {
             true => (0, 0),
             false => (rest.get_u32(), rest.get_u64()),
         };
-        Ok(Meta { clock_ms, next_space, databases, removals, removals_due_ms, ahead_ms, dead })
+        Ok(Meta { clock_ms, next_space, databases, removals, removals_due_ms, ahead_ms, garbage })
     }
 
     /// Decodes only what a view needs: the log clock with its offset, one database, and how to find
     /// the range removals.
-    pub(super) fn read_one(
+    pub(in crate::keyspace) fn read_for_view(
         rows: &(impl Rows + ?Sized),
         database: u8,
-    ) -> Result<((u64, i64), Database, Removals), StoreError> {
+    ) -> Result<((u64, i64), Database, RemovalRows), StoreError> {
         match rows.get(&ROW)? {
             Some(row) => {
                 let row = Checked::new(&row)?;
                 let database = row.database(usize::from(database));
                 Ok(((row.clock_ms(), row.ahead_ms()), database, row.removals()))
             }
-            None => Ok(((0, 0), Meta::initial().databases[usize::from(database)], Removals::None)),
+            None => {
+                Ok(((0, 0), Meta::initial().databases[usize::from(database)], RemovalRows::None))
+            }
         }
     }
 
     /// Returns how to find the range removals.
-    pub(super) fn read_removals(rows: &(impl Rows + ?Sized)) -> Result<Removals, StoreError> {
-        let Some(row) = rows.get(&ROW)? else { return Ok(Removals::None) };
+    pub(in crate::keyspace) fn read_removals(
+        rows: &(impl Rows + ?Sized),
+    ) -> Result<RemovalRows, StoreError> {
+        let Some(row) = rows.get(&ROW)? else { return Ok(RemovalRows::None) };
         Ok(Checked::new(&row)?.removals())
     }
 
@@ -161,17 +165,17 @@ impl Meta {
         let databases = std::array::from_fn(|database| Database::empty(1 + database as u32));
         let next_space = 1 + DATABASES as u32;
         let (removals, removals_due_ms, ahead_ms) = (0, 0, 0);
-        let dead = Dead::default();
-        Meta { clock_ms: 0, next_space, databases, removals, removals_due_ms, ahead_ms, dead }
+        let garbage = GarbageQueue::default();
+        Meta { clock_ms: 0, next_space, databases, removals, removals_due_ms, ahead_ms, garbage }
     }
 
-    pub(super) fn row() -> Bytes {
+    pub(in crate::keyspace) fn row() -> Bytes {
         Bytes::from_static(&ROW)
     }
 
     /// Encodes the row. `listed` holds the versions of all range removals if the row should list
     /// them, which it must while the clock has an offset.
-    pub(super) fn encode(&self, listed: Option<&[Version]>) -> Bytes {
+    pub(in crate::keyspace) fn encode(&self, listed: Option<&[Version]>) -> Bytes {
         let is_ahead = self.ahead_ms != 0;
         let with_hashes = self.databases.iter().any(|database| database.expiring_hashes > 0);
         let mut row = BytesMut::with_capacity(ROW_BYTES + REMOVALS_BYTES);
@@ -208,9 +212,9 @@ impl Meta {
     }
 
     /// Allocates a space that has never been used.
-    pub(super) fn take_space(&mut self) -> u32 {
+    pub(in crate::keyspace) fn take_space(&mut self) -> u32 {
         let space = self.next_space;
-        assert!(space < u32::MAX, "space {space} belongs to the store");
+        assert!(space < u32::MAX, "space {space} is reserved for the store");
         self.next_space += 1;
         space
     }
@@ -220,7 +224,7 @@ impl Meta {
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
         let removals = (self.removals > 0).then_some(self.removals_due_ms);
         let deadlines = self.databases.iter().map(|database| database.earliest_ms);
-        let earliest = deadlines.chain(removals).chain(self.dead.due_ms()).min();
+        let earliest = deadlines.chain(removals).chain(self.garbage.due_ms()).min();
         earliest.filter(|earliest| *earliest != u64::MAX)
     }
 }
@@ -237,7 +241,8 @@ struct Checked<'a> {
 impl<'a> Checked<'a> {
     fn new(whole: &'a [u8]) -> Result<Checked<'a>, StoreError> {
         let damaged = || {
-            let text = format!("meta row of {} bytes, format {:?}", whole.len(), whole.first());
+            let text =
+                format!("invalid meta row of {} bytes, format {:?}", whole.len(), whole.first());
             StoreError::Damaged(text)
         };
         let first = *whole.first().ok_or_else(damaged)?;
@@ -246,10 +251,10 @@ impl<'a> Checked<'a> {
         let row_bytes = whole.len().checked_sub(hashes_bytes).ok_or_else(damaged)?;
         let (row, expiring_hashes) = whole.split_at(row_bytes);
         let checked = Checked { format: first & !WITH_EXPIRING_HASHES, row, expiring_hashes };
-        if checked.is_right() { Ok(checked) } else { Err(damaged()) }
+        if checked.is_well_formed() { Ok(checked) } else { Err(damaged()) }
     }
 
-    fn is_right(&self) -> bool {
+    fn is_well_formed(&self) -> bool {
         let length = self.row.len();
         match self.format {
             FORMAT => length == ROW_BYTES,
@@ -289,16 +294,16 @@ impl<'a> Checked<'a> {
         )
     }
 
-    fn removals(&self) -> Removals {
+    fn removals(&self) -> RemovalRows {
         match self.format {
-            FORMAT => Removals::None,
-            FORMAT_REMOVALS => Removals::Unlisted,
+            FORMAT => RemovalRows::None,
+            FORMAT_REMOVALS => RemovalRows::Unlisted,
             _ => {
                 let end = self.row.len() - self.ahead_bytes();
                 let listed = self.row[ROW_BYTES + REMOVALS_BYTES..end].chunks_exact(VERSION_BYTES);
                 let version =
                     |mut bytes: &[u8]| Version { index: bytes.get_u64(), place: bytes.get_u32() };
-                Removals::Listed(listed.map(version).collect())
+                RemovalRows::Listed(listed.map(version).collect())
             }
         }
     }
@@ -306,14 +311,10 @@ impl<'a> Checked<'a> {
 
 /// How to find the rows of the range removals.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Removals {
+pub(in crate::keyspace) enum RemovalRows {
     None,
     /// The rows have to be found by a scan.
     Unlisted,
     /// The rows belong to these versions.
     Listed(Vec<Version>),
-}
-
-pub fn earliest_deadline(rows: &(impl Rows + ?Sized)) -> Result<Option<u64>, StoreError> {
-    Ok(Meta::read(rows)?.earliest_deadline_ms())
 }

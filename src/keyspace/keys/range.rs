@@ -1,6 +1,6 @@
 //! Ranges of keys in byte order.
 
-use super::{TAG_KEY, prefix};
+use crate::keyspace::row_keys::{TAG_KEY, prefix};
 
 /// A half-open range of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl KeyRange {
     }
 
     /// Returns the half-open range of row keys in a space, or `None` if the range is empty.
-    pub(super) fn rows(&self, space: u32) -> Option<(Vec<u8>, Vec<u8>)> {
+    pub(in crate::keyspace) fn rows(&self, space: u32) -> Option<(Vec<u8>, Vec<u8>)> {
         let from = [&prefix(space, TAG_KEY), &self.first[..]].concat();
         let to = match &self.end {
             Some(end) => [&prefix(space, TAG_KEY), &end[..]].concat(),

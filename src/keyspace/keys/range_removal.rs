@@ -1,7 +1,12 @@
 //! Deletes ranges of keys, either at once or in steps through a [`Removal`].
 
-use super::removals::{BOUND_BYTES_MAX, KEPT_MS, REMOVALS_MAX, Removal, hider, put_finished};
-use super::{Header, KeyRange, Keyspace, PREFIX_BYTES, Version, next_key, with_key_row};
+use super::header::{Header, Version};
+use super::range::{KeyRange, next_key};
+use super::removal_record::{
+    BOUND_BYTES_MAX, KEPT_MS, REMOVALS_MAX, Removal, hiding_removal, put_finished,
+};
+use crate::keyspace::row_keys::{PREFIX_BYTES, with_key_row};
+use crate::keyspace::{Keyspace, V2};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -31,23 +36,23 @@ const BYTES_AT_ONCE_MAX: usize = 4 << 20;
 /// A step of a bounded removal may examine this many times as many rows as it may delete. New keys
 /// would have to arrive at that rate to keep it from finishing. The value is part of the log
 /// format.
-const LOOKS: usize = 10;
+const EXAMINED_PER_DELETED: usize = 10;
 
 /// The limits of one scan.
 #[derive(Clone, Copy)]
-struct Portion {
+struct ScanLimits {
     /// The most rows to return.
     rows: usize,
     /// The most rows to examine.
-    looks: usize,
+    examined: usize,
     bytes: usize,
 }
 
-impl Portion {
-    fn new(rows: usize, looks: usize, bounded: bool) -> Portion {
+impl ScanLimits {
+    fn new(rows: usize, examined: usize, bounded: bool) -> ScanLimits {
         match bounded {
-            true => Portion { rows, looks, bytes: BYTES_AT_ONCE_MAX },
-            false => Portion { rows, looks: usize::MAX, bytes: usize::MAX },
+            true => ScanLimits { rows, examined, bytes: BYTES_AT_ONCE_MAX },
+            false => ScanLimits { rows, examined: usize::MAX, bytes: usize::MAX },
         }
     }
 }
@@ -61,12 +66,12 @@ impl Keyspace<'_> {
         at_once_max: usize,
     ) -> Result<Removed, StoreError> {
         let space = self.meta.databases[self.database].space;
-        let portion = Portion::new(at_once_max, at_once_max, self.bounded);
-        let found = self.some_rows(space, &range, portion, &|_, _| true)?;
+        let limits = ScanLimits::new(at_once_max, at_once_max, self.bounded);
+        let found = self.scan_portion(space, &range, limits, &|_, _| true)?;
         if found.next.is_none() {
             let mut removed = 0;
             for (key, header) in found.rows {
-                let hidden = hider(&self.removals, space, &key, &header).is_some();
+                let hidden = hiding_removal(&self.removals, space, &key, &header).is_some();
                 if !hidden && !header.gone_at(self.meta.clock_ms) {
                     self.delete_quietly(&key, &header)?;
                     removed += 1;
@@ -86,7 +91,7 @@ impl Keyspace<'_> {
         self.changes += 1;
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
         let (stepped_ms, removed, finished_ms, bounded) = (clock_ms, 0, 0, self.bounded);
-        let range = if bounded { self.up_to_last(space, range)? } else { range };
+        let range = if bounded { self.shrink_to_last_row(space, range)? } else { range };
         let removal =
             Removal { version, space, range, clock_ms, stepped_ms, removed, finished_ms, bounded };
         self.removals.push(removal);
@@ -108,22 +113,22 @@ impl Keyspace<'_> {
     /// removals that finished long ago. Returns whether this step finished the removal.
     pub fn go_on_removing(&mut self, limit: usize) -> Result<bool, StoreError> {
         let clock_ms = self.meta.clock_ms;
-        let long_ago = |removal: &mut Removal| {
+        let is_obsolete = |removal: &mut Removal| {
             removal.finished_ms != 0 && removal.finished_ms.saturating_add(KEPT_MS) <= clock_ms
         };
-        for forgotten in self.removals.extract_if(.., long_ago) {
-            self.rows.delete(&Removal::row(forgotten.version));
+        for obsolete in self.removals.extract_if(.., is_obsolete) {
+            self.rows.delete(&Removal::row(obsolete.version));
         }
         let unfinished = self.removals.iter().position(|removal| removal.finished_ms == 0);
-        let Some(place) = unfinished else { return Ok(false) };
-        let mut removal = self.removals[place].clone();
+        let Some(position) = unfinished else { return Ok(false) };
+        let mut removal = self.removals[position].clone();
         // Clock entries for other purposes can arrive before the step is due.
         if clock_ms < removal.due_ms() {
             return Ok(false);
         }
-        let portion = Portion::new(limit, LOOKS * limit, removal.bounded);
+        let limits = ScanLimits::new(limit, EXAMINED_PER_DELETED * limit, removal.bounded);
         let wanted = |key: &[u8], header: &Header| !removal.bounded || removal.hides(key, header);
-        let found = self.some_rows(removal.space, &removal.range, portion, &wanted)?;
+        let found = self.scan_portion(removal.space, &removal.range, limits, &wanted)?;
         let database = self.database_of(removal.space);
         for (key, header) in &found.rows {
             if !removal.hides(key, header) {
@@ -146,19 +151,19 @@ impl Keyspace<'_> {
         }
         let space = removal.space;
         if finished && removal.bounded {
-            self.removals.remove(place);
+            self.removals.remove(position);
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
             // Waiting clients judge progress by the latest step of the unfinished removals, so the next one
             // takes over this step's time.
             let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
-            if let Some(next) = next.filter(|_| self.is_at_least(super::V2)) {
+            if let Some(next) = next.filter(|_| self.is_at_least(V2)) {
                 self.removals[next].stepped_ms = clock_ms;
                 self.put_removal(next);
             }
         } else {
-            self.removals[place] = removal;
-            self.put_removal(place);
+            self.removals[position] = removal;
+            self.put_removal(position);
         }
         if finished && database.is_none() {
             self.retire_unless_counted(space);
@@ -168,30 +173,30 @@ impl Keyspace<'_> {
 
     /// Returns when a clock entry next has work on removals. Unfinished removals run one after the
     /// other.
-    pub(super) fn removals_due_ms(&self) -> Option<u64> {
+    pub(in crate::keyspace) fn removals_due_ms(&self) -> Option<u64> {
         let finished = self.removals.iter().filter(|removal| removal.finished_ms != 0);
         finished.chain(self.unfinished().next()).map(Removal::due_ms).min()
     }
 
     /// Retires the space of a flushed database. If a removal still has to count keys in it, the
     /// space is retired when that removal finishes.
-    pub(super) fn retire_unless_counted(&mut self, space: u32) {
+    pub(in crate::keyspace) fn retire_unless_counted(&mut self, space: u32) {
         if !self.unfinished().any(|removal| removal.space == space) {
             self.rows.retire_space(space);
         }
     }
 
     /// Counts a key whose row is about to be deleted, if a removal hides it.
-    pub(super) fn count_hidden(&mut self, space: u32, key: &[u8], header: &Header) {
-        let Some(place) = hider(&self.removals, space, key, header) else { return };
-        if !header.gone_at(self.removals[place].clock_ms) {
-            self.removals[place].removed += 1;
-            self.put_removal(place);
+    pub(in crate::keyspace) fn count_hidden(&mut self, space: u32, key: &[u8], header: &Header) {
+        let Some(position) = hiding_removal(&self.removals, space, key, header) else { return };
+        if !header.gone_at(self.removals[position].clock_ms) {
+            self.removals[position].removed += 1;
+            self.put_removal(position);
         }
     }
 
-    fn put_removal(&mut self, place: usize) {
-        let removal = &self.removals[place];
+    fn put_removal(&mut self, position: usize) {
+        let removal = &self.removals[position];
         self.rows.put(&Removal::row(removal.version), removal.encode());
     }
 
@@ -200,12 +205,12 @@ impl Keyspace<'_> {
     }
 
     /// Returns the database that uses this space, or `None` if it has been flushed.
-    pub(super) fn database_of(&self, space: u32) -> Option<usize> {
+    pub(in crate::keyspace) fn database_of(&self, space: u32) -> Option<usize> {
         self.meta.databases.iter().position(|database| database.space == space)
     }
 
     /// Shrinks the range so that it ends right after its last row.
-    fn up_to_last(&self, space: u32, range: KeyRange) -> Result<KeyRange, StoreError> {
+    fn shrink_to_last_row(&self, space: u32, range: KeyRange) -> Result<KeyRange, StoreError> {
         let Some((from, to)) = range.rows(space) else { return Ok(range) };
         let mut end = None;
         self.rows.scan(&from, Some(&to), true, &mut |row, _| {
@@ -218,27 +223,29 @@ impl Keyspace<'_> {
 
     /// Returns the first rows of a range that `wanted` accepts, including those of expired and
     /// hidden keys.
-    fn some_rows(
+    fn scan_portion(
         &self,
         space: u32,
         range: &KeyRange,
-        portion: Portion,
+        limits: ScanLimits,
         wanted: &dyn Fn(&[u8], &Header) -> bool,
     ) -> Result<FoundRows, StoreError> {
         let mut found = FoundRows { rows: Vec::new(), next: None };
         let Some((from, to)) = range.rows(space) else { return Ok(found) };
         self.rows.budget.spend_for_scan(&from, &to);
-        let (mut looks, mut bytes, mut last) = (0, 0, Vec::new());
+        let (mut examined, mut bytes, mut last) = (0, 0, Vec::new());
         let mut damage = None;
         self.rows.scan(&from, Some(&to), false, &mut |row, value| {
             let key = &row[PREFIX_BYTES..];
-            if found.rows.len() == portion.rows || looks == portion.looks || bytes >= portion.bytes
+            if found.rows.len() == limits.rows
+                || examined == limits.examined
+                || bytes >= limits.bytes
             {
                 let skips = plants(Bug::RemovalSkipsRows);
                 found.next = Some(next_key(if skips { key } else { &last }));
                 return false;
             }
-            looks += 1;
+            examined += 1;
             bytes += row.len() + value.len();
             last.clear();
             last.extend_from_slice(key);

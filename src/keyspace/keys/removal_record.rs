@@ -29,8 +29,9 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::meta::Removals;
-use super::{Header, KeyRange, Meta, Version};
+use super::header::{Header, Version};
+use super::meta::{Meta, RemovalRows};
+use super::range::KeyRange;
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -91,10 +92,10 @@ impl Removal {
         }
     }
 
-    pub(super) fn row(version: Version) -> Bytes {
+    pub(in crate::keyspace) fn row(version: Version) -> Bytes {
         row_of(&PREFIX, version)
     }
-    pub(super) fn encode(&self) -> Bytes {
+    pub(in crate::keyspace) fn encode(&self) -> Bytes {
         let mut value = BytesMut::new();
         value.put_u8(if self.bounded { FORMAT_BOUNDED } else { FORMAT });
         value.put_u32(self.space);
@@ -140,16 +141,16 @@ impl Removal {
     }
 
     /// Reads all removals, oldest first.
-    pub(super) fn read_all(
+    pub(in crate::keyspace) fn read_all(
         rows: &(impl Rows + ?Sized),
-        places: Removals,
+        location: RemovalRows,
     ) -> Result<Vec<Removal>, StoreError> {
-        let damage = || StoreError::Damaged("a removal's row".into());
+        let damage = || StoreError::Damaged("invalid range removal row".into());
         let mut removals = Vec::new();
-        match places {
-            Removals::None => return Ok(removals),
-            Removals::Unlisted => (),
-            Removals::Listed(versions) => {
+        match location {
+            RemovalRows::None => return Ok(removals),
+            RemovalRows::Unlisted => (),
+            RemovalRows::Listed(versions) => {
                 for version in versions {
                     let row = Removal::row(version);
                     let value = rows.get(&row)?.ok_or_else(damage)?;
@@ -184,14 +185,15 @@ impl Removal {
     pub fn finished(rows: &dyn Rows, version: Version) -> Result<Option<Option<u64>>, StoreError> {
         if let Some(mut value) = rows.get(&row_of(&FINISHED, version))? {
             if value.len() != 9 || value.get_u8() != FORMAT_FINISHED {
-                return Err(StoreError::Damaged("a finished removal's row".into()));
+                return Err(StoreError::Damaged("invalid row of a finished range removal".into()));
             }
             return Ok(Some(Some(value.get_u64())));
         }
         let row = Removal::row(version);
         let Some(value) = rows.get(&row)? else { return Ok(None) };
         let removal = Removal::decode(&row, &value);
-        let removal = removal.ok_or_else(|| StoreError::Damaged("a removal's row".into()))?;
+        let removal =
+            removal.ok_or_else(|| StoreError::Damaged("invalid range removal row".into()))?;
         Ok(Some((removal.finished_ms != 0).then_some(removal.removed)))
     }
 }
@@ -223,7 +225,7 @@ pub(super) fn put_finished(rows: &mut dyn RowsMut, removal: &Removal) -> Result<
 
 /// Returns the index of the removal that hides a key: the first matching one after the key's last
 /// change.
-pub(super) fn hider(
+pub(in crate::keyspace) fn hiding_removal(
     removals: &[Removal],
     space: u32,
     key: &[u8],

@@ -76,13 +76,13 @@ pub struct Checkpoint {
 
 impl Budget {
     /// Starts to enforce the limits for a new item.
-    pub(super) fn begin_item(&mut self) {
+    pub(in crate::keyspace) fn begin_item(&mut self) {
         let (first_step, steps_max, bytes_max) = (self.steps(), ITEM_STEPS_MAX, ITEM_BYTES_MAX);
         self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max }));
     }
 
     /// Stops enforcing limits, and returns the bytes that the item held.
-    pub(super) fn end_item(&mut self) -> u64 {
+    pub(in crate::keyspace) fn end_item(&mut self) -> u64 {
         self.exceeded.set(None);
         self.has_stopped_script.set(false);
         (self.is_transaction, self.deleted_rows) = (false, None);
@@ -93,7 +93,7 @@ impl Budget {
     }
 
     /// Marks the running item as a transaction. `scans` says whether one of its commands scans keys.
-    pub(super) fn begin_transaction(&mut self, scans: bool) {
+    pub(in crate::keyspace) fn begin_transaction(&mut self, scans: bool) {
         (self.is_transaction, self.deleted_rows) = (true, scans.then(BTreeSet::new));
     }
 
@@ -167,9 +167,9 @@ impl Budget {
         }
     }
 
-    /// Charges a scan of the rows `from..to` for those among them that the transaction has deleted, because it has to
-    /// step over them. Scripts pay for that in instructions.
-    pub(super) fn spend_for_scan(&self, from: &[u8], to: &[u8]) {
+    /// Charges a scan of the rows `from..to` for those that the transaction has deleted, because
+    /// the scan has to skip them. Scripts pay for that in instructions.
+    pub(in crate::keyspace) fn spend_for_scan(&self, from: &[u8], to: &[u8]) {
         if let Some(deleted) = &self.deleted_rows
             && !self.is_in_script.get()
             && from < to
@@ -230,12 +230,16 @@ impl Budget {
     }
 
     /// Starts a separate record of written rows for work that may be undone without a trace. Returns the record so far.
-    pub(super) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
+    pub(in crate::keyspace) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
         std::mem::take(&mut self.row_bytes)
     }
 
     /// Continues with the record from [`Budget::suspend_rows`], and adds the rows written meanwhile if they were `kept`.
-    pub(super) fn resume_rows(&mut self, earlier: foldhash::HashMap<u64, u64>, kept: bool) {
+    pub(in crate::keyspace) fn resume_rows(
+        &mut self,
+        earlier: foldhash::HashMap<u64, u64>,
+        kept: bool,
+    ) {
         let later = std::mem::replace(&mut self.row_bytes, earlier);
         if kept {
             // Only the sum is used, so the order of the table does not matter.

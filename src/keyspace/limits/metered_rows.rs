@@ -4,18 +4,18 @@
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::allowance::steps_of;
 use super::budget::Budget;
+use super::read_quota::steps_of;
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// Shorter values are not tracked, because the arguments and steps needed to write them already
 /// bound their total.
-const HELD_BYTES_MIN: usize = 256;
+const TRACKED_BYTES_MIN: usize = 256;
 
 /// The long values that a script has written. The entry keeps the latest value of each row in
 /// memory.
 #[derive(Default)]
-pub(super) struct Held {
+pub(in crate::keyspace) struct ScriptWrites {
     /// The length of each value, by the hash of its row key.
     lengths: foldhash::HashMap<u64, usize>,
     pub bytes: usize,
@@ -23,10 +23,10 @@ pub(super) struct Held {
     pub deletions: u64,
 }
 
-impl Held {
+impl ScriptWrites {
     fn set(&mut self, row: &[u8], length: usize) {
         self.bytes -= self.lengths.remove(&xxh3_64(row)).unwrap_or(0);
-        if length >= HELD_BYTES_MIN {
+        if length >= TRACKED_BYTES_MIN {
             self.lengths.insert(xxh3_64(row), length);
             self.bytes += length;
         }
@@ -34,23 +34,23 @@ impl Held {
 }
 
 /// The rows of an entry, with the budget that their use is charged to.
-pub(super) struct Counted<'a> {
+pub(in crate::keyspace) struct MeteredRows<'a> {
     /// Direct access for views, which count their own steps.
-    pub uncounted: &'a mut dyn RowsMut,
+    pub unmetered: &'a mut dyn RowsMut,
     pub budget: Budget,
     /// `None` unless a script is running.
-    pub held: Option<Held>,
+    pub script_writes: Option<ScriptWrites>,
 }
 
-impl Counted<'_> {
+impl MeteredRows<'_> {
     fn count(&self, value: &[u8]) {
         self.budget.spend(steps_of(value));
     }
 }
 
-impl Rows for Counted<'_> {
+impl Rows for MeteredRows<'_> {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let value = self.uncounted.get(row)?;
+        let value = self.unmetered.get(row)?;
         self.count(value.as_deref().unwrap_or_default());
         self.budget.check().map(|()| value)
     }
@@ -58,7 +58,7 @@ impl Rows for Counted<'_> {
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
         self.count(&[]);
         self.budget.check()?;
-        self.uncounted.peek(row, &mut |value| {
+        self.unmetered.peek(row, &mut |value| {
             // The whole value may come from the disk. Cluster version 1 charges only the row.
             if self.budget.is_enforced() {
                 self.budget.spend(steps_of(value) - 1);
@@ -74,7 +74,7 @@ impl Rows for Counted<'_> {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        self.uncounted.scan(first, end, reverse, &mut |row, value| {
+        self.unmetered.scan(first, end, reverse, &mut |row, value| {
             self.count(value);
             self.budget.exceeded().is_none() && visit(row, value)
         })?;
@@ -82,45 +82,45 @@ impl Rows for Counted<'_> {
     }
 }
 
-impl RowsMut for Counted<'_> {
+impl RowsMut for MeteredRows<'_> {
     fn put(&mut self, row: &[u8], value: Bytes) {
         self.count(&value);
         self.budget.write_row(row, Some(value.len()));
-        self.held.iter_mut().for_each(|held| held.set(row, value.len()));
-        self.uncounted.put(row, value);
+        self.script_writes.iter_mut().for_each(|script_writes| script_writes.set(row, value.len()));
+        self.unmetered.put(row, value);
     }
 
     fn delete(&mut self, row: &[u8]) {
         self.count(&[]);
         self.budget.write_row(row, None);
-        if let Some(held) = &mut self.held {
-            held.set(row, 0);
-            held.deletions += 1;
+        if let Some(script_writes) = &mut self.script_writes {
+            script_writes.set(row, 0);
+            script_writes.deletions += 1;
         }
-        self.uncounted.delete(row);
+        self.unmetered.delete(row);
     }
 
     fn expect(&mut self, rows: &RowList) {
-        self.uncounted.expect(rows);
+        self.unmetered.expect(rows);
     }
 
     fn stays_empty(&mut self, first: Bytes, last: Bytes) {
-        self.uncounted.stays_empty(first, last);
+        self.unmetered.stays_empty(first, last);
     }
 
     fn retire_space(&mut self, space: u32) {
-        self.uncounted.retire_space(space);
+        self.unmetered.retire_space(space);
     }
 
     fn begin_part(&mut self) {
-        self.uncounted.begin_part();
+        self.unmetered.begin_part();
     }
 
     fn keep_part(&mut self) {
-        self.uncounted.keep_part();
+        self.unmetered.keep_part();
     }
 
     fn undo_part(&mut self) {
-        self.uncounted.undo_part();
+        self.unmetered.undo_part();
     }
 }

@@ -47,7 +47,7 @@ pub enum ReadError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The read exceeded its quota.
-    #[error("a read costs more than is allowed: {0:?}")]
+    #[error("the read exceeded its quota: {0:?}")]
     Exceeded(Exceeded),
 }
 
@@ -62,9 +62,9 @@ impl ReadError {
 }
 
 /// This many bytes of a value count as one step.
-pub(super) const STEP_BYTES: usize = 8 << 10;
+pub(in crate::keyspace) const STEP_BYTES: usize = 8 << 10;
 
 /// Returns the steps that it costs to read a row with this value.
-pub(super) fn steps_of(value: &[u8]) -> u64 {
+pub(in crate::keyspace) fn steps_of(value: &[u8]) -> u64 {
     1 + (value.len() / STEP_BYTES) as u64
 }

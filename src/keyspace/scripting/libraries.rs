@@ -11,7 +11,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::{Keyspace, ReadError, View};
+use crate::keyspace::{Keyspace, ReadError, View};
 use crate::store::{RowsMut, StoreError};
 
 const LIBRARY: u8 = b'B';
@@ -51,7 +51,7 @@ impl Function {
 
     /// Decodes a function's row into the library's name and the function.
     fn decode(row: &Bytes) -> Result<(Bytes, Function), StoreError> {
-        let damaged = || StoreError::Damaged("a function's row is cut short".to_owned());
+        let damaged = || StoreError::Damaged("a function's row is truncated".to_owned());
         let (flags, names) = row.split_first().ok_or_else(damaged)?;
         let mut parts = names.splitn(3, |byte| *byte == 0);
         let (Some(library), Some(name), Some(description)) =

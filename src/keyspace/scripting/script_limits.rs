@@ -8,7 +8,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::{Keyspace, View};
+use crate::keyspace::{Keyspace, View};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'X'];
@@ -49,7 +49,7 @@ impl ScriptLimits {
         let Some(row) = rows.get(&ROW)? else { return Ok(ScriptLimits::default()) };
         let (numbers, rest) = row.as_chunks::<8>();
         let ([instructions, memory_bytes, written_bytes], []) = (numbers, rest) else {
-            return Err(StoreError::Damaged(format!("the limits of scripts {row:?}")));
+            return Err(StoreError::Damaged(format!("invalid script limits row {row:?}")));
         };
         let [instructions, memory_bytes, written_bytes] =
             [instructions, memory_bytes, written_bytes].map(|number| u64::from_be_bytes(*number));

@@ -7,34 +7,23 @@
 //! value:  the number of scripts, u64 big-endian
 //! ```
 
-use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
-use super::counted::Held;
-use super::{Keyspace, ReadError, View};
+use crate::keyspace::limits::metered_rows::ScriptWrites;
+use crate::keyspace::{Keyspace, ReadError, View};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const PREFIX: [u8; 5] = [0, 0, 0, 0, b'S'];
 const PREFIX_END: [u8; 5] = [0, 0, 0, 0, b'S' + 1];
 const COUNT_ROW: [u8; 5] = [0, 0, 0, 0, b'Q'];
 
-/// The state of the script that is running on a view.
-#[derive(Default)]
-pub(super) struct ScriptState {
-    /// The number of the script's running command, starting at 1, or 0 if none is running.
-    pub command: Cell<u64>,
-    killed: RefCell<Option<Arc<AtomicBool>>>,
-    /// See [`View::note_write`].
-    met_write: Cell<bool>,
-}
-
 /// Returns the number of loaded scripts.
 pub fn script_count(rows: &dyn Rows) -> Result<u64, StoreError> {
     let Some(row) = rows.get(&COUNT_ROW)? else { return Ok(0) };
-    let damaged = |_| StoreError::Damaged(format!("the count of scripts {row:?}"));
+    let damaged = |_| StoreError::Damaged(format!("invalid script count row {row:?}"));
     row[..].try_into().map(u64::from_be_bytes).map_err(damaged)
 }
 
@@ -91,20 +80,20 @@ impl Keyspace<'_> {
     pub fn attempt<T, E>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (database, counters) =
             (self.database, (self.version, self.collections, self.expired_fields));
-        let touched = self.touching.changed.keys.len();
+        let touched = self.accesses.changed.keys.len();
         let (checkpoint, written) =
             (self.rows.budget.checkpoint(), self.rows.budget.suspend_rows());
         self.begin_part();
-        self.rows.held = Some(Held::default());
+        self.rows.script_writes = Some(ScriptWrites::default());
         let result = run(self);
-        self.rows.held = None;
+        self.rows.script_writes = None;
         self.rows.budget.resume_rows(written, result.is_ok());
         if result.is_ok() {
             self.keep_part();
         } else {
             self.undo_part();
             self.rows.budget.restore(&checkpoint);
-            self.touching.changed.keys.truncate(touched);
+            self.accesses.changed.keys.truncate(touched);
             (self.version, self.collections, self.expired_fields) = counters;
         }
         self.database = database;
@@ -120,12 +109,12 @@ impl Keyspace<'_> {
     /// Returns the total current size of the long values that the running script has written.
     /// Arguments do not bound it, because a short command can create a long value.
     pub fn held_bytes(&self) -> u64 {
-        self.rows.held.as_ref().map_or(0, |held| held.bytes as u64)
+        self.rows.script_writes.as_ref().map_or(0, |script_writes| script_writes.bytes as u64)
     }
 
     /// Returns the number of rows that the running script has deleted.
     pub fn deletions(&self) -> u64 {
-        self.rows.held.as_ref().map_or(0, |held| held.deletions)
+        self.rows.script_writes.as_ref().map_or(0, |script_writes| script_writes.deletions)
     }
 
     /// Records bytes that a script has written or published. They stay in memory until the entry

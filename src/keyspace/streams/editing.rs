@@ -6,10 +6,9 @@ use bytes::Bytes;
 
 use super::records::{CONSUMER, GROUP, PENDING, PENDING_OF, after_all};
 use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
-use crate::keyspace::V2;
-use crate::keyspace::collection::Collection;
-use crate::keyspace::elements::ENTRIES;
+use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::tree::{Action, Element, Root, Seek, entry_bytes, put_string};
+use crate::keyspace::{Collection, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
@@ -17,7 +16,7 @@ use crate::store::StoreError;
 /// is removed.
 const PASS_RATIO: u64 = 32;
 /// Up to this many pending entries are written one by one.
-const SINGLY_MAX: usize = 16;
+const ONE_BY_ONE_MAX: usize = 16;
 /// Larger numbers of pending entries are merged into the tree in batches of about this size.
 const MERGED_BYTES: usize = 256 << 10;
 
@@ -27,7 +26,7 @@ impl Collection<'_, '_> {
         while self.trees.len() <= tree {
             self.trees.push(Root::default());
         }
-        let old = self.change(tree, ENTRIES, Seek::Name(name), Action::Set(value))?;
+        let old = self.change(tree, SORTED_PAIRS, Seek::Name(name), Action::Set(value))?;
         let is_new = old.is_none();
         if old.is_none_or(|old| old.value != value) {
             self.touch();
@@ -39,7 +38,7 @@ impl Collection<'_, '_> {
         if self.trees.len() <= GROUPS {
             return Ok(false);
         }
-        Ok(self.change(GROUPS, ENTRIES, Seek::Name(name), Action::Remove)?.is_some())
+        Ok(self.change(GROUPS, SORTED_PAIRS, Seek::Name(name), Action::Remove)?.is_some())
     }
 
     fn ranks_of(&self, prefix: &[u8]) -> Result<Range<u64>, StoreError> {
@@ -55,12 +54,12 @@ impl Collection<'_, '_> {
         if self.is_at_least(V2) && !ranks.is_empty() {
             let mut each = 0;
             self.walk(GROUPS, ranks.start, false, &mut |found| {
-                each = entry_bytes(&found.name, &found.value, ENTRIES) as u64;
+                each = entry_bytes(&found.name, &found.value, SORTED_PAIRS) as u64;
                 Ok(false)
             })?;
             self.bytes = self.bytes.saturating_sub(each.saturating_mul(ranks.end - ranks.start));
         }
-        self.remove_range(GROUPS, ENTRIES, ranks)
+        self.remove_range(GROUPS, SORTED_PAIRS, ranks)
     }
 
     /// Stores the stream's state. A new stream needs this call too.
@@ -71,7 +70,7 @@ impl Collection<'_, '_> {
 
     /// Appends an entry. `fields` alternates between field names and values.
     pub fn append(&mut self, id: StreamId, fields: &[Bytes]) -> Result<(), StoreError> {
-        self.news = self.news.saturating_add(1);
+        self.appended = self.appended.saturating_add(1);
         self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
     }
 
@@ -81,8 +80,8 @@ impl Collection<'_, '_> {
         if !self.loads_in_bulk(entries.len()) {
             return all.try_for_each(|(id, fields)| self.append(id, fields));
         }
-        self.news = self.news.saturating_add(entries.len() as u64);
-        self.build(0, ENTRIES, |tree| {
+        self.appended = self.appended.saturating_add(entries.len() as u64);
+        self.build(0, SORTED_PAIRS, |tree| {
             all.for_each(|(id, fields)| tree.push(&id.bytes(), &encode_fields(fields)));
         });
         Ok(())
@@ -90,12 +89,12 @@ impl Collection<'_, '_> {
 
     /// Deletes an entry, and returns whether it existed.
     pub fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
-        Ok(self.change(0, ENTRIES, Seek::Name(&id.bytes()), Action::Remove)?.is_some())
+        Ok(self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)?.is_some())
     }
 
     /// Removes the first `count` entries, in logarithmic time.
     pub fn trim(&mut self, count: u64) -> Result<(), StoreError> {
-        self.remove_range(0, ENTRIES, 0..count)
+        self.remove_range(0, SORTED_PAIRS, 0..count)
     }
 
     /// Creates or updates a consumer group.
@@ -114,7 +113,7 @@ impl Collection<'_, '_> {
 
     /// Wakes all clients that are blocked on this stream, even if it has no new entries.
     pub fn tell_groups(&mut self) {
-        self.news = u64::MAX;
+        self.appended = u64::MAX;
     }
 
     /// Creates or updates a consumer.
@@ -146,7 +145,9 @@ impl Collection<'_, '_> {
         if own == all.end - all.start {
             self.cut_records(all)?;
         } else if own * PASS_RATIO >= all.end - all.start {
-            self.retain(GROUPS, ENTRIES, all, &mut |_, value| Pending::consumer_in(value) != name)?;
+            self.retain(GROUPS, SORTED_PAIRS, all, &mut |_, value| {
+                Pending::consumer_in(value) != name
+            })?;
         } else {
             let mut ids = Vec::new();
             self.walk_from(&prefix, &prefix, &mut |id, _| {
@@ -181,7 +182,7 @@ impl Collection<'_, '_> {
     /// Returns whether [`Collection::add_all_pending`] is faster for this many entries, and allowed
     /// by the cluster version.
     pub fn adds_pending_in_bulk(&self, entries: usize) -> bool {
-        self.is_at_least(V2) && entries > SINGLY_MAX
+        self.is_at_least(V2) && entries > ONE_BY_ONE_MAX
     }
 
     /// Adds pending entries. They must be new, and belong to one consumer of an existing group.

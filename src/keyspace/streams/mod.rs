@@ -14,7 +14,7 @@
 //! know the rank of each element, so a range of entries or pending entries can be counted and
 //! removed without reading it.
 
-mod changing;
+mod editing;
 mod lag;
 mod reading;
 mod records;

@@ -6,11 +6,10 @@ use bytes::Bytes;
 
 use super::records::{CONSUMER, GROUP, PENDING, after_all, damaged, strings_of};
 use super::{Consumer, Counters, GROUPS, Pending, STATE, StreamGroup, StreamId, StreamState};
-use crate::keyspace::V2;
-use crate::keyspace::allowance::ReadError;
-use crate::keyspace::collection::Collection;
-use crate::keyspace::elements::{ELEMENTS_OF_STEP, ENTRIES, Elements};
+use crate::keyspace::collections::layouts::SORTED_PAIRS;
+use crate::keyspace::collections::reading::ELEMENTS_PER_STEP;
 use crate::keyspace::tree::Found;
+use crate::keyspace::{Collection, Elements, ReadError, V2};
 use crate::store::StoreError;
 
 /// A stream entry: its id, and alternating field names and values.
@@ -206,8 +205,8 @@ pub trait ReadStream {
         let prefix = group.prefix(PENDING);
         let last = self.rank(GROUPS, &after_all(&prefix))? - 1;
         let mut ends = [StreamId::MIN; 2];
-        for (end, place) in ends.iter_mut().zip([self.rank(GROUPS, &prefix)?, last]) {
-            self.walk(GROUPS, place, false, &mut |found| {
+        for (end, rank) in ends.iter_mut().zip([self.rank(GROUPS, &prefix)?, last]) {
+            self.walk(GROUPS, rank, false, &mut |found| {
                 *end = StreamId::of(found.name.get(prefix.len()..).unwrap_or(&[]))?;
                 Ok(false)
             })?;
@@ -297,11 +296,11 @@ impl ReadStream for Elements<'_, '_> {
         if tree >= self.trees() {
             return Ok(None);
         }
-        Ok(self.tree(tree, ENTRIES).find(name)?.map(|found| found.value))
+        Ok(self.tree(tree, SORTED_PAIRS).find(name)?.map(|found| found.value))
     }
 
     fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, ReadError> {
-        if tree >= self.trees() { Ok(0) } else { self.tree(tree, ENTRIES).rank(name) }
+        if tree >= self.trees() { Ok(0) } else { self.tree(tree, SORTED_PAIRS).rank(name) }
     }
 
     fn walk(
@@ -315,9 +314,9 @@ impl ReadStream for Elements<'_, '_> {
             return Ok(());
         }
         let mut visited = 0;
-        self.tree(tree, ENTRIES).scan(skip, reverse, &mut |found| {
+        self.tree(tree, SORTED_PAIRS).scan(skip, reverse, &mut |found| {
             visited += 1;
-            if visited % ELEMENTS_OF_STEP == 0 {
+            if visited % ELEMENTS_PER_STEP == 0 {
                 self.view().spend(1)?;
             }
             visit(found)
@@ -340,14 +339,14 @@ impl ReadStream for Collection<'_, '_> {
         if tree >= self.trees.len() {
             return Ok(None);
         }
-        let found = self.reader(tree, ENTRIES, |reader| reader.find(name))?;
+        let found = self.reader(tree, SORTED_PAIRS, |reader| reader.find(name))?;
         Ok(found.map(|found| found.value))
     }
 
     fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, StoreError> {
         match tree >= self.trees.len() {
             true => Ok(0),
-            false => self.reader(tree, ENTRIES, |reader| reader.rank(name)),
+            false => self.reader(tree, SORTED_PAIRS, |reader| reader.rank(name)),
         }
     }
 
@@ -360,7 +359,7 @@ impl ReadStream for Collection<'_, '_> {
     ) -> Result<(), StoreError> {
         match tree >= self.trees.len() {
             true => Ok(()),
-            false => self.reader(tree, ENTRIES, |reader| reader.scan(skip, reverse, visit)),
+            false => self.reader(tree, SORTED_PAIRS, |reader| reader.scan(skip, reverse, visit)),
         }
     }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use bytes::{Buf, BufMut, Bytes};
 
+use crate::keyspace::after_prefix;
 use crate::keyspace::tree::{put_string, string_at};
 use crate::store::StoreError;
 
@@ -116,7 +117,7 @@ pub struct Pending {
 }
 
 pub(super) fn damaged() -> StoreError {
-    StoreError::Damaged("a stream".into())
+    StoreError::Damaged("invalid stream record".into())
 }
 
 impl StreamState {
@@ -234,14 +235,7 @@ impl Pending {
 
 /// Returns the smallest name that is greater than all names with this prefix.
 pub(super) fn after_all(prefix: &[u8]) -> Vec<u8> {
-    let mut end = prefix.to_vec();
-    while let Some(last) = end.pop() {
-        if last < u8::MAX {
-            end.push(last + 1);
-            break;
-        }
-    }
-    end
+    after_prefix(prefix).expect("a record starts with a tag below 0xff")
 }
 
 /// Decodes an entry into its alternating field names and values.

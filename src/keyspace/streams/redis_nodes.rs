@@ -8,7 +8,7 @@
 use bytes::Bytes;
 
 use super::{ReadStream, StreamId};
-use crate::keyspace::collection::Collection;
+use crate::keyspace::Collection;
 use crate::keyspace::tree::string_at;
 use crate::store::StoreError;
 

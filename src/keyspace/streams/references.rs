@@ -6,9 +6,8 @@ use std::ops::Range;
 
 use super::records::damaged;
 use super::{GROUPS, ReadStream, StreamGroup, StreamId};
-use crate::keyspace::V2;
-use crate::keyspace::collection::Collection;
-use crate::keyspace::elements::ENTRIES;
+use crate::keyspace::collections::layouts::SORTED_PAIRS;
+use crate::keyspace::{Collection, V2};
 use crate::store::StoreError;
 
 /// The most pending ids of each group that trimming holds at a time.
@@ -16,7 +15,7 @@ const BATCH_MAX: usize = 16_384;
 /// A pass over the leaves is faster than cuts between the needed entries if at least one entry in this many is needed.
 const PASS_RATIO: u64 = 256;
 /// Up to this many adjacent entries are deleted one by one, which is faster than cutting the tree.
-const SINGLY_MAX: u64 = 8;
+const ONE_BY_ONE_MAX: u64 = 8;
 
 /// A summary of a stream's groups, for one command that deletes entries. It stays usable if the
 /// command acknowledges entries.
@@ -78,7 +77,7 @@ impl Collection<'_, '_> {
         if count == 0 {
             return Ok(());
         }
-        let id_at = |place| match self.at(place)? {
+        let id_at = |rank| match self.at(rank)? {
             Some(found) => StreamId::of(&found.name),
             None => Err(damaged()),
         };
@@ -98,17 +97,17 @@ impl Collection<'_, '_> {
         ids: &Range<StreamId>,
     ) -> Result<(), StoreError> {
         let ends = [ids.start, ids.end].map(|id| group.pending_name(id));
-        let places = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
-        let count = places.end - places.start;
+        let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
+        let count = ranks.end - ranks.start;
         if count > self.consumer_count(group)? {
             // The `p` records sort before the `q` records, so their ranks stay valid while these
             // are cut.
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
-                let places = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
-                self.cut_records(places)?;
+                let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
+                self.cut_records(ranks)?;
             }
-            return self.cut_records(places);
+            return self.cut_records(ranks);
         }
         let mut all = Vec::new();
         if count > 0 {
@@ -137,32 +136,32 @@ impl Collection<'_, '_> {
         };
         // The first batch is small, because the oldest entries can usually be deleted.
         let (mut begin, mut batch) = (StreamId::MIN, 16);
-        let (mut place, mut left, mut passed_over) = (0, most, 0);
+        let (mut rank, mut left, mut passed_over) = (0, most, 0);
         while left > 0 && begin < end && passed_over < passed_over_max {
             let (needed, known) = self.needed(&readers, begin..end, batch)?;
             passed_over += needed.len();
             (begin, batch) = (known, (batch * 4).min(BATCH_MAX));
-            if self.is_at_least(V2) && needed.len() as u64 > SINGLY_MAX {
-                let ranks = place..self.entries_before(known)?.max(place);
+            if self.is_at_least(V2) && needed.len() as u64 > ONE_BY_ONE_MAX {
+                let ranks = rank..self.entries_before(known)?.max(rank);
                 if needed.len() as u64 * PASS_RATIO >= ranks.end - ranks.start {
                     let removed = self.remove_all_but(ranks.clone(), &needed, left)?;
-                    (place, left) = (ranks.end - removed, left - removed);
+                    (rank, left) = (ranks.end - removed, left - removed);
                     continue;
                 }
             }
             let mut needed = needed.into_iter().peekable();
             while left > 0 {
-                self.walk(0, place, false, &mut |found| {
+                self.walk(0, rank, false, &mut |found| {
                     let id = StreamId::of(&found.name)?;
                     while needed.next_if(|needed| *needed < id).is_some() {}
                     let stays = needed.next_if_eq(&id).is_some();
-                    place += u64::from(stays);
+                    rank += u64::from(stays);
                     Ok(stays)
                 })?;
                 let next = needed.peek().copied();
-                let free = self.entries_before(next.unwrap_or(known))?.saturating_sub(place);
+                let free = self.entries_before(next.unwrap_or(known))?.saturating_sub(rank);
                 let free = free.min(left);
-                self.remove_places(place..place + free)?;
+                self.remove_ranks(rank..rank + free)?;
                 left -= free;
                 // If nothing could be removed before the next needed entry, then that entry and all
                 // later ones have already been deleted.
@@ -182,7 +181,7 @@ impl Collection<'_, '_> {
         mut most: u64,
     ) -> Result<u64, StoreError> {
         let mut needed = needed.iter().copied().peekable();
-        self.retain(0, ENTRIES, ranks, &mut |name, _| {
+        self.retain(0, SORTED_PAIRS, ranks, &mut |name, _| {
             let Ok(id) = StreamId::of(name) else { return true };
             while needed.next_if(|needed| *needed < id).is_some() {}
             let stays = most == 0 || needed.peek() == Some(&id);
@@ -220,12 +219,12 @@ impl Collection<'_, '_> {
         Ok((needed, known))
     }
 
-    fn remove_places(&mut self, places: Range<u64>) -> Result<(), StoreError> {
-        if places.end - places.start > SINGLY_MAX {
-            return self.remove_range(0, ENTRIES, places);
+    fn remove_ranks(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        if ranks.end - ranks.start > ONE_BY_ONE_MAX {
+            return self.remove_range(0, SORTED_PAIRS, ranks);
         }
-        for _ in places.clone() {
-            self.remove_at(places.start)?;
+        for _ in ranks.clone() {
+            self.remove_at(ranks.start)?;
         }
         Ok(())
     }

@@ -62,7 +62,7 @@ fn in_version<R>(
         result = Some(run(&mut stream));
         stream.finish().unwrap();
     });
-    result.expect("it ran")
+    result.expect("the closure ran")
 }
 
 /// Creates entries 1 to `count`, except for the multiples of `gap`, and the groups.
@@ -102,7 +102,7 @@ fn entries(stream: &Collection) -> BTreeSet<u64> {
 
 /// Returns a group's pending ids, and checks that they equal those of its consumers together.
 fn pending(stream: &Collection, number: usize) -> BTreeSet<u64> {
-    let group = stream.group(&[number as u8]).unwrap().expect("it is there");
+    let group = stream.group(&[number as u8]).unwrap().expect("the group exists");
     let list = |consumer: Option<&[u8]>| {
         let mut found = Vec::new();
         stream
@@ -125,7 +125,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(60))]
 
     #[test]
-    fn what_somebody_needs_stays(
+    fn trimming_keeps_the_entries_that_a_group_needs(
         count in 0..1500u64,
         gap in 2..9u64,
         groups in proptest::collection::vec(reads(), 0..4),
@@ -170,7 +170,7 @@ proptest! {
     }
 
     #[test]
-    fn the_first_are_released_in_all_groups(
+    fn the_first_entries_are_released_in_all_groups(
         count in 1..1500u64,
         gap in 2..9u64,
         groups in proptest::collection::vec(reads(), 0..4),

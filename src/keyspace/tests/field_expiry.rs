@@ -5,17 +5,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::tests::{Map, change, set};
-use super::*;
-use crate::keyspace::tree::{Content, Place};
+use super::{Map, change, set};
+use crate::keyspace::row_keys::{
+    PREFIX_BYTES, TAG_DEADLINE, TAG_FIELD_DEADLINE, TAG_KEY, index_row, prefix,
+};
+use crate::keyspace::tree::{Content, Found, Location};
+use crate::keyspace::{CLUSTER_VERSION, KeyRange, Keyspace, Meta, Stored, Type, Version, View};
 
 #[derive(Clone, Debug)]
 enum Action {
-    /// Sets fields, with a TTL unless `lifetime_ms` is 0.
+    /// Sets fields, with a TTL unless `ttl_ms` is 0.
     Set {
         key: Key,
         fields: Fields,
-        lifetime_ms: u64,
+        ttl_ms: u64,
     },
     /// Sets fields and keeps their expiry times.
     Update {
@@ -30,11 +33,11 @@ enum Action {
     Expire {
         key: Key,
         fields: Fields,
-        lifetime_ms: Option<u64>,
+        ttl_ms: Option<u64>,
     },
     ExpireKey {
         key: Key,
-        lifetime_ms: u64,
+        ttl_ms: u64,
     },
     Delete {
         key: Key,
@@ -88,16 +91,16 @@ fn random_action(random: &mut fastrand::Rng, fields_max: u64) -> Action {
     let (key, to) = (key(), key());
     let first = random.u64(..fields_max);
     let fields = (first, 1 + random.u64(..=(fields_max - first) / 2));
-    let lifetime_ms = [0, 1 + random.u64(..60)][random.usize(..2)];
+    let ttl_ms = [0, 1 + random.u64(..60)][random.usize(..2)];
     match random.u8(..40) {
-        0..12 => Action::Set { key, fields, lifetime_ms },
+        0..12 => Action::Set { key, fields, ttl_ms },
         12..15 => Action::Update { key, fields },
         15..18 => Action::Remove { key, fields },
         18..26 => {
-            let lifetime_ms = (random.u8(..4) > 0).then(|| random.u64(..60));
-            Action::Expire { key, fields, lifetime_ms }
+            let ttl_ms = (random.u8(..4) > 0).then(|| random.u64(..60));
+            Action::Expire { key, fields, ttl_ms }
         }
-        26 => Action::ExpireKey { key, lifetime_ms },
+        26 => Action::ExpireKey { key, ttl_ms },
         27 => Action::Delete { key },
         28 => Action::Overwrite { key },
         29 => Action::Rename { key, name: to.1 },
@@ -132,15 +135,15 @@ fn apply(keyspace: &mut Keyspace, action: &Action, value: &[u8]) {
             }
             for (number, field) in names(*fields) {
                 match action {
-                    Action::Set { lifetime_ms, .. } => {
+                    Action::Set { ttl_ms, .. } => {
                         hash.set(&field, value).unwrap();
-                        if *lifetime_ms > 0 {
-                            hash.set_deadline(&field, clock_ms + lifetime_ms + number % 7).unwrap();
+                        if *ttl_ms > 0 {
+                            hash.set_deadline(&field, clock_ms + ttl_ms + number % 7).unwrap();
                         }
                     }
                     Action::Update { .. } => hash.update(&field, value).unwrap(),
-                    Action::Expire { lifetime_ms, .. } if hash.get(&field).unwrap().is_some() => {
-                        let deadline_ms = lifetime_ms.map_or(0, |lifetime| clock_ms + lifetime);
+                    Action::Expire { ttl_ms, .. } if hash.get(&field).unwrap().is_some() => {
+                        let deadline_ms = ttl_ms.map_or(0, |ttl| clock_ms + ttl);
                         hash.set_deadline(&field, deadline_ms).unwrap();
                     }
                     Action::Expire { .. } => (),
@@ -149,10 +152,10 @@ fn apply(keyspace: &mut Keyspace, action: &Action, value: &[u8]) {
             }
             hash.finish().unwrap();
         }
-        Action::ExpireKey { key, lifetime_ms } => {
+        Action::ExpireKey { key, ttl_ms } => {
             select(keyspace, key);
             if let Some(stored) = keyspace.find(&[key.1]).unwrap() {
-                keyspace.set_deadline(&[key.1], &stored, clock_ms + lifetime_ms).unwrap();
+                keyspace.set_deadline(&[key.1], &stored, clock_ms + ttl_ms).unwrap();
             }
         }
         Action::Delete { key } => {
@@ -210,11 +213,11 @@ fn apply_to_model(model: &mut Model, action: &Action, value: &[u8], clock_ms: u6
         | Action::Remove { key, .. }
         | Action::Expire { key, .. }
             if strings.contains(key) => {}
-        Action::Set { key, fields, lifetime_ms } => {
+        Action::Set { key, fields, ttl_ms } => {
             let hash = model.entry(*key).or_default();
             for (number, field) in names(*fields) {
-                let deadline_ms = clock_ms + lifetime_ms + number % 7;
-                let deadline_ms = if *lifetime_ms > 0 { deadline_ms } else { 0 };
+                let deadline_ms = clock_ms + ttl_ms + number % 7;
+                let deadline_ms = if *ttl_ms > 0 { deadline_ms } else { 0 };
                 hash.fields.insert(field, (value.to_vec(), deadline_ms));
             }
         }
@@ -231,18 +234,18 @@ fn apply_to_model(model: &mut Model, action: &Action, value: &[u8], clock_ms: u6
                 model.remove(key);
             }
         }
-        Action::Expire { key, fields, lifetime_ms } => {
+        Action::Expire { key, fields, ttl_ms } => {
             let Some(hash) = model.get_mut(key) else { return };
             for (_, field) in names(*fields) {
                 if let Some((_, deadline_ms)) = hash.fields.get_mut(&field) {
-                    *deadline_ms = lifetime_ms.map_or(0, |lifetime| clock_ms + lifetime);
+                    *deadline_ms = ttl_ms.map_or(0, |ttl| clock_ms + ttl);
                 }
             }
             expire(model, clock_ms, &strings);
         }
-        Action::ExpireKey { key, lifetime_ms } => {
+        Action::ExpireKey { key, ttl_ms } => {
             if let Some(hash) = model.get_mut(key) {
-                hash.deadline_ms = clock_ms + lifetime_ms;
+                hash.deadline_ms = clock_ms + ttl_ms;
             }
             expire(model, clock_ms, &strings);
         }
@@ -299,7 +302,7 @@ fn seen(rows: &Map, names: &[Vec<u8>]) -> (Model, Vec<Version>) {
                     .unwrap();
                 let mut cursor = 0;
                 loop {
-                    let visit = &mut |found: crate::keyspace::tree::Found| {
+                    let visit = &mut |found: Found| {
                         paged.insert(found.name.to_vec());
                         Ok(true)
                     };
@@ -347,12 +350,15 @@ fn check_rows(rows: &Map) {
             expiring += index(TAG_FIELD_DEADLINE, stored.header.fields.first_ms);
             if stored.header.kind.is_collection() {
                 let content = Content::decode(&stored.content()).unwrap();
-                let id = content.rooted.map(|rooted| rooted.id).unwrap_or_default();
-                let place = Place { space: database.space, id };
+                let id = content.allocation.map(|allocation| allocation.id).unwrap_or_default();
+                let location = Location { space: database.space, id };
                 let nodes = &mut |node, _| {
-                    assert!(expected.insert(place.row(node).to_vec()), "a node of two hashes");
+                    assert!(
+                        expected.insert(location.row(node).to_vec()),
+                        "two hashes share a node"
+                    );
                 };
-                content.all_nodes(rows, place, nodes).unwrap();
+                content.all_nodes(rows, location, nodes).unwrap();
             }
         }
         let counted = (database.keys, database.keys_with_deadline, database.expiring_hashes);
@@ -365,8 +371,8 @@ fn check_rows(rows: &Map) {
     assert_eq!(found, expected);
 }
 
-/// Runs random operations, and compares the full state after every `looks_every` of them.
-fn compare(seed: u64, steps: u64, looks_every: u64, fields_max: u64, deleted_at_once: usize) {
+/// Runs random operations, and compares the full state after every `checks_every` of them.
+fn compare(seed: u64, steps: u64, checks_every: u64, fields_max: u64, deleted_at_once: usize) {
     let mut random = fastrand::Rng::with_seed(seed);
     let (mut eager, mut lazy, mut model) = (Map::default(), Map::default(), Model::default());
     let mut clock_ms = 1000;
@@ -390,7 +396,7 @@ fn compare(seed: u64, steps: u64, looks_every: u64, fields_max: u64, deleted_at_
             keyspace.know_cluster(CLUSTER_VERSION);
             keyspace.delete_expired(deleted_at_once).unwrap();
         });
-        if index % looks_every != 0 {
+        if index % checks_every != 0 {
             continue;
         }
         let names: Vec<Vec<u8>> =
@@ -399,7 +405,10 @@ fn compare(seed: u64, steps: u64, looks_every: u64, fields_max: u64, deleted_at_
         let (found, versions) = seen(&eager, &names);
         assert!(found == model, "{context}: {found:?}\nexpected {model:?}");
         let (found_lazily, versions_lazily) = seen(&lazy, &names);
-        assert!(found_lazily == found, "{context}: it is seen what was deleted");
+        assert!(
+            found_lazily == found,
+            "{context}: reads depend on whether expired data was deleted"
+        );
         assert_eq!(versions_lazily, versions, "{context}");
     }
     finish(&mut eager, steps + 1, clock_ms, deleted_at_once);
@@ -419,36 +428,40 @@ fn finish(rows: &mut Map, index: u64, clock_ms: u64, deleted_at_once: usize) {
         }
     }
     check_rows(rows);
-    assert_eq!(Meta::read(rows).unwrap().earliest_deadline_ms(), None, "something is left to do");
+    assert_eq!(Meta::read(rows).unwrap().earliest_deadline_ms(), None, "background work remains");
 }
 
 #[test]
-fn expired_fields_go_with_the_last_one_that_was_there() {
+fn removing_the_last_live_field_deletes_the_hash() {
     let (key, mut rows) = ((0, 1), Map::default());
     let mut act = |index, clock_ms, action: Action| {
         change(&mut rows, index, clock_ms, |keyspace| apply(keyspace, &action, b"value")).databases
             [0]
         .keys
     };
-    act(1, 10, Action::Set { key, fields: (0, 2000), lifetime_ms: 1 });
-    act(2, 10, Action::Set { key, fields: (2000, 1), lifetime_ms: 0 });
-    assert_eq!(act(3, 100, Action::Remove { key, fields: (0, 2000) }), 1, "they are gone already");
+    act(1, 10, Action::Set { key, fields: (0, 2000), ttl_ms: 1 });
+    act(2, 10, Action::Set { key, fields: (2000, 1), ttl_ms: 0 });
+    assert_eq!(
+        act(3, 100, Action::Remove { key, fields: (0, 2000) }),
+        1,
+        "the fields have already expired"
+    );
     assert_eq!(act(4, 100, Action::Remove { key, fields: (2000, 1) }), 0);
     finish(&mut rows, 5, 100, 1000);
 }
 
 #[test]
-fn small_hashes_are_as_maps() {
+fn small_hashes_match_a_model() {
     (0..60).for_each(|seed| compare(seed, 100, 1, 8, 3));
 }
 
 #[test]
-fn large_hashes_are_as_maps() {
+fn large_hashes_match_a_model() {
     (0..3).for_each(|seed| compare(seed, 40, 8, 2500, 400));
 }
 
 #[test]
-fn rows_have_new_forms_only_while_a_field_has_a_deadline() {
+fn rows_use_the_extended_formats_only_while_a_field_has_a_ttl() {
     let mut rows = Map::default();
     let expire = |rows: &mut Map, index, deadline_ms| {
         change(rows, index, 10, |keyspace| {

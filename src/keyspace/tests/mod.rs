@@ -1,6 +1,15 @@
+//! Tests of keys, expiry and read quotas, and the in-memory rows that all keyspace tests use.
+
+mod field_expiry;
+mod range_removal;
+mod stale_members;
+
 use std::collections::BTreeMap;
 
-use super::*;
+use bytes::Bytes;
+
+use crate::keyspace::row_keys::TAG_DEADLINE;
+use crate::keyspace::{Allowance, Exceeded, KeyRange, Keyspace, Meta, ReadError, Version, View};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// In-memory rows, with a copy for each open savepoint.
@@ -36,7 +45,7 @@ impl RowsMut for Map {
     }
 
     fn delete(&mut self, row: &[u8]) {
-        assert!(self.0.remove(row).is_some(), "deleted {row:?}, which is not there");
+        assert!(self.0.remove(row).is_some(), "deleted {row:?}, which does not exist");
     }
 
     fn retire_space(&mut self, space: u32) {
@@ -52,7 +61,7 @@ impl RowsMut for Map {
     }
 
     fn undo_part(&mut self) {
-        self.0 = self.1.pop().expect("a part was begun");
+        self.0 = self.1.pop().expect("a savepoint is open");
     }
 }
 
@@ -73,7 +82,7 @@ pub(super) fn set(keyspace: &mut Keyspace, key: &[u8], value: &[u8], deadline_ms
 }
 
 #[test]
-fn a_key_is_absent_from_its_deadline_on() {
+fn a_key_is_absent_from_its_expiry_time_on() {
     let mut rows = Map::default();
     change(&mut rows, 1, 10, |keyspace| set(keyspace, b"a", b"1", 20));
     for (now_ms, there, due) in [(10, true, false), (19, true, false), (20, true, true)] {
@@ -104,7 +113,7 @@ fn deletes_a_bounded_number_of_expired_keys() {
             set(keyspace, &[key], b"", 20 + u64::from(key));
         }
     });
-    assert_eq!(earliest_deadline(&rows).unwrap(), Some(20));
+    assert_eq!(Meta::read(&rows).unwrap().earliest_deadline_ms(), Some(20));
     let meta = change(&mut rows, 2, 23, |keyspace| {
         assert_eq!(keyspace.delete_expired(3).unwrap(), 3);
     });
@@ -130,7 +139,7 @@ fn flushing_leaves_only_the_meta_row_and_a_new_space() {
 }
 
 #[test]
-fn the_index_follows_every_change_of_a_deadline() {
+fn the_expiry_index_follows_every_change_of_a_ttl() {
     let mut rows = Map::default();
     let steps: [(u64, usize); 5] = [(0, 0), (20, 1), (30, 1), (0, 0), (40, 1)];
     for (step, (deadline_ms, indexed)) in steps.into_iter().enumerate() {
@@ -145,7 +154,7 @@ fn the_index_follows_every_change_of_a_deadline() {
 }
 
 #[test]
-fn each_read_answers_for_what_it_costs_itself() {
+fn an_exceeded_quota_does_not_affect_the_next_read() {
     let mut rows = Map::default();
     change(&mut rows, 1, 10, |keyspace| set(keyspace, b"a", b"1", 0));
     let view = View::open(&rows, 0, 10, 0).unwrap();
@@ -159,7 +168,7 @@ fn each_read_answers_for_what_it_costs_itself() {
 }
 
 #[test]
-fn steps_count_when_reply_bytes_are_exceeded_as_well() {
+fn exceeded_steps_take_precedence_over_exceeded_reply_bytes() {
     let mut rows = Map::default();
     change(&mut rows, 1, 10, |keyspace| set(keyspace, b"a", b"1", 0));
     let view = View::open(&rows, 0, 10, 0).unwrap();
@@ -178,7 +187,7 @@ fn steps_count_when_reply_bytes_are_exceeded_as_well() {
 }
 
 #[test]
-fn a_reader_that_is_told_to_stop_looks_at_no_more() {
+fn a_cancelled_scan_reads_no_further_keys() {
     let mut rows = Map::default();
     change(&mut rows, 1, 0, |keyspace| {
         for key in [b"a", b"b", b"c"] {

@@ -1,11 +1,13 @@
+//! Tests of range removal, including a comparison with a plain map.
+
 use std::collections::BTreeMap;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::removals::FINISHED_MAX;
-use super::tests::{Map, change, set};
-use super::*;
+use super::{Map, change, set};
+use crate::keyspace::keys::removal_record::FINISHED_MAX;
+use crate::keyspace::{KeyRange, Keyspace, Meta, REMOVALS_MAX, Removal, Removed, Version, View};
 
 /// Sets `count` keys of four digits.
 fn fill(rows: &mut Map, index: u64, count: usize) {
@@ -26,7 +28,7 @@ fn visible(rows: &Map) -> usize {
 }
 
 #[test]
-fn a_small_range_goes_at_once_and_a_large_one_by_parts() {
+fn a_small_range_is_deleted_at_once_and_a_large_one_in_steps() {
     let mut rows = Map::default();
     fill(&mut rows, 1, 3000);
     let range = |first: &str, end: &str| KeyRange { first: first.into(), end: Some(end.into()) };
@@ -43,7 +45,7 @@ fn a_small_range_goes_at_once_and_a_large_one_by_parts() {
         assert_eq!(removed, Removed::Later(version));
         set(keyspace, b"0007", b"new", 0);
     });
-    assert_eq!(visible(&rows), 501, "500 behind the range, one set since");
+    assert_eq!(visible(&rows), 501, "500 keys are after the range, and one was set later");
     assert_eq!(meta.earliest_deadline_ms(), Some(20), "the next step is soon");
     assert_eq!(Removal::finished(&rows, version).unwrap(), Some(None));
 
@@ -66,7 +68,7 @@ fn a_small_range_goes_at_once_and_a_large_one_by_parts() {
     assert_eq!(meta.removals, 0);
     assert_eq!(Removal::finished(&rows, version).unwrap(), None);
     let plain = Meta { clock_ms: 1, ..meta };
-    assert_eq!(plain.encode(None)[0], 1, "without removals the row is as before there were any");
+    assert_eq!(plain.encode(None)[0], 1, "without removals the row has the base format");
 }
 
 fn remove_all(rows: &mut Map, index: u64, clock_ms: u64) -> Version {
@@ -92,7 +94,10 @@ fn a_step_is_bounded_in_bytes() {
     change(&mut rows, 2, 10, |keyspace| {
         keyspace.bound(true);
         let removed = keyspace.remove_range(KeyRange::all(), 1000).unwrap();
-        assert!(matches!(removed, Removed::Later(_)), "few rows, but long ones: {removed:?}");
+        assert!(
+            matches!(removed, Removed::Later(_)),
+            "long rows must be removed in steps: {removed:?}"
+        );
     });
     for index in 3..9 {
         change(&mut rows, index, index * 10, |keyspace| {
@@ -120,14 +125,14 @@ fn a_removal_ends_while_newer_keys_keep_coming() {
             keyspace.go_on_removing(10).unwrap();
         });
         entries += 1;
-        assert!(entries < 100, "it does not end");
+        assert!(entries < 100, "the removal does not finish");
     }
     assert_eq!(Removal::finished(&rows, version).unwrap(), Some(Some(100)));
     assert_eq!(visible(&rows) as u64, 40 * entries);
 }
 
 #[test]
-fn finished_removals_cost_readers_nothing_and_are_not_kept_for_ever() {
+fn finished_removals_do_not_slow_reads_and_their_number_is_bounded() {
     let mut rows = Map::default();
     let mut versions = Vec::new();
     for round in 0..FINISHED_MAX as u64 + 10 {
@@ -146,7 +151,7 @@ fn finished_removals_cost_readers_nothing_and_are_not_kept_for_ever() {
 }
 
 #[test]
-fn there_are_not_too_many_large_removals_at_once() {
+fn the_number_of_unfinished_removals_is_limited() {
     let mut rows = Map::default();
     fill(&mut rows, 1, 1001);
     let all = || KeyRange::all();
@@ -161,7 +166,7 @@ fn there_are_not_too_many_large_removals_at_once() {
 }
 
 #[test]
-fn an_undone_part_leaves_no_trace() {
+fn a_rollback_leaves_no_trace() {
     let mut rows = Map::default();
     fill(&mut rows, 1, 1500);
     let before = (rows.0.clone(), Meta::read(&rows).unwrap());
@@ -177,7 +182,7 @@ fn an_undone_part_leaves_no_trace() {
 }
 
 #[test]
-fn two_removals_of_a_database_that_is_emptied_count_each_key_once() {
+fn two_removals_in_a_flushed_database_count_each_key_once() {
     let mut rows = Map::default();
     fill(&mut rows, 1, 5);
     let mut versions = Vec::new();
@@ -206,7 +211,7 @@ enum Action {
     Set {
         db: u8,
         key: u8,
-        lifetime_ms: u64,
+        ttl_ms: u64,
     },
     Delete {
         db: u8,
@@ -233,7 +238,7 @@ fn any_action() -> impl Strategy<Value = Action> {
     let (db, key) = (0..2u8, 0..12u8);
     let plain = prop_oneof![
         6 => (db.clone(), key.clone(), prop_oneof![Just(0), 1..20u64])
-            .prop_map(|(db, key, lifetime_ms)| Action::Set { db, key, lifetime_ms }),
+            .prop_map(|(db, key, ttl_ms)| Action::Set { db, key, ttl_ms }),
         1 => (db.clone(), key.clone()).prop_map(|(db, key)| Action::Delete { db, key }),
         3 => (db.clone(), key.clone(), key)
             .prop_map(|(db, first, end)| Action::Remove { db, first, end }),
@@ -251,9 +256,9 @@ type Model = [BTreeMap<u8, u64>; 2];
 /// version and expected key count.
 fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(Version, u64)> {
     match *action {
-        Action::Set { db, key, lifetime_ms } => {
+        Action::Set { db, key, ttl_ms } => {
             let now_ms = keyspace.clock_ms();
-            let deadline_ms = if lifetime_ms == 0 { 0 } else { now_ms + lifetime_ms };
+            let deadline_ms = if ttl_ms == 0 { 0 } else { now_ms + ttl_ms };
             keyspace.select(db);
             set(keyspace, &[key], b"v", deadline_ms);
             model[usize::from(db)].insert(key, deadline_ms);
@@ -306,7 +311,7 @@ fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(V
 
 proptest! {
     #[test]
-    fn removals_are_seen_at_once_and_counted_right(
+    fn removals_take_effect_at_once_and_count_keys_correctly(
         actions in vec((any_action(), any::<bool>()), 1..60),
     ) {
         let (mut rows, mut model, mut clock_ms) = (Map::default(), Model::default(), 100);
@@ -352,7 +357,7 @@ proptest! {
             prop_assert!(!rows.0.keys().any(|row| {
                 let space = u32::from_be_bytes([row[0], row[1], row[2], row[3]]);
                 space != 0 && meta.databases.iter().all(|database| database.space != space)
-            }), "rows of an emptied database");
+            }), "rows of a flushed database remain");
         }
     }
 }

@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::tests::{Map, change, set};
-use super::tree::{Content, NODE_TAG};
-use super::*;
+use bytes::Bytes;
+
+use super::{Map, change, set};
+use crate::keyspace::tree::{Content, Found, NODE_TAG};
+use crate::keyspace::{
+    Changed, Collection, Keyspace, Meta, Stored, Type, V2, View, score_of, verify,
+};
 
 /// A database and a key of one byte.
 type Key = (u8, u8);
@@ -61,7 +65,7 @@ impl Node {
         }
         let (mut paged, mut cursor) = (Members::new(), 0);
         loop {
-            let visit = &mut |found: tree::Found| {
+            let visit = &mut |found: Found| {
                 Ok(paged.insert(found.name.into(), score_of(&found.value).unwrap()).is_none())
             };
             cursor = set.page(cursor, 500, visit).unwrap();

@@ -4,8 +4,9 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 use super::leaf::{entries, length_bytes, put_string, string_at};
-use super::order::{Form, SortKey};
-use super::{Nodes, SEPARATOR_BYTES_MAX, U48_BYTES, damaged, read_u48, u48};
+use super::node::Nodes;
+use super::order::{Layout, SortKey};
+use super::{SEPARATOR_BYTES_MAX, U48_BYTES, damaged, read_u48, u48};
 use crate::store::StoreError;
 
 /// Set in a child's node number if its separator is truncated.
@@ -41,14 +42,14 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
         let (node, is_truncated) = (node & !TRUNCATED, node & TRUNCATED != 0);
         Some(Child { number, node, count, count_at, separator, is_truncated })
     };
-    child().map(Some).ok_or_else(|| damaged("branch"))
+    child().map(Some).ok_or_else(|| damaged("malformed branch"))
 }
 
 /// A search by key in one branch.
 pub struct Search<'a, N> {
     /// The nodes below the branch, which are read only where a separator is truncated.
     pub nodes: &'a N,
-    pub form: Form,
+    pub layout: Layout,
     /// The branch's level.
     pub level: u8,
     pub branch: &'a [u8],
@@ -57,25 +58,25 @@ pub struct Search<'a, N> {
 impl<N: Nodes> Search<'_, N> {
     /// Returns the last child whose separator is not after the key.
     pub fn child(&self, key: &SortKey) -> Result<Child, N::Error> {
-        self.passing(key, |_| ())
+        self.find_child(key, |_| ())
     }
 
     /// Returns that child and the number of elements below the children before it.
     pub fn child_with_rank(&self, key: &SortKey) -> Result<(Child, u64), N::Error> {
         let mut count = 0;
         let add = |at: usize| count += read_u48(&self.branch[at + U48_BYTES..]).unwrap_or(0);
-        let child = self.passing(key, add)?;
+        let child = self.find_child(key, add)?;
         let before = count - child.count;
         Ok((child, before))
     }
 
     /// Finds the child for a key. Calls `pass` with the offset of each child up to and including
     /// that one.
-    fn passing(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
+    fn find_child(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
         let (branch, mut number, mut found_at, mut at) = (self.branch, 0, 0, 0);
         while at < branch.len() {
             let separator =
-                string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("branch"))?;
+                string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("malformed branch"))?;
             let (next, may_be_truncated) = (separator.end, separator.len() == SEPARATOR_BYTES_MAX);
             if at > 0 && key.compare(branch, separator) == Ordering::Less
                 || may_be_truncated && self.is_before_truncated(key, at)?
@@ -92,7 +93,7 @@ impl<N: Nodes> Search<'_, N> {
     /// the child's separator.
     #[cold]
     fn is_before_truncated(&self, key: &SortKey, at: usize) -> Result<bool, N::Error> {
-        let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("branch"))?;
+        let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("malformed branch"))?;
         if !child.is_truncated || !key.starts_with(&self.branch[child.separator.clone()]) {
             return Ok(false);
         }
@@ -111,55 +112,55 @@ impl<N: Nodes> Search<'_, N> {
             node = self.nodes.node(first.node)?;
         }
         // A leaf in hash order is not sorted.
-        let keys = entries(&node, self.form)?.into_iter();
-        let first = keys.map(|entry| SortKey::new(self.form.order, &node[entry.name])).min();
-        Ok(first.ok_or_else(|| damaged("leaf: it is empty"))?.to_vec())
+        let keys = entries(&node, self.layout)?.into_iter();
+        let first = keys.map(|entry| SortKey::new(self.layout.order, &node[entry.name])).min();
+        Ok(first.ok_or_else(|| damaged("empty leaf"))?.to_vec())
     }
 }
 
 /// Returns the child that holds the element at this rank, and the rank within that child. With
-/// `behind`, the position right after a child's last element belongs to that child.
-pub fn by_rank(branch: &[u8], rank: u64, behind: bool) -> Result<(Child, u64), StoreError> {
-    let (mut at, mut left) = skip_bare(branch, rank);
-    let mut number = at / BARE_CHILD_BYTES;
+/// `after`, the position right after a child's last element belongs to that child.
+pub fn by_rank(branch: &[u8], rank: u64, after: bool) -> Result<(Child, u64), StoreError> {
+    let (mut at, mut left) = skip_without_separator(branch, rank);
+    let mut number = at / LIST_CHILD_BYTES;
     while let Some(child) = child_at(branch, at, number)? {
-        if left < child.count || behind && left == child.count {
+        if left < child.count || after && left == child.count {
             return Ok((child, left));
         }
         left -= child.count;
         at = child.separator.end;
         number += 1;
     }
-    Err(damaged("branch: it has fewer elements than it says"))
+    Err(damaged("a branch has fewer elements than its count"))
 }
 
 /// The length of a child with an empty separator, which all children in a list have.
-const BARE_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
+const LIST_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
 
 /// Skips the children with empty separators that end before this rank. Returns the offset after
 /// them and the remaining rank. These children have a fixed length, so the processor can load them
 /// in parallel.
-pub fn skip_bare(branch: &[u8], mut rank: u64) -> (usize, u64) {
+pub fn skip_without_separator(branch: &[u8], mut rank: u64) -> (usize, u64) {
     let mut at = 0;
-    for child in branch.as_chunks::<BARE_CHILD_BYTES>().0 {
+    for child in branch.as_chunks::<LIST_CHILD_BYTES>().0 {
         let [.., a, b, c, d, e, f, 0] = *child else { break };
         let count = u64::from_be_bytes([0, 0, a, b, c, d, e, f]);
         if count >= rank {
             break;
         }
-        (at, rank) = (at + BARE_CHILD_BYTES, rank - count);
+        (at, rank) = (at + LIST_CHILD_BYTES, rank - count);
     }
     (at, rank)
 }
 
 /// Decodes all children for editing.
-pub fn children(branch: &[u8]) -> Result<Vec<Member>, StoreError> {
+pub fn children(branch: &[u8]) -> Result<Vec<OwnedChild>, StoreError> {
     let (mut all, mut at) = (Vec::new(), 0);
     while let Some(child) = child_at(branch, at, all.len())? {
         at = child.separator.end;
         let bytes = branch[child.separator].to_vec();
         let separator = Separator { bytes, is_truncated: child.is_truncated };
-        all.push(Member { node: child.node, count: child.count, separator });
+        all.push(OwnedChild { node: child.node, count: child.count, separator });
     }
     Ok(all)
 }
@@ -190,21 +191,21 @@ impl Separator {
 
 /// A decoded child that does not borrow from its branch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct OwnedChild {
     pub node: u64,
     pub count: u64,
     pub separator: Separator,
 }
 
-impl Member {
+impl OwnedChild {
     pub fn bytes(&self) -> usize {
         2 * U48_BYTES + length_bytes(self.separator.bytes.len()) + self.separator.bytes.len()
     }
 }
 
 /// Encodes a branch. The first child's separator is omitted.
-pub fn encode(children: &[Member]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(children.iter().map(Member::bytes).sum());
+pub fn encode(children: &[OwnedChild]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(children.iter().map(OwnedChild::bytes).sum());
     for (at, child) in children.iter().enumerate() {
         let mark = if at > 0 && child.separator.is_truncated { TRUNCATED } else { 0 };
         out.extend_from_slice(&u48(child.node | mark));

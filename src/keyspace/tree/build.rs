@@ -3,18 +3,19 @@
 use std::ops::Range;
 
 use super::NODE_BYTES_MAX;
-use super::branch::{Member, Separator, encode};
-use super::cache::{Cache, Data};
+use super::branch::{OwnedChild, Separator, encode};
+use super::cache::Cache;
 use super::content::Root;
 use super::leaf::{entry_bytes, length_bytes, put};
-use super::order::{Form, Order, SortKey};
+use super::node::Data;
+use super::order::{Layout, Order, SortKey};
 
 /// A tree under construction. Its nodes go into the cache.
 pub struct Builder<'c> {
-    form: Form,
+    layout: Layout,
     cache: &'c mut Cache,
     /// The leaves that are complete.
-    leaves: Vec<Member>,
+    leaves: Vec<OwnedChild>,
     /// The leaf that is being filled, with its separator and its number of elements.
     leaf: Vec<u8>,
     separator: Separator,
@@ -27,19 +28,29 @@ pub struct Builder<'c> {
 
 impl<'c> Builder<'c> {
     /// Starts an empty tree.
-    pub fn new(form: Form, cache: &'c mut Cache) -> Builder<'c> {
+    pub fn new(layout: Layout, cache: &'c mut Cache) -> Builder<'c> {
         let (leaves, leaf, separator) = (Vec::new(), Vec::new(), Separator::default());
         let (leaf_count, last_name) = (0, 0..0);
-        Builder { form, cache, leaves, leaf, separator, leaf_count, last_name, count: 0, bytes: 0 }
+        Builder {
+            layout,
+            cache,
+            leaves,
+            leaf,
+            separator,
+            leaf_count,
+            last_name,
+            count: 0,
+            bytes: 0,
+        }
     }
 
     /// Appends an element, which must come after all earlier ones in the tree's order.
     pub fn push(&mut self, name: &[u8], value: &[u8]) {
-        let bytes = entry_bytes(name, value, self.form);
+        let bytes = entry_bytes(name, value, self.layout);
         if !self.leaf.is_empty() && self.leaf.len() + bytes > NODE_BYTES_MAX {
-            let key = |name| SortKey::new(self.form.order, name);
-            let mut next = match self.form.order {
-                Order::Place => Separator::default(),
+            let key = |name| SortKey::new(self.layout.order, name);
+            let mut next = match self.layout.order {
+                Order::Position => Separator::default(),
                 _ => Separator::between(key(&self.leaf[self.last_name.clone()]), key(name)),
             };
             next.truncate();
@@ -50,22 +61,26 @@ impl<'c> Builder<'c> {
         }
         let name_at = self.leaf.len() + length_bytes(name.len());
         self.last_name = name_at..name_at + name.len();
-        put(&mut self.leaf, name, value, self.form);
+        put(&mut self.leaf, name, value, self.layout);
         self.leaf_count += 1;
         self.count += 1;
         self.bytes += bytes as u64;
     }
 
     fn end_leaf(&mut self, next: Separator) {
-        let node = self.cache.add(Data::Own(std::mem::take(&mut self.leaf)));
+        let node = self.cache.add(Data::Owned(std::mem::take(&mut self.leaf)));
         let separator = std::mem::replace(&mut self.separator, next);
-        self.leaves.push(Member { node, count: std::mem::take(&mut self.leaf_count), separator });
+        self.leaves.push(OwnedChild {
+            node,
+            count: std::mem::take(&mut self.leaf_count),
+            separator,
+        });
     }
 
     /// Returns the root, the number of elements and their bytes.
     pub fn finish(mut self) -> (Root, u64, u64) {
         if self.leaves.is_empty() && self.leaf.len() <= NODE_BYTES_MAX {
-            return (Root { level: 0, node: Data::Own(self.leaf) }, self.count, self.bytes);
+            return (Root { level: 0, node: Data::Owned(self.leaf) }, self.count, self.bytes);
         }
         self.end_leaf(Separator::default());
         let (mut level, mut members) = (1, self.leaves);
@@ -74,20 +89,20 @@ impl<'c> Builder<'c> {
             while !rest.is_empty() {
                 let children;
                 (children, rest) = rest.split_at(branch_length(rest));
-                parents.push(Member {
-                    node: self.cache.add(Data::Own(encode(children))),
+                parents.push(OwnedChild {
+                    node: self.cache.add(Data::Owned(encode(children))),
                     count: children.iter().map(|child| child.count).sum(),
                     separator: children[0].separator.clone(),
                 });
             }
             (level, members) = (level + 1, parents);
         }
-        (Root { level, node: Data::Own(encode(&members)) }, self.count, self.bytes)
+        (Root { level, node: Data::Owned(encode(&members)) }, self.count, self.bytes)
     }
 }
 
 /// Returns how many of these children go into the next branch. Two always do, so that each level is smaller.
-fn branch_length(members: &[Member]) -> usize {
+fn branch_length(members: &[OwnedChild]) -> usize {
     let mut bytes = 0;
     let fitting = members.iter().take_while(|member| {
         bytes += member.bytes();

@@ -1,106 +1,16 @@
 //! Caches tree nodes while a collection is edited, so that each node is read and written once.
 
 use std::collections::BTreeMap;
-use std::ops::{Deref, Range};
 
 use bytes::Bytes;
 
-use super::{NODE_BYTES_MAX, Nodes, Place, damaged};
-use crate::keyspace::parts::part_of;
+use super::node::{Data, Node, Nodes};
+use super::{Location, NODE_BYTES_MAX, damaged};
 use crate::store::{Rows, RowsMut, StoreError};
-
-/// The bytes of a node, copied on the first write.
-#[derive(Clone, Debug)]
-pub enum Data {
-    /// The bytes as they are in the store.
-    Shared(Bytes),
-    /// Modified bytes.
-    Own(Vec<u8>),
-}
-
-impl Data {
-    /// Replaces the bytes in `range` with `new`.
-    pub fn splice(&mut self, range: Range<usize>, new: &[u8]) {
-        match self {
-            Data::Shared(old) => {
-                *self = Data::Own([&old[..range.start], new, &old[range.end..]].concat());
-            }
-            Data::Own(bytes) => {
-                let (before, behind) = (bytes.len(), range.start + new.len());
-                if new.len() > range.len() {
-                    bytes.resize(before + new.len() - range.len(), 0);
-                }
-                bytes.copy_within(range.end..before, behind);
-                bytes.truncate(before - range.len() + new.len());
-                bytes[range.start..behind].copy_from_slice(new);
-            }
-        }
-    }
-
-    /// Returns a range of the bytes.
-    pub fn slice(&self, range: Range<usize>) -> Bytes {
-        self.look().slice(range)
-    }
-
-    /// Borrows the bytes for reading.
-    pub fn look(&self) -> Node<'_> {
-        match self {
-            Data::Shared(bytes) => Node::Shared(bytes.clone()),
-            Data::Own(bytes) => Node::Own(bytes),
-        }
-    }
-}
-
-impl Default for Data {
-    fn default() -> Data {
-        Data::Shared(Bytes::new())
-    }
-}
-
-impl Deref for Data {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        match self {
-            Data::Shared(bytes) => bytes,
-            Data::Own(bytes) => bytes,
-        }
-    }
-}
-
-/// The bytes of a node, for reading.
-#[derive(Clone, Debug)]
-pub enum Node<'a> {
-    /// The bytes as they are in the store.
-    Shared(Bytes),
-    /// Modified bytes in the cache.
-    Own(&'a [u8]),
-}
-
-impl Node<'_> {
-    /// Returns a range of the bytes.
-    pub fn slice(&self, range: Range<usize>) -> Bytes {
-        match self {
-            Node::Shared(bytes) => part_of(bytes, range),
-            Node::Own(bytes) => Bytes::copy_from_slice(&bytes[range]),
-        }
-    }
-}
-
-impl Deref for Node<'_> {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        match self {
-            Node::Shared(bytes) => bytes,
-            Node::Own(bytes) => bytes,
-        }
-    }
-}
 
 /// The nodes of one collection that an item of an entry has read, changed and deleted.
 pub struct Cache {
-    place: Place,
+    location: Location,
     next_node: u64,
     /// Nodes with this number or a higher one are not in the store yet.
     first_new: u64,
@@ -114,14 +24,14 @@ pub struct Cache {
 
 impl Cache {
     /// Creates an empty cache. `next_node` must be higher than the number of every existing node.
-    pub fn new(place: Place, next_node: u64, truncates_separators: bool) -> Cache {
+    pub fn new(location: Location, next_node: u64, truncates_separators: bool) -> Cache {
         let nodes = BTreeMap::new();
-        Cache { place, next_node, first_new: next_node, truncates_separators, nodes, bytes: 0 }
+        Cache { location, next_node, first_new: next_node, truncates_separators, nodes, bytes: 0 }
     }
 
     /// Writes the changes and empties the cache.
     pub fn flush(&mut self, rows: &mut dyn RowsMut) {
-        let empty = Cache::new(self.place, self.next_node, self.truncates_separators);
+        let empty = Cache::new(self.location, self.next_node, self.truncates_separators);
         std::mem::replace(self, empty).write(rows);
     }
 
@@ -137,8 +47,8 @@ impl Cache {
     }
 
     /// Returns where the nodes are stored.
-    pub fn place(&self) -> Place {
-        self.place
+    pub fn location(&self) -> Location {
+        self.location
     }
 
     /// Returns the number that the next new node gets.
@@ -149,8 +59,8 @@ impl Cache {
     pub(super) fn take(&mut self, rows: &dyn Rows, node: u64) -> Result<Data, StoreError> {
         let old = self.nodes.remove(&node);
         match self.release(old) {
-            Some(found) => found.ok_or_else(|| damaged("branch: it has a node that was deleted")),
-            None => read(rows, self.place, node).map(Data::Shared),
+            Some(found) => found.ok_or_else(|| damaged("a branch refers to a deleted node")),
+            None => read(rows, self.location, node).map(Data::Shared),
         }
     }
 
@@ -165,7 +75,7 @@ impl Cache {
         self.next_node += 1;
         let data = match data {
             // The bytes are not stored under the new number yet, so they have to be written.
-            Data::Shared(bytes) => Data::Own(bytes.into()),
+            Data::Shared(bytes) => Data::Owned(bytes.into()),
             own => own,
         };
         self.put(node, data);
@@ -183,9 +93,9 @@ impl Cache {
     /// Writes the modified nodes and deletes the deleted ones.
     pub fn write(self, rows: &mut dyn RowsMut) {
         for (node, data) in self.nodes {
-            let row = self.place.row(node);
+            let row = self.location.row(node);
             match data {
-                Some(Data::Own(bytes)) => rows.put(&row, Bytes::from(bytes)),
+                Some(Data::Owned(bytes)) => rows.put(&row, Bytes::from(bytes)),
                 Some(Data::Shared(_)) => {}
                 None => rows.delete(&row),
             }
@@ -194,10 +104,10 @@ impl Cache {
 }
 
 /// Reads a tree node from the rows.
-pub fn read(rows: &dyn Rows, place: Place, node: u64) -> Result<Bytes, StoreError> {
-    rows.get(&place.row(node))?
+pub fn read(rows: &dyn Rows, location: Location, node: u64) -> Result<Bytes, StoreError> {
+    rows.get(&location.row(node))?
         .inspect(|bytes| prefetch(bytes))
-        .ok_or_else(|| damaged("node: it is missing"))
+        .ok_or_else(|| damaged("a node is missing"))
 }
 
 /// Loads a whole node into the processor's cache. A search finds each element from the length of
@@ -209,21 +119,21 @@ fn prefetch(node: &[u8]) {
 }
 
 /// Reads nodes from the cache, or from the rows if they are not cached.
-pub struct Changing<'a> {
+pub struct CachedNodes<'a> {
     /// The stored nodes.
     pub rows: &'a dyn Rows,
     /// The changes that are not written yet.
     pub cache: &'a Cache,
 }
 
-impl Nodes for Changing<'_> {
+impl Nodes for CachedNodes<'_> {
     type Error = StoreError;
 
     fn node(&self, node: u64) -> Result<Node<'_>, StoreError> {
         match self.cache.nodes.get(&node) {
-            Some(Some(data)) => Ok(data.look()),
-            Some(None) => Err(damaged("branch: it has a node that was deleted")),
-            None => read(self.rows, self.cache.place, node).map(Node::Shared),
+            Some(Some(data)) => Ok(data.as_node()),
+            Some(None) => Err(damaged("a branch refers to a deleted node")),
+            None => read(self.rows, self.cache.location, node).map(Node::Shared),
         }
     }
 }

@@ -4,9 +4,10 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use super::branch::children;
-use super::cache::{Data, read};
+use super::cache::read;
 use super::leaf::{put_string, string_at};
-use super::{Id, Place, U48_BYTES, damaged, read_u48, u48};
+use super::node::Data;
+use super::{Id, Location, U48_BYTES, damaged, read_u48, u48};
 use crate::store::{Rows, StoreError};
 
 const SMALL: u8 = 0;
@@ -41,7 +42,7 @@ impl Root {
 
 /// Identifies and numbers the nodes that are stored outside the key's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rooted {
+pub struct Allocation {
     /// The collection's id.
     pub id: Id,
     /// The number that the next new node gets.
@@ -89,7 +90,7 @@ impl StaleMembers {
     }
 
     fn decode(bytes: &[u8]) -> Result<StaleMembers, StoreError> {
-        let mut bytes = bytes.get(..STALE_BYTES).ok_or_else(|| damaged("stale range"))?;
+        let mut bytes = bytes.get(..STALE_BYTES).ok_or_else(|| damaged("malformed stale range"))?;
         let (count, next_rank, queue_number) = (bytes.get_u64(), bytes.get_u64(), bytes.get_u64());
         let (mut low, mut high) = ([0; BOUND_BYTES], [0; BOUND_BYTES]);
         bytes.copy_to_slice(&mut low);
@@ -102,7 +103,7 @@ impl StaleMembers {
 #[derive(Clone, Debug, Default)]
 pub struct Content {
     /// `None` for a small collection, which is a single leaf in the key's row.
-    pub rooted: Option<Rooted>,
+    pub allocation: Option<Allocation>,
     /// The size of all elements in bytes.
     pub bytes: u64,
     /// `None` unless this is a sorted set whose member index has stale entries.
@@ -118,43 +119,44 @@ impl Content {
             Some(&SMALL) => {
                 let node = Data::Shared(content.slice(1..));
                 let (bytes, trees) = (node.len() as u64, vec![Root { level: 0, node }]);
-                Ok(Content { rooted: None, bytes, stale: None, trees })
+                Ok(Content { allocation: None, bytes, stale: None, trees })
             }
             Some(&(LARGE | LARGE_WITH_STALE)) if content.len() >= LARGE_BYTES => {
                 Content::decode_large(content)
             }
-            _ => Err(damaged("beginning")),
+            _ => Err(damaged("malformed content in the key's row")),
         }
     }
 
     fn decode_large(content: &Bytes) -> Result<Content, StoreError> {
         let mut rest = &content[1..];
         let id = Id { index: rest.get_u64(), number: rest.get_u32() };
-        let next_node = read_u48(rest).ok_or_else(|| damaged("beginning"))?;
+        let next_node =
+            read_u48(rest).ok_or_else(|| damaged("malformed content in the key's row"))?;
         rest.advance(U48_BYTES);
         let bytes = rest.get_u64();
         let stale =
             (content[0] == LARGE_WITH_STALE).then(|| StaleMembers::decode(rest)).transpose()?;
         let (mut at, mut trees) = (LARGE_BYTES + stale.map_or(0, |_| STALE_BYTES), Vec::new());
         while at < content.len() {
-            let node = string_at(content, at + 1).ok_or_else(|| damaged("root"))?;
+            let node = string_at(content, at + 1).ok_or_else(|| damaged("malformed root"))?;
             let level = content[at];
             at = node.end;
             trees.push(Root { level, node: Data::Shared(content.slice(node)) });
         }
         if trees.is_empty() {
-            return Err(damaged("beginning: it has no tree"));
+            return Err(damaged("the key's row has no root"));
         }
-        Ok(Content { rooted: Some(Rooted { id, next_node }), bytes, stale, trees })
+        Ok(Content { allocation: Some(Allocation { id, next_node }), bytes, stale, trees })
     }
 
     /// Encodes the content for the key's row.
     pub fn encode(&self) -> Vec<u8> {
-        if let ([Root { level: 0, node }], None) = (&self.trees[..], self.rooted) {
+        if let ([Root { level: 0, node }], None) = (&self.trees[..], self.allocation) {
             return [&[SMALL], &node[..]].concat();
         }
-        let Rooted { id, next_node } =
-            self.rooted.unwrap_or(Rooted { id: Id::default(), next_node: 0 });
+        let Allocation { id, next_node } =
+            self.allocation.unwrap_or(Allocation { id: Id::default(), next_node: 0 });
         let nodes_bytes: usize = self.trees.iter().map(|root| root.node.len() + 8).sum();
         let mut out = Vec::with_capacity(LARGE_BYTES + nodes_bytes);
         out.put_u8(if self.stale.is_some() { LARGE_WITH_STALE } else { LARGE });
@@ -196,13 +198,13 @@ impl NodeList {
     /// Decodes the output of [`NodeList::encode`].
     pub fn decode(bytes: &[u8]) -> Result<NodeList, StoreError> {
         let nodes = bytes.chunks(1 + U48_BYTES).map(|node| Some((node[0], read_u48(&node[1..])?)));
-        nodes.collect::<Option<_>>().map(NodeList).ok_or_else(|| damaged("list of nodes"))
+        nodes.collect::<Option<_>>().map(NodeList).ok_or_else(|| damaged("malformed list of nodes"))
     }
 }
 
 impl Content {
     /// Returns the children of all roots.
-    pub fn topmost(&self) -> Result<NodeList, StoreError> {
+    pub fn root_children(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
         for root in &self.trees {
             nodes.0.append(&mut root.children()?.0);
@@ -214,12 +216,12 @@ impl Content {
     pub fn all_nodes(
         &self,
         rows: &dyn Rows,
-        place: Place,
+        location: Location,
         visit: &mut dyn FnMut(u64, Bytes),
     ) -> Result<(), StoreError> {
-        let mut nodes = self.topmost()?;
+        let mut nodes = self.root_children()?;
         while let Some((level, node)) = nodes.0.pop() {
-            let bytes = read(rows, place, node)?;
+            let bytes = read(rows, location, node)?;
             if level > 0 {
                 nodes.add_children(level, &bytes)?;
             }

@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use super::branch::{children, encode};
-use super::cache::{Cache, Data};
+use super::cache::Cache;
 use super::content::{NodeList, Root};
 use super::damaged;
 use super::leaf::entry_at;
-use super::order::Form;
+use super::node::Data;
+use super::order::Layout;
 use crate::store::{Rows, StoreError};
 
 impl Root {
@@ -16,48 +17,48 @@ impl Root {
     /// must not hold modified nodes.
     pub fn remove_range(
         &mut self,
-        form: Form,
-        places: Range<u64>,
+        layout: Layout,
+        ranks: Range<u64>,
         rows: &dyn Rows,
         cache: &mut Cache,
         gone: &mut NodeList,
     ) -> Result<(), StoreError> {
         let node = std::mem::take(&mut self.node);
-        self.node = Cut { form, rows, cache, gone }.node(self.level, node, places)?;
-        self.sink(cache, rows)
+        self.node = Cut { layout, rows, cache, gone }.node(self.level, node, ranks)?;
+        self.shrink(cache, rows)
     }
 }
 
 struct Cut<'c> {
-    form: Form,
+    layout: Layout,
     rows: &'c dyn Rows,
     cache: &'c mut Cache,
     gone: &'c mut NodeList,
 }
 
 impl Cut<'_> {
-    fn node(&mut self, level: u8, node: Data, places: Range<u64>) -> Result<Data, StoreError> {
-        if level == 0 { self.leaf(node, places) } else { self.branch(level, &node, places) }
+    fn node(&mut self, level: u8, node: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
+        if level == 0 { self.leaf(node, ranks) } else { self.branch(level, &node, ranks) }
     }
 
-    fn leaf(&self, mut leaf: Data, places: Range<u64>) -> Result<Data, StoreError> {
+    fn leaf(&self, mut leaf: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         let (mut at, mut begin) = (0, 0);
-        for place in 0..places.end {
-            if place == places.start {
+        for rank in 0..ranks.end {
+            if rank == ranks.start {
                 begin = at;
             }
-            let entry = entry_at(&leaf, at, self.form)?;
-            at = entry.ok_or_else(|| damaged("leaf: it has fewer elements"))?.end();
+            let entry = entry_at(&leaf, at, self.layout)?;
+            at = entry.ok_or_else(|| damaged("a leaf has fewer elements than its count"))?.end();
         }
         leaf.splice(begin..at, &[]);
         Ok(leaf)
     }
 
-    fn branch(&mut self, level: u8, node: &[u8], places: Range<u64>) -> Result<Data, StoreError> {
+    fn branch(&mut self, level: u8, node: &[u8], ranks: Range<u64>) -> Result<Data, StoreError> {
         let (mut left, mut begin) = (Vec::new(), 0);
         for mut child in children(node)? {
             let end = begin + child.count;
-            let cut = places.start.max(begin)..places.end.min(end);
+            let cut = ranks.start.max(begin)..ranks.end.min(end);
             if cut.is_empty() {
                 left.push(child);
             } else if cut == (begin..end) {
@@ -71,6 +72,6 @@ impl Cut<'_> {
             }
             begin = end;
         }
-        Ok(Data::Own(encode(&left)))
+        Ok(Data::Owned(encode(&left)))
     }
 }

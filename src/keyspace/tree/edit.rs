@@ -7,13 +7,16 @@
 
 use std::ops::Range;
 
-use super::branch::{Member, Search, Separator, by_rank, child_at, children, concatenate, encode};
-use super::cache::{Cache, Changing, Data};
+use super::branch::{
+    OwnedChild, Search, Separator, by_rank, child_at, children, concatenate, encode,
+};
+use super::cache::{Cache, CachedNodes};
 use super::content::Root;
 use super::leaf::{Entry, entries, entry_at, entry_bytes, find, put};
-use super::order::{Form, Order, SortKey};
+use super::node::Data;
+use super::order::{Layout, Order, SortKey};
 use super::read::Found;
-use super::{JOINED_BYTES_MAX, NODE_BYTES_MAX, NODE_BYTES_MIN, U48_BYTES, damaged, u48};
+use super::{MERGED_NODE_BYTES_MAX, NODE_BYTES_MAX, NODE_BYTES_MIN, U48_BYTES, damaged, u48};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, StoreError};
 
@@ -41,7 +44,7 @@ pub enum Action<'a> {
 
 /// The effect of an edit on a tree.
 #[derive(Debug, Default)]
-pub struct Changed {
+pub struct Delta {
     /// The element before the edit, if it existed.
     pub old: Option<Found>,
     /// The change in the number of elements.
@@ -50,7 +53,7 @@ pub struct Changed {
     pub bytes: i64,
 }
 
-impl Changed {
+impl Delta {
     /// Returns whether the number of elements or their size has changed.
     pub fn any(&self) -> bool {
         self.elements != 0 || self.bytes != 0
@@ -61,28 +64,28 @@ impl Root {
     /// Edits one element. A rank must be within the tree.
     pub fn change(
         &mut self,
-        form: Form,
+        layout: Layout,
         seek: Seek,
         action: Action,
         rows: &dyn Rows,
         cache: &mut Cache,
-    ) -> Result<Changed, StoreError> {
+    ) -> Result<Delta, StoreError> {
         let (name, value): (&[u8], &[u8]) = match (seek, action) {
             (Seek::Name(name), Action::Set(value)) => (name, value),
             (Seek::Name(name), _) => (name, &[]),
             (_, Action::Insert(string) | Action::Replace(string)) => (string, &[]),
-            (Seek::Rank(_), Action::Set(_)) => panic!("only a name has a value"),
+            (Seek::Rank(_), Action::Set(_)) => panic!("`Action::Set` requires `Seek::Name`"),
             (Seek::Rank(_), Action::Remove) => (&[], &[]),
         };
-        let key = SortKey::new(form.order, name);
-        let changed = Changed::default();
-        let mut edit = Edit { form, key, name, value, action, rows, cache, changed };
+        let key = SortKey::new(layout.order, name);
+        let delta = Delta::default();
+        let mut edit = Edit { layout, key, name, value, action, rows, cache, delta };
         let rank = match seek {
             Seek::Rank(rank) => Some(rank),
             Seek::Name(_) => None,
         };
         // In hash order, insertions do not cluster at the ends of the tree.
-        let ordered = form.order != Order::Hash;
+        let ordered = layout.order != Order::Hash;
         let edge = Edge { first: ordered, last: ordered };
         let before = std::mem::take(&mut self.node);
         let parts = edit.node(self.level, before, rank, edge)?;
@@ -95,20 +98,20 @@ impl Root {
             Parts::One(node) => self.node = node,
             Parts::Many(parts) => self.grow(parts, edit.cache),
         }
-        let changed = edit.changed;
-        self.sink(cache, rows)?;
-        Ok(changed)
+        let delta = edit.delta;
+        self.shrink(cache, rows)?;
+        Ok(delta)
     }
 
     /// Adds levels above these nodes, which replace the root, until there is a single root again.
     pub(super) fn grow(&mut self, mut parts: Vec<Part>, cache: &mut Cache) {
         loop {
-            let members = parts.into_iter().map(|part| Member {
+            let members = parts.into_iter().map(|part| OwnedChild {
                 node: cache.add(part.data),
                 count: part.count,
                 separator: part.separator,
             });
-            let members: Vec<Member> = members.collect();
+            let members: Vec<OwnedChild> = members.collect();
             self.level += 1;
             match split_branch(members, Edge::default(), cache) {
                 Parts::One(node) => return self.node = node,
@@ -119,7 +122,7 @@ impl Root {
 
     /// Replaces a root that has only one child with that child, unless the child is too large for
     /// the key's row.
-    pub(super) fn sink(&mut self, cache: &mut Cache, rows: &dyn Rows) -> Result<(), StoreError> {
+    pub(super) fn shrink(&mut self, cache: &mut Cache, rows: &dyn Rows) -> Result<(), StoreError> {
         while self.level > 0 {
             let Some(child) = child_at(&self.node, 0, 0)? else {
                 self.level = 0;
@@ -164,14 +167,14 @@ pub(super) enum Parts {
 }
 
 struct Edit<'e> {
-    form: Form,
+    layout: Layout,
     key: SortKey<'e>,
     name: &'e [u8],
     value: &'e [u8],
     action: Action<'e>,
     rows: &'e dyn Rows,
     cache: &'e mut Cache,
-    changed: Changed,
+    delta: Delta,
 }
 
 impl Edit<'_> {
@@ -195,13 +198,13 @@ impl Edit<'_> {
     ) -> Result<Parts, StoreError> {
         let (child, rank) = match rank {
             None => {
-                let nodes = &Changing { rows: self.rows, cache: self.cache };
-                let search = Search { nodes, form: self.form, level, branch: &branch };
+                let nodes = &CachedNodes { rows: self.rows, cache: self.cache };
+                let search = Search { nodes, layout: self.layout, level, branch: &branch };
                 (search.child(&self.key)?, None)
             }
             Some(rank) => {
-                let behind = matches!(self.action, Action::Insert(_));
-                let (child, rank) = by_rank(&branch, rank, behind)?;
+                let after = matches!(self.action, Action::Insert(_));
+                let (child, rank) = by_rank(&branch, rank, after)?;
                 (child, Some(rank))
             }
         };
@@ -215,18 +218,18 @@ impl Edit<'_> {
                 self.cache.delete(child.node);
                 let mut members = children(&branch)?;
                 members.remove(child.number);
-                Ok(Parts::One(Data::Own(encode(&members))))
+                Ok(Parts::One(Data::Owned(encode(&members))))
             }
             Parts::One(node) => {
-                let is_short = node.len() < NODE_BYTES_MIN && self.changed.bytes < 0;
+                let is_short = node.len() < NODE_BYTES_MIN && self.delta.bytes < 0;
                 self.cache.put(child.node, node);
-                if self.changed.elements != 0 {
-                    let count = child.count.checked_add_signed(self.changed.elements);
-                    let count = count.ok_or_else(|| damaged("branch: a count is too low"))?;
+                if self.delta.elements != 0 {
+                    let count = child.count.checked_add_signed(self.delta.elements);
+                    let count = count.ok_or_else(|| damaged("a count in a branch is too low"))?;
                     branch.splice(child.count_at..child.count_at + U48_BYTES, &u48(count));
                 }
                 if is_short {
-                    self.join(level, branch, child.number)
+                    self.merge_with_sibling(level, branch, child.number)
                 } else {
                     Ok(Parts::One(branch))
                 }
@@ -247,7 +250,7 @@ impl Edit<'_> {
                         }
                         false => self.cache.add(data),
                     };
-                    members.insert(child.number + at, Member { node, count, separator });
+                    members.insert(child.number + at, OwnedChild { node, count, separator });
                 }
                 Ok(split_branch(members, edge, self.cache))
             }
@@ -255,7 +258,12 @@ impl Edit<'_> {
     }
 
     /// Merges a child that has become short with a sibling, if the result is small enough.
-    fn join(&mut self, level: u8, branch: Data, short: usize) -> Result<Parts, StoreError> {
+    fn merge_with_sibling(
+        &mut self,
+        level: u8,
+        branch: Data,
+        short: usize,
+    ) -> Result<Parts, StoreError> {
         let mut members = children(&branch)?;
         if members.len() == 1 {
             return Ok(Parts::One(branch));
@@ -264,34 +272,34 @@ impl Edit<'_> {
         let (one, other) = (members[left].node, members[left + 1].node);
         let (first, second) =
             (self.cache.take(self.rows, one)?, self.cache.take(self.rows, other)?);
-        if first.len() + second.len() > JOINED_BYTES_MAX {
+        if first.len() + second.len() > MERGED_NODE_BYTES_MAX {
             self.cache.put(one, first);
             self.cache.put(other, second);
             return Ok(Parts::One(branch));
         }
         let right = members.remove(left + 1);
-        let joined = match level {
+        let merged = match level {
             1 if plants(Bug::JoinedNodeLost) => first.to_vec(),
             1 => [&first[..], &second].concat(),
             _ => concatenate(&first, &second, right.separator)?,
         };
-        self.cache.put(one, Data::Own(joined));
+        self.cache.put(one, Data::Owned(merged));
         self.cache.delete(other);
         members[left].count += right.count;
-        Ok(Parts::One(Data::Own(encode(&members))))
+        Ok(Parts::One(Data::Owned(encode(&members))))
     }
 
     fn leaf(&mut self, mut leaf: Data, rank: Option<u64>, edge: Edge) -> Result<Parts, StoreError> {
         let (at, found) = self.seek(&leaf, rank)?;
         if let Some(entry) = &found {
             let name = leaf.slice(entry.name.clone());
-            self.changed.old = Some(Found { name, value: leaf.slice(entry.value.clone()) });
+            self.delta.old = Some(Found { name, value: leaf.slice(entry.value.clone()) });
         }
         let (range, adds) = match (found, self.action) {
             (None, Action::Remove) => return Ok(Parts::One(leaf)),
             (Some(entry), Action::Remove) => {
-                self.changed.elements = -1;
-                self.changed.bytes = -(entry.range().len() as i64);
+                self.delta.elements = -1;
+                self.delta.bytes = -(entry.range().len() as i64);
                 leaf.splice(entry.range(), &[]);
                 return Ok(Parts::One(leaf));
             }
@@ -300,16 +308,18 @@ impl Edit<'_> {
             }
             (Some(entry), Action::Set(_) | Action::Replace(_)) => (entry.range(), 0),
             (_, Action::Set(_) | Action::Insert(_)) => (at..at, 1),
-            (None, Action::Replace(_)) => return Err(damaged("leaf: it has fewer elements")),
+            (None, Action::Replace(_)) => {
+                return Err(damaged("a leaf has fewer elements than its count"));
+            }
         };
-        let bytes = entry_bytes(self.name, self.value, self.form);
-        self.changed.elements = adds;
-        self.changed.bytes = bytes as i64 - range.len() as i64;
+        let bytes = entry_bytes(self.name, self.value, self.layout);
+        self.delta.elements = adds;
+        self.delta.bytes = bytes as i64 - range.len() as i64;
         if leaf.len() - range.len() + bytes > NODE_BYTES_MAX && range.len() < leaf.len() {
             return self.split_leaf(leaf, range, edge);
         }
         let mut entry = Vec::with_capacity(bytes);
-        put(&mut entry, self.name, self.value, self.form);
+        put(&mut entry, self.name, self.value, self.layout);
         leaf.splice(range, &entry);
         Ok(Parts::One(leaf))
     }
@@ -317,13 +327,13 @@ impl Edit<'_> {
     /// Returns the offset at which the element is or would be inserted, and its entry if it exists.
     fn seek(&self, leaf: &[u8], rank: Option<u64>) -> Result<(usize, Option<Entry>), StoreError> {
         let mut at = 0;
-        match (rank, self.form.order) {
-            (None, Order::Hash | Order::Place) => {
-                let found = find(leaf, self.name, self.form)?;
+        match (rank, self.layout.order) {
+            (None, Order::Hash | Order::Position) => {
+                let found = find(leaf, self.name, self.layout)?;
                 return Ok((leaf.len(), found));
             }
             (None, Order::Bytes) => {
-                while let Some(entry) = entry_at(leaf, at, self.form)? {
+                while let Some(entry) = entry_at(leaf, at, self.layout)? {
                     match leaf[entry.name.clone()].cmp(self.name) {
                         std::cmp::Ordering::Less => at = entry.end(),
                         std::cmp::Ordering::Equal => return Ok((at, Some(entry))),
@@ -334,12 +344,14 @@ impl Edit<'_> {
             }
             (Some(rank), _) => {
                 for _ in 0..rank {
-                    let entry = entry_at(leaf, at, self.form)?;
-                    at = entry.ok_or_else(|| damaged("leaf: it has fewer elements"))?.end();
+                    let entry = entry_at(leaf, at, self.layout)?;
+                    at = entry
+                        .ok_or_else(|| damaged("a leaf has fewer elements than its count"))?
+                        .end();
                 }
             }
         }
-        let entry = entry_at(leaf, at, self.form)?;
+        let entry = entry_at(leaf, at, self.layout)?;
         // An insertion does not replace the element at its rank.
         Ok((at, entry.filter(|_| !matches!(self.action, Action::Insert(_)))))
     }
@@ -347,7 +359,7 @@ impl Edit<'_> {
     /// Splits a leaf, with the new element replacing the bytes in `range`.
     fn split_leaf(&self, leaf: Data, range: Range<usize>, edge: Edge) -> Result<Parts, StoreError> {
         let mut pieces: Vec<Option<Entry>> =
-            entries(&leaf, self.form)?.into_iter().map(Some).collect();
+            entries(&leaf, self.layout)?.into_iter().map(Some).collect();
         let before = pieces.iter().flatten().take_while(|it| it.start < range.start).count();
         let old = if range.is_empty() { before..before } else { before..before + 1 };
         pieces.splice(old, [None]);
@@ -355,16 +367,16 @@ impl Edit<'_> {
             Some(entry) => &leaf[entry.name.clone()],
             None => self.name,
         };
-        let key = |piece: &Option<Entry>| SortKey::new(self.form.order, name(piece));
-        if self.form.order == Order::Hash {
+        let key = |piece: &Option<Entry>| SortKey::new(self.layout.order, name(piece));
+        if self.layout.order == Order::Hash {
             pieces.sort_by(|one, other| key(one).cmp(&key(other)));
         }
         let bytes_of = |piece: &Option<Entry>| match piece {
             Some(entry) => entry.range().len(),
-            None => entry_bytes(self.name, self.value, self.form),
+            None => entry_bytes(self.name, self.value, self.layout),
         };
         let sizes: Vec<usize> = pieces.iter().map(bytes_of).collect();
-        let grows = range.is_empty() && self.form.order != Order::Hash;
+        let grows = range.is_empty() && self.layout.order != Order::Hash;
         let edge = Edge {
             first: grows && edge.first && pieces.first() == Some(&None),
             last: grows && edge.last && pieces.last() == Some(&None),
@@ -378,8 +390,8 @@ impl Edit<'_> {
         };
         let mut parts: Vec<Part> = Vec::with_capacity(groups.len());
         for group in &groups {
-            let separator = match (group.start, self.form.order) {
-                (0, _) | (_, Order::Place) => Separator::default(),
+            let separator = match (group.start, self.layout.order) {
+                (0, _) | (_, Order::Position) => Separator::default(),
                 (start, _) => Separator::between(key(&pieces[start - 1]), key(&pieces[start])),
             };
             let data = match same(group) {
@@ -389,10 +401,10 @@ impl Edit<'_> {
                     for piece in &pieces[group.clone()] {
                         match piece {
                             Some(entry) => bytes.extend_from_slice(&leaf[entry.range()]),
-                            None => put(&mut bytes, self.name, self.value, self.form),
+                            None => put(&mut bytes, self.name, self.value, self.layout),
                         }
                     }
-                    Data::Own(bytes)
+                    Data::Owned(bytes)
                 }
             };
             parts.push(Part { separator, data, count: group.len() as u64 });
@@ -405,19 +417,19 @@ impl Edit<'_> {
 }
 
 /// Encodes these children as one branch, or as several if they are too large.
-pub(super) fn split_branch(mut members: Vec<Member>, edge: Edge, cache: &Cache) -> Parts {
+pub(super) fn split_branch(mut members: Vec<OwnedChild>, edge: Edge, cache: &Cache) -> Parts {
     if cache.truncates_separators {
         members.iter_mut().for_each(|member| member.separator.truncate());
     }
-    let sizes: Vec<usize> = members.iter().map(Member::bytes).collect();
+    let sizes: Vec<usize> = members.iter().map(OwnedChild::bytes).collect();
     // Each branch needs two children, or the next level would have just as many nodes.
     let groups = cut(&sizes, 2, edge);
     if groups.len() == 1 {
-        return Parts::One(Data::Own(encode(&members)));
+        return Parts::One(Data::Owned(encode(&members)));
     }
     let parts = groups.iter().map(|group| {
         let members = &mut members[group.clone()];
-        let data = Data::Own(encode(members));
+        let data = Data::Owned(encode(members));
         let count = members.iter().map(|member| member.count).sum();
         Part { separator: std::mem::take(&mut members[0].separator), data, count }
     });

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::order::Form;
+use super::order::Layout;
 use super::{NODE_BYTES_MAX, damaged};
 use crate::store::StoreError;
 
@@ -31,22 +31,22 @@ impl Entry {
 
 /// Decodes the entry at the offset `at`. Returns `None` at the end of the leaf.
 #[inline]
-pub fn entry_at(leaf: &[u8], at: usize, form: Form) -> Result<Option<Entry>, StoreError> {
+pub fn entry_at(leaf: &[u8], at: usize, layout: Layout) -> Result<Option<Entry>, StoreError> {
     if at == leaf.len() {
         return Ok(None);
     }
-    let name = string_at(leaf, at).ok_or_else(|| damaged("leaf"))?;
-    let value = match form.pairs {
-        true => string_at(leaf, name.end).ok_or_else(|| damaged("leaf"))?,
+    let name = string_at(leaf, at).ok_or_else(|| damaged("malformed leaf"))?;
+    let value = match layout.pairs {
+        true => string_at(leaf, name.end).ok_or_else(|| damaged("malformed leaf"))?,
         false => 0..0,
     };
     Ok(Some(Entry { start: at, name, value }))
 }
 
 /// Decodes all entries.
-pub fn entries(leaf: &[u8], form: Form) -> Result<Vec<Entry>, StoreError> {
+pub fn entries(leaf: &[u8], layout: Layout) -> Result<Vec<Entry>, StoreError> {
     let (mut all, mut at) = (Vec::new(), 0);
-    while let Some(entry) = entry_at(leaf, at, form)? {
+    while let Some(entry) = entry_at(leaf, at, layout)? {
         at = entry.end();
         all.push(entry);
     }
@@ -54,14 +54,14 @@ pub fn entries(leaf: &[u8], form: Form) -> Result<Vec<Entry>, StoreError> {
 }
 
 /// Returns the entry with this name. The leaf need not be sorted.
-pub fn find(leaf: &[u8], name: &[u8], form: Form) -> Result<Option<Entry>, StoreError> {
+pub fn find(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, StoreError> {
     // Most inserted names are new, and a substring search rules them out quickly. A larger leaf has
     // only one entry.
     if leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none() {
         return Ok(None);
     }
     let (last, mut at) = (name.last(), 0);
-    while let Some(entry) = entry_at(leaf, at, form)? {
+    while let Some(entry) = entry_at(leaf, at, layout)? {
         let found = &leaf[entry.name.clone()];
         // Names of equal length most often differ in their last byte.
         if found.len() == name.len() && found.last() == last && found == name {
@@ -73,16 +73,16 @@ pub fn find(leaf: &[u8], name: &[u8], form: Form) -> Result<Option<Entry>, Store
 }
 
 /// Appends an entry. `value` is ignored unless elements are pairs.
-pub fn put(leaf: &mut Vec<u8>, name: &[u8], value: &[u8], form: Form) {
+pub fn put(leaf: &mut Vec<u8>, name: &[u8], value: &[u8], layout: Layout) {
     put_string(leaf, name);
-    if form.pairs {
+    if layout.pairs {
         put_string(leaf, value);
     }
 }
 
 /// Returns the encoded length of an entry.
-pub fn entry_bytes(name: &[u8], value: &[u8], form: Form) -> usize {
-    let value_bytes = if form.pairs { length_bytes(value.len()) + value.len() } else { 0 };
+pub fn entry_bytes(name: &[u8], value: &[u8], layout: Layout) -> usize {
+    let value_bytes = if layout.pairs { length_bytes(value.len()) + value.len() } else { 0 };
     length_bytes(name.len()) + name.len() + value_bytes
 }
 

@@ -1,18 +1,19 @@
 //! Merges many sorted elements into a tree in one pass, which rewrites each affected leaf once.
 
 use super::NODE_BYTES_MAX;
-use super::branch::{Member, Search, Separator, children};
-use super::cache::{Cache, Changing, Data};
+use super::branch::{OwnedChild, Search, Separator, children};
+use super::cache::{Cache, CachedNodes};
 use super::content::Root;
-use super::edit::{Changed, Edge, Part, Parts, split_branch};
+use super::edit::{Delta, Edge, Part, Parts, split_branch};
 use super::leaf::{entries, entry_bytes, put};
-use super::order::{Form, Order, SortKey};
+use super::node::Data;
+use super::order::{Layout, Order, SortKey};
 use crate::store::{Rows, StoreError};
 
 /// A name and its value.
 pub type Element = (Vec<u8>, Vec<u8>);
 
-const FORM: Form = Form { order: Order::Bytes, pairs: true };
+const LAYOUT: Layout = Layout { order: Order::Bytes, pairs: true };
 
 impl Root {
     /// Sets these elements in a tree of pairs in byte order. Their names must ascend, and there must be at least one.
@@ -21,24 +22,24 @@ impl Root {
         elements: &[Element],
         rows: &dyn Rows,
         cache: &mut Cache,
-    ) -> Result<Changed, StoreError> {
-        let mut merge = Merge { rows, cache, changed: Changed::default() };
+    ) -> Result<Delta, StoreError> {
+        let mut merge = Merge { rows, cache, delta: Delta::default() };
         let mut parts = merge.node(self.level, &self.node, elements)?;
-        let changed = merge.changed;
+        let delta = merge.delta;
         match &mut parts[..] {
             [only] if self.level > 0 || only.data.len() <= NODE_BYTES_MAX => {
                 self.node = std::mem::take(&mut only.data);
             }
             _ => self.grow(parts, cache),
         }
-        Ok(changed)
+        Ok(delta)
     }
 }
 
 struct Merge<'m> {
     rows: &'m dyn Rows,
     cache: &'m mut Cache,
-    changed: Changed,
+    delta: Delta,
 }
 
 impl Merge<'_> {
@@ -48,31 +49,31 @@ impl Merge<'_> {
     }
 
     fn leaf(&mut self, leaf: &[u8], new: &[Element]) -> Result<Vec<Part>, StoreError> {
-        let old = entries(leaf, FORM)?;
+        let old = entries(leaf, LAYOUT)?;
         let mut all: Vec<(&[u8], &[u8])> = Vec::with_capacity(old.len() + new.len());
         all.extend(new.iter().map(|(name, value)| (&name[..], &value[..])));
         all.extend(old.iter().map(|it| (&leaf[it.name.clone()], &leaf[it.value.clone()])));
         // The sort is stable, so a new element replaces an old one of the same name.
         all.sort_by_key(|(name, _)| *name);
         all.dedup_by_key(|(name, _)| *name);
-        self.changed.elements += (all.len() - old.len()) as i64;
-        self.changed.bytes -= leaf.len() as i64;
+        self.delta.elements += (all.len() - old.len()) as i64;
+        self.delta.bytes -= leaf.len() as i64;
         let (mut parts, mut rest, mut separator) = (Vec::new(), &all[..], Separator::default());
         while !rest.is_empty() {
             let (mut data, mut count) = (Vec::with_capacity(NODE_BYTES_MAX), 0);
             for (name, value) in rest {
-                if count > 0 && data.len() + entry_bytes(name, value, FORM) > NODE_BYTES_MAX {
+                if count > 0 && data.len() + entry_bytes(name, value, LAYOUT) > NODE_BYTES_MAX {
                     break;
                 }
-                put(&mut data, name, value, FORM);
+                put(&mut data, name, value, LAYOUT);
                 count += 1;
             }
-            self.changed.bytes += data.len() as i64;
+            self.delta.bytes += data.len() as i64;
             let last = SortKey::exact(rest[count - 1].0);
             rest = &rest[count..];
             let next = rest.first().map(|(name, _)| Separator::between(last, SortKey::exact(name)));
             let separator = std::mem::replace(&mut separator, next.unwrap_or_default());
-            parts.push(Part { separator, data: Data::Own(data), count: count as u64 });
+            parts.push(Part { separator, data: Data::Owned(data), count: count as u64 });
         }
         Ok(parts)
     }
@@ -86,13 +87,13 @@ impl Merge<'_> {
         let mut members = children(branch)?;
         // Going backwards keeps the numbers of the earlier children valid.
         for (number, share) in self.shares(level, branch, new)?.into_iter().rev() {
-            let Member { node, separator, .. } = members[number].clone();
+            let OwnedChild { node, separator, .. } = members[number].clone();
             let child = self.cache.take(self.rows, node)?;
             let mut parts = self.node(level - 1, &child, share)?;
             let first = parts.remove(0);
             self.cache.put(node, first.data);
-            members[number] = Member { node, count: first.count, separator };
-            let more = parts.into_iter().map(|Part { separator, data, count }| Member {
+            members[number] = OwnedChild { node, count: first.count, separator };
+            let more = parts.into_iter().map(|Part { separator, data, count }| OwnedChild {
                 node: self.cache.add(data),
                 count,
                 separator,
@@ -113,8 +114,8 @@ impl Merge<'_> {
         branch: &[u8],
         mut rest: &'e [Element],
     ) -> Result<Vec<(usize, &'e [Element])>, StoreError> {
-        let nodes = &Changing { rows: self.rows, cache: self.cache };
-        let search = Search { nodes, form: FORM, level, branch };
+        let nodes = &CachedNodes { rows: self.rows, cache: self.cache };
+        let search = Search { nodes, layout: LAYOUT, level, branch };
         let child_of =
             |(name, _): &Element| search.child(&SortKey::exact(name)).map(|it| it.number);
         let mut shares = Vec::new();

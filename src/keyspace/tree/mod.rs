@@ -1,40 +1,43 @@
-//! Collections: elements in order, with their number known under every branch.
+//! Counted B+ trees, which hold the elements of collections.
 //!
-//! A collection's beginning is in its key's row, behind the header. As long as all elements fit there, that
-//! row is all there is. What grows past [`NODE_BYTES_MAX`] becomes a B+ tree whose nodes are rows of their own:
+//! Each branch stores the number of elements below each child, so elements can be found by rank as
+//! well as by name. The root is stored in the key's row, after the header, and a small collection
+//! is just that one leaf. Once it exceeds [`NODE_BYTES_MAX`], the other nodes get rows of their
+//! own:
 //!
 //! ```text
 //! content:  0, then a leaf                                        a small collection
 //!           1, id: index u64 and number u32, next node u48, bytes u64,
-//!              then for each tree: level u8, length, root node    a large one, or one of several trees
-//!           2, as 1, with [`StaleMembers`] before the trees       a sorted set with stale index entries
-//! row:      [space u32]['L'][id][node u48], a node
-//! leaf:     entries: a string, or a name and a value: two strings
-//! branch:   children: node u48, number of elements below it u48, separator: string
+//!              then for each tree: level u8, length, root node    a large one, or several trees
+//!           2, as 1, with `StaleMembers` before the trees         a sorted set with stale entries
+//! row:      [space u32]['L'][id][node u48], holding one node
+//! leaf:     entries: one string each, or two strings for a name and a value
+//! branch:   children: node u48, number of elements below it u48, separator string
 //! string:   length, bytes
 //! length:   LEB128, at most five bytes
 //! ```
 //!
-//! Numbers are big-endian. Level 0 is a leaf. A child's separator is not after its first element and after the
-//! last one of the child before; the first child's is empty.
+//! Numbers are big-endian. Leaves have level 0. A child's separator is greater than the last
+//! element of the previous child, and not greater than its own first element. The first child's
+//! separator is empty.
 //!
-//! From cluster version 2 on, a separator is truncated to [`SEPARATOR_BYTES_MAX`], and the highest bit of its child's
-//! node number marks that. Elements that start with a truncated separator can be on both sides of it, so a search for
-//! one compares with the child's first element.
+//! From cluster version 2 on, a separator is truncated to [`SEPARATOR_BYTES_MAX`], and the highest
+//! bit of its child's node number marks that. Elements that start with a truncated separator can be
+//! on both sides of it, so a search for one compares it with the child's first element.
 //!
 //! | Order | Elements | Separators |
 //! |---|---|---|
-//! | [`Order::Place`] | where they were put: lists | all empty |
-//! | [`Order::Hash`] | leaves by the names' hashes, within a leaf as they came: fields and members | first bytes of hash (48 bits of XXH3) and name |
-//! | [`Order::Bytes`] | by their bytes: scores with members | first bytes of the element |
+//! | [`Order::Position`] | by position: lists | all empty |
+//! | [`Order::Hash`] | leaves by the hash of the name, and in insertion order within a leaf: fields and members | a prefix of the hash (48 bits of XXH3) and name |
+//! | [`Order::Bytes`] | by their bytes: scores with members | a prefix of the element |
 //!
-//! So small hashes and sets keep the order in which they were made, as in Redis, a scan of large ones has a
-//! number for a cursor that is good on every node and after each change, and an element chosen by its place is
-//! any of them with the same probability.
+//! Hash order has three consequences. Small hashes and sets keep their insertion order, as in
+//! Redis. A scan of a large one has a numeric cursor that stays valid on every node and across
+//! changes. Choosing a random rank selects each element with equal probability.
 //!
-//! What an update costs grows with the logarithm of the size. Everything depends on rows and arguments
-//! only, so the nodes are the same everywhere: [`NODE_BYTES_MAX`] and the rules of `edit.rs` are a part of the
-//! format.
+//! An edit takes logarithmic time. It depends only on rows and arguments, so all cluster nodes
+//! build the same trees. [`NODE_BYTES_MAX`] and the split and merge rules of `edit.rs` are
+//! therefore part of the log format.
 
 mod branch;
 mod build;
@@ -44,6 +47,7 @@ mod cut;
 mod edit;
 mod leaf;
 mod merge;
+mod node;
 mod order;
 mod read;
 mod retain;
@@ -51,23 +55,24 @@ mod retain;
 mod tests;
 
 pub use build::Builder;
-pub use cache::{Cache, Changing, Data, Node, read as read_node};
-pub use content::{Content, NodeList, Root, Rooted, StaleMembers};
+pub use cache::{Cache, CachedNodes, read as read_node};
+pub use content::{Allocation, Content, NodeList, Root, StaleMembers};
 pub use edit::{Action, Seek};
 pub use leaf::{entry_bytes, put_string, string_at};
 pub use merge::Element;
-pub use order::{Form, Order, cursor_of, hash_order};
-pub use read::{Found, Nodes, Reader, sum_of_elements};
+pub use node::{Data, Node, Nodes};
+pub use order::{Layout, Order, hash_order};
+pub use read::{Found, Reader, sum_of_elements};
 pub use retain::Keep;
 
 use crate::store::StoreError;
 
 /// The maximum size of a node that has more than one element.
 pub const NODE_BYTES_MAX: usize = 2 << 10;
-/// A node that shrinks below this size is merged with a sibling, subject to [`JOINED_BYTES_MAX`].
+/// A node that shrinks below this size is merged with a sibling, subject to [`MERGED_NODE_BYTES_MAX`].
 const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
 /// Two nodes are merged only up to this total size, so that the result does not split again soon.
-const JOINED_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
+const MERGED_NODE_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
 
 /// A branch holds at most two separators of this length, so it stays far below the row limit.
 pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
@@ -90,7 +95,7 @@ pub struct Id {
 
 /// The common prefix of the rows that hold a collection's nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Location {
     /// The space of the collection's database.
     pub space: u32,
     /// The collection's id.
@@ -100,7 +105,7 @@ pub struct Place {
 /// The length of a node's row key.
 const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
 
-impl Place {
+impl Location {
     /// Returns the row key of a node.
     pub fn row(&self, node: u64) -> [u8; ROW_BYTES] {
         let mut row = [0; ROW_BYTES];
@@ -127,5 +132,5 @@ fn read_u48(bytes: &[u8]) -> Option<u64> {
 }
 
 fn damaged(what: &str) -> StoreError {
-    StoreError::Damaged(format!("a collection's {what}"))
+    StoreError::Damaged(format!("invalid tree of a collection: {what}"))
 }

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     /// By position, as in a list.
-    Place,
+    Position,
     /// By the hash of the name.
     Hash,
     /// By the bytes of the name.
@@ -18,7 +18,7 @@ pub enum Order {
 
 /// The order and shape of a tree's elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Form {
+pub struct Layout {
     /// The order of the elements.
     pub order: Order,
     /// Whether each element is a name and a value instead of a single string.
@@ -48,7 +48,7 @@ impl<'a> SortKey<'a> {
                     first_bytes(&hash, 0..HASH_BYTES) | first_bytes(name, 0..name.len()) >> 48;
                 SortKey { first, hash, hash_bytes: HASH_BYTES, name }
             }
-            Order::Place | Order::Bytes => SortKey::exact(name),
+            Order::Position | Order::Bytes => SortKey::exact(name),
         }
     }
 
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn separators_are_compared_as_bytes_wherever_they_stand() {
+    fn separators_compare_as_bytes_at_any_offset() {
         let strings = short_strings(b"\0\x01\xff", 3);
         let longer = strings.iter().map(|it| [b"7 bytes", &it[..]].concat());
         let strings: Vec<Vec<u8>> = strings.iter().cloned().chain(longer).collect();
@@ -183,8 +183,8 @@ mod tests {
                 let whole = key.to_vec();
                 let beginnings = (0..=whole.len()).map(|length| whole[..length].to_vec());
                 for separator in strings.iter().cloned().chain(beginnings) {
-                    for behind in [&b""[..], b"\xff\xff\xff\xff\xff\xff\xff\xff"] {
-                        let branch = [b"\xff", &separator[..], behind].concat();
+                    for after in [&b""[..], b"\xff\xff\xff\xff\xff\xff\xff\xff"] {
+                        let branch = [b"\xff", &separator[..], after].concat();
                         let found = key.compare(&branch, 1..1 + separator.len());
                         assert_eq!(found, whole.cmp(&separator), "{whole:?} {separator:?}");
                     }

@@ -2,20 +2,11 @@
 
 use bytes::Bytes;
 
-use super::branch::{Child, Search, child_at, children, skip_bare};
-use super::cache::Node;
+use super::branch::{Child, Search, child_at, children, skip_without_separator};
 use super::leaf::{Entry, entries, entry_at, find};
-use super::order::{Form, Order, SortKey, bytes_of_cursor, cursor_of};
+use super::node::{Node, Nodes};
+use super::order::{Layout, Order, SortKey, bytes_of_cursor, cursor_of};
 use crate::store::StoreError;
-
-/// A source of tree nodes.
-pub trait Nodes {
-    /// The error of a failed read.
-    type Error: From<StoreError>;
-
-    /// Returns the bytes of a node.
-    fn node(&self, node: u64) -> Result<Node<'_>, Self::Error>;
-}
 
 /// An element that was read from a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +28,7 @@ pub struct Reader<'a, N> {
     /// The source of the tree's nodes.
     pub nodes: &'a N,
     /// The order and shape of the elements.
-    pub form: Form,
+    pub layout: Layout,
     /// The root's level.
     pub level: u8,
     /// The root's bytes.
@@ -46,16 +37,16 @@ pub struct Reader<'a, N> {
 
 impl<'a, N: Nodes> Reader<'a, N> {
     fn search<'s>(&'s self, level: u8, branch: &'s [u8]) -> Search<'s, N> {
-        Search { nodes: self.nodes, form: self.form, level, branch }
+        Search { nodes: self.nodes, layout: self.layout, level, branch }
     }
 
     /// Returns the element with this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
-        let (key, mut leaf) = (SortKey::new(self.form.order, name), self.root.clone());
+        let (key, mut leaf) = (SortKey::new(self.layout.order, name), self.root.clone());
         for level in (1..=self.level).rev() {
             leaf = self.nodes.node(self.search(level, &leaf).child(&key)?.node)?;
         }
-        Ok(find(&leaf, name, self.form)?.map(|entry| Found::new(&leaf, &entry)))
+        Ok(find(&leaf, name, self.layout)?.map(|entry| Found::new(&leaf, &entry)))
     }
 
     /// Returns how many elements sort before these bytes. The tree must be in byte order.
@@ -68,7 +59,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             node = self.nodes.node(child.node)?;
         }
         let mut at = 0;
-        while let Some(entry) = entry_at(&node, at, self.form)? {
+        while let Some(entry) = entry_at(&node, at, self.layout)? {
             if key.compare(&node, entry.name.clone()).is_le() {
                 break;
             }
@@ -100,7 +91,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
     ) -> Result<bool, N::Error> {
         if level == 0 && !reverse {
             let mut at = 0;
-            while let Some(entry) = entry_at(node, at, self.form)? {
+            while let Some(entry) = entry_at(node, at, self.layout)? {
                 at = entry.end();
                 if *skip > 0 {
                     *skip -= 1;
@@ -111,7 +102,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             return Ok(true);
         }
         if level == 0 {
-            for entry in entries(node, self.form)?.iter().rev() {
+            for entry in entries(node, self.layout)?.iter().rev() {
                 if *skip > 0 {
                     *skip -= 1;
                 } else if !visit(Found::new(node, entry))? {
@@ -120,9 +111,9 @@ impl<'a, N: Nodes> Reader<'a, N> {
             }
             return Ok(true);
         }
-        let (mut behind, mut at) = (Vec::new(), 0);
+        let (mut after, mut at) = (Vec::new(), 0);
         if !reverse {
-            (at, *skip) = skip_bare(node, *skip);
+            (at, *skip) = skip_without_separator(node, *skip);
         }
         let mut below = |child: &Child| -> Result<bool, N::Error> {
             if *skip >= child.count {
@@ -134,12 +125,12 @@ impl<'a, N: Nodes> Reader<'a, N> {
         while let Some(child) = child_at(node, at, 0)? {
             at = child.separator.end;
             if reverse {
-                behind.push(child);
+                after.push(child);
             } else if !below(&child)? {
                 return Ok(false);
             }
         }
-        for child in behind.iter().rev() {
+        for child in after.iter().rev() {
             if !below(child)? {
                 return Ok(false);
             }
@@ -156,12 +147,12 @@ impl<'a, N: Nodes> Reader<'a, N> {
         count: u64,
         visit: &mut dyn FnMut(Found) -> Result<bool, N::Error>,
     ) -> Result<u64, N::Error> {
-        assert_eq!(self.form.order, Order::Hash, "only hashes have cursors");
+        assert_eq!(self.layout.order, Order::Hash, "only trees in hash order have cursors");
         let (mut from, mut visited) = (bytes_of_cursor(cursor).to_vec(), 0);
         loop {
             let (leaf, next) = self.leaf_of(&SortKey::exact(&from))?;
             let mut at = 0;
-            while let Some(entry) = entry_at(&leaf, at, self.form)? {
+            while let Some(entry) = entry_at(&leaf, at, self.layout)? {
                 at = entry.end();
                 let name = &leaf[entry.name.clone()];
                 // The leaf may have been merged with one that an earlier page visited.
@@ -189,8 +180,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
         for level in (1..=self.level).rev() {
             let search = self.search(level, &node);
             let child = search.child(key)?;
-            if let Some(behind) = child_at(&node, child.separator.end, 0)? {
-                next = Some(search.lower_bound(&behind)?);
+            if let Some(after) = child_at(&node, child.separator.end, 0)? {
+                next = Some(search.lower_bound(&after)?);
             }
             node = self.nodes.node(child.node)?;
         }
@@ -203,17 +194,17 @@ impl<'a, N: Nodes> Reader<'a, N> {
 pub fn sum_of_elements(
     level: u8,
     node: &[u8],
-    form: Form,
+    layout: Layout,
     read: &dyn Fn(u64) -> Result<Bytes, StoreError>,
 ) -> Result<u64, StoreError> {
     if level == 0 {
-        return Ok(entries(node, form)?.len() as u64);
+        return Ok(entries(node, layout)?.len() as u64);
     }
     let mut sum = 0;
     for child in children(node)? {
-        let found = sum_of_elements(level - 1, &read(child.node)?, form, read)?;
+        let found = sum_of_elements(level - 1, &read(child.node)?, layout, read)?;
         if found != child.count {
-            let what = format!("a branch that counts {} elements where {found} are", child.count);
+            let what = format!("a branch counts {} elements but has {found}", child.count);
             return Err(StoreError::Damaged(what));
         }
         sum += found;

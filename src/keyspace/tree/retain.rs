@@ -2,13 +2,14 @@
 
 use std::ops::Range;
 
-use super::branch::{Member, children, concatenate, encode};
-use super::cache::{Cache, Data};
+use super::branch::{OwnedChild, children, concatenate, encode};
+use super::cache::Cache;
 use super::content::Root;
-use super::edit::Changed;
+use super::edit::Delta;
 use super::leaf::entry_at;
-use super::order::Form;
-use super::{JOINED_BYTES_MAX, damaged};
+use super::node::Data;
+use super::order::Layout;
+use super::{MERGED_NODE_BYTES_MAX, damaged};
 use crate::store::{Rows, StoreError};
 
 /// Decides by name and value whether an element stays.
@@ -19,29 +20,29 @@ impl Root {
     /// [`StoreError::OverBudget`] once the cache holds more than `cached_bytes_max`.
     pub fn retain(
         &mut self,
-        form: Form,
+        layout: Layout,
         ranks: Range<u64>,
         keep: &mut Keep,
         rows: &dyn Rows,
         cache: &mut Cache,
         cached_bytes_max: u64,
-    ) -> Result<Changed, StoreError> {
+    ) -> Result<Delta, StoreError> {
         let mut pass =
-            Pass { form, keep, rows, cache, cached_bytes_max, changed: Changed::default() };
+            Pass { layout, keep, rows, cache, cached_bytes_max, delta: Delta::default() };
         self.node = pass.node(self.level, std::mem::take(&mut self.node), ranks)?;
-        let changed = pass.changed;
-        self.sink(cache, rows)?;
-        Ok(changed)
+        let delta = pass.delta;
+        self.shrink(cache, rows)?;
+        Ok(delta)
     }
 }
 
 struct Pass<'p, 'f> {
-    form: Form,
+    layout: Layout,
     keep: &'p mut Keep<'f>,
     rows: &'p dyn Rows,
     cache: &'p mut Cache,
     cached_bytes_max: u64,
-    changed: Changed,
+    delta: Delta,
 }
 
 impl Pass<'_, '_> {
@@ -54,8 +55,8 @@ impl Pass<'_, '_> {
         // The elements from `uncopied` up to `at` stay and are not in `kept` yet.
         let (mut kept, mut uncopied, mut at) = (Vec::new(), 0, 0);
         for rank in 0..ranks.end {
-            let entry = entry_at(&leaf, at, self.form)?;
-            let entry = entry.ok_or_else(|| damaged("leaf: it has fewer elements"))?;
+            let entry = entry_at(&leaf, at, self.layout)?;
+            let entry = entry.ok_or_else(|| damaged("a leaf has fewer elements than its count"))?;
             at = entry.end();
             if rank >= ranks.start && !(self.keep)(&leaf[entry.name], &leaf[entry.value]) {
                 if uncopied == 0 {
@@ -63,19 +64,19 @@ impl Pass<'_, '_> {
                 }
                 kept.extend_from_slice(&leaf[uncopied..entry.start]);
                 uncopied = at;
-                self.changed.elements -= 1;
+                self.delta.elements -= 1;
             }
         }
         if uncopied == 0 {
             return Ok(leaf);
         }
         kept.extend_from_slice(&leaf[uncopied..]);
-        self.changed.bytes -= (leaf.len() - kept.len()) as i64;
-        Ok(Data::Own(kept))
+        self.delta.bytes -= (leaf.len() - kept.len()) as i64;
+        Ok(Data::Owned(kept))
     }
 
     fn branch(&mut self, level: u8, branch: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
-        let (mut kept, mut end, at_start) = (Vec::<Member>::new(), 0, self.changed.elements);
+        let (mut kept, mut end, at_start) = (Vec::<OwnedChild>::new(), 0, self.delta.elements);
         // The bytes of the last kept child if it has shrunk, because the next child may be merged into it.
         let mut shrunk_bytes = None;
         for mut child in children(&branch)? {
@@ -89,11 +90,12 @@ impl Pass<'_, '_> {
             if self.cache.bytes() as u64 > self.cached_bytes_max {
                 return Err(StoreError::OverBudget);
             }
-            let (node, before) = (self.cache.take(self.rows, child.node)?, self.changed.elements);
+            let (node, before) = (self.cache.take(self.rows, child.node)?, self.delta.elements);
             let node = self.node(level - 1, node, within.start - start..within.end - start)?;
-            let removed = before.abs_diff(self.changed.elements);
+            let removed = before.abs_diff(self.delta.elements);
             child.count -= removed;
-            let fits = shrunk_bytes.is_some_and(|bytes| bytes + node.len() <= JOINED_BYTES_MAX);
+            let fits =
+                shrunk_bytes.is_some_and(|bytes| bytes + node.len() <= MERGED_NODE_BYTES_MAX);
             if node.is_empty() {
                 self.cache.delete(child.node);
             } else if fits && let Some(last) = kept.last_mut() {
@@ -101,21 +103,21 @@ impl Pass<'_, '_> {
             } else {
                 shrunk_bytes = (removed > 0).then_some(node.len());
                 // An unchanged node stays out of the cache, so that a pass holds only what it writes.
-                if matches!(node, Data::Own(_)) {
+                if matches!(node, Data::Owned(_)) {
                     self.cache.put(child.node, node);
                 }
                 kept.push(child);
             }
         }
-        Ok(if self.changed.elements == at_start { branch } else { Data::Own(encode(&kept)) })
+        Ok(if self.delta.elements == at_start { branch } else { Data::Owned(encode(&kept)) })
     }
 
     /// Appends a child, whose bytes are `node`, to its left sibling. Returns the sibling's new size.
     fn merge(
         &mut self,
         level: u8,
-        left: &mut Member,
-        right: Member,
+        left: &mut OwnedChild,
+        right: OwnedChild,
         node: &[u8],
     ) -> Result<usize, StoreError> {
         let first = self.cache.take(self.rows, left.node)?;
@@ -124,7 +126,7 @@ impl Pass<'_, '_> {
             _ => concatenate(&first, node, right.separator)?,
         };
         let bytes = merged.len();
-        self.cache.put(left.node, Data::Own(merged));
+        self.cache.put(left.node, Data::Owned(merged));
         self.cache.delete(right.node);
         left.count += right.count;
         Ok(bytes)

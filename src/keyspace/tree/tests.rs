@@ -11,28 +11,28 @@ use crate::keyspace::tests::Map;
 struct Tree {
     rows: Map,
     root: Root,
-    form: Form,
+    layout: Layout,
     next_node: u64,
     count: i64,
     bytes: i64,
 }
 
-const PLACE: Place = Place { space: 1, id: Id { index: 7, number: 1 } };
+const LOCATION: Location = Location { space: 1, id: Id { index: 7, number: 1 } };
 
 impl Tree {
-    fn new(form: Form) -> Tree {
+    fn new(layout: Layout) -> Tree {
         let (rows, root) = (Map::default(), Root::default());
-        Tree { rows, root, form, next_node: 0, count: 0, bytes: 0 }
+        Tree { rows, root, layout, next_node: 0, count: 0, bytes: 0 }
     }
 
     fn cache(&self) -> Cache {
-        Cache::new(PLACE, self.next_node, true)
+        Cache::new(LOCATION, self.next_node, true)
     }
 
-    fn build(form: Form, names: &[Vec<u8>]) -> Tree {
-        let mut tree = Tree::new(form);
+    fn build(layout: Layout, names: &[Vec<u8>]) -> Tree {
+        let mut tree = Tree::new(layout);
         let mut cache = tree.cache();
-        let mut builder = Builder::new(form, &mut cache);
+        let mut builder = Builder::new(layout, &mut cache);
         names.iter().for_each(|name| builder.push(name, &[]));
         let (root, count, bytes) = builder.finish();
         (tree.root, tree.count, tree.bytes) = (root, count as i64, bytes as i64);
@@ -47,18 +47,18 @@ impl Tree {
 
     fn retain(&mut self, ranks: std::ops::Range<u64>, keep: &mut Keep) {
         let mut cache = self.cache();
-        let changed = self.root.retain(self.form, ranks, keep, &self.rows, &mut cache, u64::MAX);
-        self.count(changed.expect("the tree is right"));
+        let delta = self.root.retain(self.layout, ranks, keep, &self.rows, &mut cache, u64::MAX);
+        self.count(delta.expect("the tree is consistent"));
         self.write(cache);
     }
 
-    fn count(&mut self, changed: edit::Changed) {
-        self.count += changed.elements;
-        self.bytes += changed.bytes;
+    fn count(&mut self, delta: edit::Delta) {
+        self.count += delta.elements;
+        self.bytes += delta.bytes;
     }
 
     fn change(&mut self, seek: Seek, action: Action) -> Option<Found> {
-        self.change_all([(seek, action)]).pop().expect("one answer")
+        self.change_all([(seek, action)]).pop().expect("one change has one result")
     }
 
     /// Applies all changes with one cache, as a single command does.
@@ -67,23 +67,23 @@ impl Tree {
         changes: impl IntoIterator<Item = (Seek<'a>, Action<'a>)>,
     ) -> Vec<Option<Found>> {
         let mut cache = self.cache();
-        let mut answers = Vec::new();
+        let mut results = Vec::new();
         for (seek, action) in changes {
-            let changed = self.root.change(self.form, seek, action, &self.rows, &mut cache);
-            let changed = changed.expect("the tree is right");
-            self.count += changed.elements;
-            self.bytes += changed.bytes;
-            answers.push(changed.old);
+            let delta = self.root.change(self.layout, seek, action, &self.rows, &mut cache);
+            let delta = delta.expect("the tree is consistent");
+            self.count += delta.elements;
+            self.bytes += delta.bytes;
+            results.push(delta.old);
         }
         self.write(cache);
-        answers
+        results
     }
 
-    fn read<R>(&self, read: impl FnOnce(Reader<Changing>) -> R) -> R {
+    fn read<R>(&self, read: impl FnOnce(Reader<CachedNodes>) -> R) -> R {
         let cache = self.cache();
-        let nodes = Changing { rows: &self.rows, cache: &cache };
+        let nodes = CachedNodes { rows: &self.rows, cache: &cache };
         let Root { level, node } = &self.root;
-        read(Reader { nodes: &nodes, form: self.form, level: *level, root: node.look() })
+        read(Reader { nodes: &nodes, layout: self.layout, level: *level, root: node.as_node() })
     }
 
     fn all(&self, reverse: bool) -> Vec<(Bytes, Bytes)> {
@@ -92,7 +92,7 @@ impl Tree {
             all.push((found.name, found.value));
             Ok(true)
         };
-        self.read(|reader| reader.scan(0, reverse, &mut visit)).expect("reads");
+        self.read(|reader| reader.scan(0, reverse, &mut visit)).expect("the read succeeds");
         all
     }
 
@@ -104,11 +104,11 @@ impl Tree {
             self.check_branch(&self.root.node, self.root.level, &mut nodes);
         }
         nodes.sort_unstable();
-        let rows: Vec<Vec<u8>> = nodes.iter().map(|node| PLACE.row(*node).to_vec()).collect();
+        let rows: Vec<Vec<u8>> = nodes.iter().map(|node| LOCATION.row(*node).to_vec()).collect();
         assert_eq!(rows, self.rows.0.keys().cloned().collect::<Vec<_>>());
         let all = self.all(false);
         assert_eq!(all.len() as i64, self.count);
-        let bytes = |(name, value): &(Bytes, Bytes)| leaf::entry_bytes(name, value, self.form);
+        let bytes = |(name, value): &(Bytes, Bytes)| leaf::entry_bytes(name, value, self.layout);
         assert_eq!(all.iter().map(bytes).sum::<usize>() as i64, self.bytes);
     }
 
@@ -116,9 +116,9 @@ impl Tree {
         let mut sum = 0;
         for child in branch::children(branch).expect("a branch") {
             nodes.push(child.node);
-            let node = &self.rows.0[&PLACE.row(child.node).to_vec()];
+            let node = &self.rows.0[&LOCATION.row(child.node).to_vec()];
             let count = match level {
-                1 => leaf::entries(node, self.form).expect("a leaf").len() as u64,
+                1 => leaf::entries(node, self.layout).expect("a leaf").len() as u64,
                 _ => self.check_branch(node, level - 1, nodes),
             };
             assert!(count == child.count && count > 0, "{count} elements, not {}", child.count);
@@ -149,9 +149,9 @@ fn grows(random: &mut fastrand::Rng, step: usize) -> bool {
 }
 
 #[test]
-fn a_list_is_as_a_vector() {
+fn a_list_matches_a_vector() {
     let mut random = fastrand::Rng::with_seed(1);
-    let mut tree = Tree::new(Form { order: Order::Place, pairs: false });
+    let mut tree = Tree::new(Layout { order: Order::Position, pairs: false });
     let mut model: Vec<Vec<u8>> = Vec::new();
     for step in 0..9000 {
         let string = string(&mut random, 10_000);
@@ -168,12 +168,12 @@ fn a_list_is_as_a_vector() {
         } else if random.u8(..4) == 0 {
             let at = any(&mut random, model.len());
             let old = tree.change(Seek::Rank(at as u64), Action::Replace(&string));
-            assert_eq!(old.expect("it was there").name, model[at]);
+            assert_eq!(old.expect("the element existed").name, model[at]);
             model[at] = string;
         } else {
             let at = any(&mut random, model.len());
             let old = tree.change(Seek::Rank(at as u64), Action::Remove);
-            assert_eq!(old.expect("it was there").name, model.remove(at));
+            assert_eq!(old.expect("the element existed").name, model.remove(at));
         }
         if step % 300 == 0 {
             tree.check();
@@ -181,24 +181,26 @@ fn a_list_is_as_a_vector() {
             assert!(tree.all(true).iter().rev().map(|(name, _)| name).eq(&model));
             let skip = random.usize(..=model.len());
             let mut rest = model[skip..].iter();
-            let mut visit =
-                |found: Found| Ok(rest.next().expect("no more than that") == &found.name);
-            tree.read(|reader| reader.scan(skip as u64, false, &mut visit)).expect("reads");
+            let mut visit = |found: Found| {
+                Ok(rest.next().expect("the model has another element") == &found.name)
+            };
+            tree.read(|reader| reader.scan(skip as u64, false, &mut visit))
+                .expect("the read succeeds");
             assert_eq!(rest.next(), None);
         }
     }
 }
 
 #[test]
-fn names_are_as_in_a_map() {
+fn named_elements_match_a_map() {
     for (order, seed) in [(Order::Hash, 2), (Order::Bytes, 3)] {
         let mut random = fastrand::Rng::with_seed(seed);
-        let mut tree = Tree::new(Form { order, pairs: order == Order::Hash });
+        let mut tree = Tree::new(Layout { order, pairs: order == Order::Hash });
         let mut model: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
         for step in 0..9000 {
             let name = string(&mut random, 1500);
             let value = if order == Order::Hash { string(&mut random, 1000) } else { Vec::new() };
-            let found = tree.read(|reader| reader.find(&name)).expect("reads");
+            let found = tree.read(|reader| reader.find(&name)).expect("the read succeeds");
             assert_eq!(found.map(|found| found.value.to_vec()), model.get(&name).cloned());
             let (old, expected) = match grows(&mut random, step) {
                 true => (
@@ -215,7 +217,10 @@ fn names_are_as_in_a_map() {
                     all.sort();
                 } else {
                     let before = model.range(..name.clone()).count() as u64;
-                    assert_eq!(tree.read(|reader| reader.rank(&name)).expect("reads"), before);
+                    assert_eq!(
+                        tree.read(|reader| reader.rank(&name)).expect("the read succeeds"),
+                        before
+                    );
                 }
                 assert!(
                     all.iter()
@@ -228,10 +233,10 @@ fn names_are_as_in_a_map() {
 }
 
 #[test]
-fn many_changes_at_once_are_as_one_by_one() {
+fn changes_with_a_shared_cache_match_separate_changes() {
     let mut random = fastrand::Rng::with_seed(4);
-    let form = Form { order: Order::Bytes, pairs: false };
-    let (mut at_once, mut one_by_one) = (Tree::new(form), Tree::new(form));
+    let layout = Layout { order: Order::Bytes, pairs: false };
+    let (mut at_once, mut one_by_one) = (Tree::new(layout), Tree::new(layout));
     for _ in 0..20 {
         let names: Vec<Vec<u8>> = (0..200).map(|_| string(&mut random, 2000)).collect();
         let change = |(at, name)| match at % 3 {
@@ -239,19 +244,19 @@ fn many_changes_at_once_are_as_one_by_one() {
             _ => (Seek::Name(name), Action::Set(&[])),
         };
         let changes = || names.iter().map(Vec::as_slice).enumerate().map(change);
-        let answers = at_once.change_all(changes());
+        let results = at_once.change_all(changes());
         let expected = changes().map(|(seek, action)| one_by_one.change(seek, action));
-        assert!(answers.into_iter().eq(expected));
+        assert!(results.into_iter().eq(expected));
         at_once.check();
         assert_eq!(at_once.all(false), one_by_one.all(false));
     }
 }
 
 #[test]
-fn pages_have_what_is_there_all_the_time_once() {
+fn a_scan_returns_each_lasting_element_exactly_once() {
     let mut random = fastrand::Rng::with_seed(5);
     for _ in 0..20 {
-        let mut tree = Tree::new(Form { order: Order::Hash, pairs: false });
+        let mut tree = Tree::new(Layout { order: Order::Hash, pairs: false });
         let names = random.u64(1..3000);
         let name =
             |n: u64, stays: bool| format!("{n}{}", if stays { "" } else { "!" }).into_bytes();
@@ -265,7 +270,8 @@ fn pages_have_what_is_there_all_the_time_once() {
                 seen.push(found.name);
                 Ok(true)
             };
-            cursor = tree.read(|reader| reader.page(cursor, 10, &mut visit)).expect("reads");
+            cursor =
+                tree.read(|reader| reader.page(cursor, 10, &mut visit)).expect("the read succeeds");
             pages += 1;
             if cursor == 0 {
                 break;
@@ -288,7 +294,7 @@ fn pages_have_what_is_there_all_the_time_once() {
 #[test]
 fn a_tree_that_only_grows_has_full_nodes() {
     for at_end in [true, false] {
-        let mut tree = Tree::new(Form { order: Order::Place, pairs: false });
+        let mut tree = Tree::new(Layout { order: Order::Position, pairs: false });
         for n in 0..20_000_u64 {
             let at = if at_end { n } else { 0 };
             tree.change(Seek::Rank(at), Action::Insert(b"0123456789"));
@@ -301,7 +307,7 @@ fn a_tree_that_only_grows_has_full_nodes() {
 
 #[test]
 fn a_damaged_node_is_an_error() {
-    let mut tree = Tree::new(Form { order: Order::Hash, pairs: true });
+    let mut tree = Tree::new(Layout { order: Order::Hash, pairs: true });
     for n in 0..1000_u32 {
         tree.change(Seek::Name(&n.to_be_bytes()), Action::Set(b"value"));
     }
@@ -326,20 +332,20 @@ fn a_damaged_node_is_an_error() {
 #[test]
 fn a_built_tree_survives_passes_and_single_changes() {
     let mut random = fastrand::Rng::with_seed(7);
-    for order in [Order::Place, Order::Hash, Order::Bytes].repeat(4) {
+    for order in [Order::Position, Order::Hash, Order::Bytes].repeat(4) {
         let mut names: Vec<Vec<u8>> =
             (0..random.usize(..20_000)).map(|_| string(&mut random, 100_000)).collect();
-        if order != Order::Place {
+        if order != Order::Position {
             names.sort_by(|one, other| {
                 order::SortKey::new(order, one).cmp(&order::SortKey::new(order, other))
             });
             names.dedup();
         }
-        let mut tree = Tree::build(Form { order, pairs: false }, &names);
+        let mut tree = Tree::build(Layout { order, pairs: false }, &names);
         for percent in [0, 1, 50, 95, 100] {
             tree.check();
             assert!(tree.all(false).iter().map(|(name, _)| name).eq(&names));
-            for name in names.iter().step_by(7).filter(|_| order != Order::Place) {
+            for name in names.iter().step_by(7).filter(|_| order != Order::Position) {
                 assert!(tree.change(Seek::Name(name), Action::Set(&[])).is_some());
             }
             let start = random.usize(..=names.len() / 4);
@@ -359,19 +365,19 @@ fn a_built_tree_survives_passes_and_single_changes() {
 #[test]
 fn long_common_prefixes_do_not_make_large_branches() {
     let mut random = fastrand::Rng::with_seed(8);
-    let form = Form { order: Order::Bytes, pairs: false };
+    let layout = Layout { order: Order::Bytes, pairs: false };
     // The names differ before, at and far behind the end of a truncated separator.
     let name = |number: usize| {
         let shared = [10, SEPARATOR_BYTES_MAX - 1, SEPARATOR_BYTES_MAX, 3 * SEPARATOR_BYTES_MAX];
         [vec![b'5'; shared[number % 4]], number.to_string().into_bytes()].concat()
     };
     let mut model: std::collections::BTreeSet<Vec<u8>> = (0..40).map(name).collect();
-    let mut tree = Tree::build(form, &Vec::from_iter(model.clone()));
+    let mut tree = Tree::build(layout, &Vec::from_iter(model.clone()));
     for _ in 0..600 {
         let name = name(random.usize(..120));
-        let rank = tree.read(|reader| reader.rank(&name)).expect("reads");
+        let rank = tree.read(|reader| reader.rank(&name)).expect("the read succeeds");
         assert_eq!(rank, model.range(..name.clone()).count() as u64);
-        let found = tree.read(|reader| reader.find(&name)).expect("reads");
+        let found = tree.read(|reader| reader.find(&name)).expect("the read succeeds");
         assert_eq!(found.is_some(), model.contains(&name));
         let action = if random.u8(..3) == 0 { Action::Remove } else { Action::Set(&[]) };
         assert_eq!(tree.change(Seek::Name(&name), action).is_some(), model.remove(&name));
@@ -380,7 +386,7 @@ fn long_common_prefixes_do_not_make_large_branches() {
         let mut largest = tree.root.node.len();
         while let Some((level, node)) = nodes.0.pop() {
             if level > 0 {
-                let branch = &tree.rows.0[&PLACE.row(node).to_vec()];
+                let branch = &tree.rows.0[&LOCATION.row(node).to_vec()];
                 largest = largest.max(branch.len());
                 nodes.add_children(level, branch).expect("a branch");
             }
@@ -391,9 +397,9 @@ fn long_common_prefixes_do_not_make_large_branches() {
 }
 
 #[test]
-fn merging_sorted_elements_is_as_extending_a_map() {
+fn merging_sorted_elements_matches_extending_a_map() {
     let mut random = fastrand::Rng::with_seed(9);
-    let mut tree = Tree::new(Form { order: Order::Bytes, pairs: true });
+    let mut tree = Tree::new(Layout { order: Order::Bytes, pairs: true });
     let mut model = BTreeMap::new();
     for round in 0..40 {
         let names = if round % 2 == 0 { 30_000 } else { 300 };
@@ -401,12 +407,12 @@ fn merging_sorted_elements_is_as_extending_a_map() {
         let mut element = || (string(&mut random, names), string(&mut random, 100));
         let new: BTreeMap<Vec<u8>, Vec<u8>> = (0..count).map(|_| element()).collect();
         let mut cache = tree.cache();
-        let changed = tree.root.merge(&Vec::from_iter(new.clone()), &tree.rows, &mut cache);
-        tree.count(changed.expect("the tree is right"));
+        let delta = tree.root.merge(&Vec::from_iter(new.clone()), &tree.rows, &mut cache);
+        tree.count(delta.expect("the tree is consistent"));
         tree.write(cache);
         tree.check();
         for (name, value) in &new {
-            let found = tree.read(|reader| reader.find(name)).expect("reads");
+            let found = tree.read(|reader| reader.find(name)).expect("the read succeeds");
             assert_eq!(found.expect("it was merged").value, value);
         }
         model.extend(new);

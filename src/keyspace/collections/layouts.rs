@@ -1,0 +1,102 @@
+//! The layout of each collection type's trees, and the encoding of scores.
+
+use bytes::Bytes;
+
+use crate::keyspace::Type;
+use crate::keyspace::tree::{Found, Layout, Nodes, Order, Reader, StaleMembers};
+use crate::store::StoreError;
+
+/// Strings in insertion position: the elements of a list.
+pub(super) const SEQUENCE: Layout = Layout { order: Order::Position, pairs: false };
+/// Strings in hash order: the members of a set.
+pub(in crate::keyspace) const HASHED_NAMES: Layout = Layout { order: Order::Hash, pairs: false };
+/// Pairs in hash order: the fields of a hash, or the member index of a sorted set.
+pub(super) const HASHED_PAIRS: Layout = Layout { order: Order::Hash, pairs: true };
+/// Strings in byte order, such as the score tree of a sorted set.
+pub(super) const SORTED_NAMES: Layout = Layout { order: Order::Bytes, pairs: false };
+/// Pairs in byte order: all trees of a stream.
+pub(in crate::keyspace) const SORTED_PAIRS: Layout = Layout { order: Order::Bytes, pairs: true };
+/// The length of an encoded score.
+pub(super) const SCORE_BYTES: usize = 8;
+
+/// Returns the layout of a collection's first tree.
+pub(super) fn layout_of(kind: Type) -> Layout {
+    match kind {
+        Type::List => SEQUENCE,
+        Type::Hash => HASHED_PAIRS,
+        Type::Set => HASHED_NAMES,
+        Type::SortedSet => SORTED_NAMES,
+        Type::Stream => SORTED_PAIRS,
+        Type::String => panic!("a string is not a collection"),
+    }
+}
+
+/// Returns the layout of each tree of a collection that has this many trees.
+pub(in crate::keyspace) fn layouts_of(kind: Type, trees: usize) -> Vec<Layout> {
+    let more = if kind == Type::Stream {
+        [SORTED_PAIRS, SORTED_PAIRS]
+    } else {
+        [HASHED_PAIRS, SORTED_NAMES]
+    };
+    let more = more.into_iter().take(trees - 1);
+    std::iter::once(layout_of(kind)).chain(more).collect()
+}
+
+/// Encodes a score so that byte order equals numeric order. 0 and -0 are equal, so they share one
+/// encoding.
+pub fn score_bytes(score: f64) -> [u8; SCORE_BYTES] {
+    let bits = if score == 0.0 { 0 } else { score.to_bits() };
+    let ordered = if bits >> 63 == 0 { bits | 1 << 63 } else { !bits };
+    ordered.to_be_bytes()
+}
+
+/// Decodes the score at the start of `bytes`.
+pub fn score_of(bytes: &[u8]) -> Option<f64> {
+    let ordered = u64::from_be_bytes(*bytes.first_chunk()?);
+    Some(f64::from_bits(if ordered >> 63 == 1 { ordered & !(1 << 63) } else { !ordered }))
+}
+
+/// Returns the element of the score tree for a member: the encoded score followed by the member.
+pub(super) fn scored(score: f64, member: &[u8]) -> Vec<u8> {
+    [&score_bytes(score), member].concat()
+}
+
+/// Splits an element of the score tree into score and member.
+pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> {
+    let score = score_of(element);
+    let score =
+        score.ok_or_else(|| StoreError::Damaged("a sorted set element has no score".into()))?;
+    Ok((score, element.slice(SCORE_BYTES..)))
+}
+
+/// Returns whether an entry of the member index is valid. `scores` reads the score tree.
+pub(super) fn is_valid<N: Nodes>(
+    stale: Option<&StaleMembers>,
+    entry: &Found,
+    scores: &Reader<N>,
+) -> Result<bool, N::Error> {
+    if !stale.is_some_and(|stale| stale.covers(&entry.value, &entry.name)) {
+        return Ok(true);
+    }
+    Ok(scores.find(&[&entry.value[..], &entry.name].concat())?.is_some())
+}
+
+#[test]
+fn encoded_scores_sort_numerically() {
+    let scores = [
+        f64::NEG_INFINITY,
+        f64::MIN,
+        -1.5,
+        -1.0,
+        -f64::MIN_POSITIVE,
+        0.0,
+        5e-324,
+        1.0,
+        1.5,
+        f64::MAX,
+        f64::INFINITY,
+    ];
+    assert!(scores.is_sorted_by(|one, other| score_bytes(*one) < score_bytes(*other)));
+    assert!(scores.iter().all(|score| score_of(&score_bytes(*score)) == Some(*score)));
+    assert_eq!(score_bytes(-0.0), score_bytes(0.0));
+}

@@ -1,0 +1,11 @@
+//! Lists, sets, hashes and sorted sets, built from the trees in `keyspace::tree`.
+
+pub(super) mod bulk_load;
+pub(super) mod bulk_removal;
+pub(super) mod editing;
+pub(super) mod field_expiry;
+pub(super) mod garbage;
+pub(super) mod garbage_queue;
+pub(super) mod layouts;
+pub(super) mod reading;
+pub(super) mod stale_members;

@@ -1,0 +1,96 @@
+//! Records keyspace events while a log entry is applied, and changes which of them are enabled.
+
+use bytes::Bytes;
+
+use super::key_events::EventClass::{
+    ByEvent, ByKey, Expired, Generic, Hash, New, String as Strings,
+};
+use super::key_events::{EventClass, EventClasses, KeyEvent, Published, ROW};
+use crate::keyspace::keys::header::is_past;
+use crate::keyspace::{Header, Keyspace, Type};
+use crate::store::RowsMut;
+
+impl Keyspace<'_> {
+    /// Sets the enabled event classes for this entry, without writing the replicated setting.
+    pub fn know_events(&mut self, classes: EventClasses) {
+        self.events = classes;
+    }
+
+    /// Returns the enabled event classes.
+    pub fn events(&self) -> EventClasses {
+        self.events
+    }
+
+    /// Writes the replicated setting, which enables these event classes on all nodes.
+    pub fn want_events(&mut self, classes: EventClasses) {
+        self.rows.put(&ROW, classes.to_string().into());
+        self.events = classes;
+    }
+
+    /// Records an event in the selected database. It is published after the entry is applied,
+    /// unless it is rolled back.
+    pub fn notify(&mut self, class: EventClass, event: &'static str, key: &[u8]) {
+        self.notify_in(self.database, class, event, key);
+    }
+
+    /// Records the events for a key that received a whole value, as in RENAME or COPY. Redis also
+    /// reports a key that `was_there` as new, because it deletes the key first.
+    pub fn notify_copied(&mut self, event: &'static str, key: &[u8], was_there: bool) {
+        if was_there {
+            self.notify(New, "new", key);
+        }
+        self.notify(Generic, event, key);
+    }
+
+    /// Records the events for a string that was set. `deadline_ms` is the expiry time that the
+    /// command gave it, if any.
+    pub fn notify_set(&mut self, key: &[u8], deadline_ms: Option<u64>) {
+        self.notify(Strings, "set", key);
+        let Some(deadline_ms) = deadline_ms else { return };
+        self.notify(Generic, "expire", key);
+        if is_past(deadline_ms, self.meta.clock_ms) {
+            self.notify(Expired, "expired", key);
+        }
+    }
+
+    /// Records the event for a key's new expiry time, where 0 means none. A time in the past has
+    /// deleted the key, which has already emitted its own event.
+    pub fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
+        if !is_past(deadline_ms, self.meta.clock_ms) {
+            self.notify(Generic, if deadline_ms == 0 { "persist" } else { "expire" }, key);
+        }
+    }
+
+    /// Records several events about a key of this type.
+    pub(in crate::keyspace) fn notify_all(
+        &mut self,
+        kind: Type,
+        events: &[&'static str],
+        key: &[u8],
+    ) {
+        events.iter().for_each(|event| self.notify(kind.event_class(), event, key));
+    }
+
+    /// Records the events for a key that has expired, or whose fields have all expired.
+    pub(in crate::keyspace) fn notify_expired(
+        &mut self,
+        database: usize,
+        key: &[u8],
+        header: &Header,
+    ) {
+        if is_past(header.deadline_ms, self.meta.clock_ms) {
+            self.notify_in(database, Expired, "expired", key);
+        } else {
+            self.notify_in(database, Hash, "hexpired", key);
+            self.notify_in(database, Generic, "del", key);
+        }
+    }
+
+    fn notify_in(&mut self, database: usize, class: EventClass, event: &'static str, key: &[u8]) {
+        let classes = self.events;
+        if classes.has(class) && (classes.has(ByKey) || classes.has(ByEvent)) {
+            let (db, key) = (database as u8, Bytes::copy_from_slice(key));
+            self.published.push(Published::Event(KeyEvent { db, event, key, classes }));
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Limits on work and memory: the budget of a log item, and the quota of a read.
+
+pub(super) mod budget;
+pub(super) mod metered_rows;
+pub(super) mod read_quota;
+pub(super) mod slices;

@@ -1,0 +1,48 @@
+//! Builds the row keys under which keys and their index entries are stored.
+
+use bytes::{BufMut, Bytes, BytesMut};
+
+pub(super) const TAG_KEY: u8 = crate::store::BULK_TAG;
+pub(super) const TAG_DEADLINE: u8 = b'D';
+pub(super) const TAG_FIELD_DEADLINE: u8 = b'H';
+/// The length of the space and tag at the start of a row key.
+pub(super) const PREFIX_BYTES: usize = 5;
+
+pub(super) fn prefix(space: u32, tag: u8) -> [u8; PREFIX_BYTES] {
+    let [a, b, c, d] = space.to_be_bytes();
+    [a, b, c, d, tag]
+}
+
+/// Returns the row key under which a key is stored.
+pub(super) fn key_row(space: u32, key: &[u8]) -> Bytes {
+    let mut row = BytesMut::with_capacity(PREFIX_BYTES + key.len());
+    row.put_slice(&prefix(space, TAG_KEY));
+    row.put_slice(key);
+    row.freeze()
+}
+
+/// Returns a key's row key in the index by expiry time.
+pub(super) fn deadline_row(space: u32, deadline_ms: u64, key: &[u8]) -> Bytes {
+    index_row(space, TAG_DEADLINE, deadline_ms, key)
+}
+
+/// Returns a key's row key in the expiry index with this tag.
+pub(super) fn index_row(space: u32, tag: u8, deadline_ms: u64, key: &[u8]) -> Bytes {
+    let mut row = BytesMut::with_capacity(PREFIX_BYTES + 8 + key.len());
+    row.put_slice(&prefix(space, tag));
+    row.put_u64(deadline_ms);
+    row.put_slice(key);
+    row.freeze()
+}
+
+/// Calls `with` with the result of [`key_row`], which is built on the stack if the key is short.
+pub(super) fn with_key_row<R>(space: u32, key: &[u8], with: impl FnOnce(&[u8]) -> R) -> R {
+    let mut buffer = [0u8; 128];
+    let length = PREFIX_BYTES + key.len();
+    if length > buffer.len() {
+        return with(&key_row(space, key));
+    }
+    buffer[..PREFIX_BYTES].copy_from_slice(&prefix(space, TAG_KEY));
+    buffer[PREFIX_BYTES..length].copy_from_slice(key);
+    with(&buffer[..length])
+}

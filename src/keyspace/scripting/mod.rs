@@ -1,0 +1,5 @@
+//! The replicated state of scripting: cached scripts, function libraries and limits.
+
+pub(super) mod libraries;
+pub(super) mod script_limits;
+pub(super) mod scripts;

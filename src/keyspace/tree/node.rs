@@ -1,0 +1,106 @@
+//! The bytes of a tree node, and the trait through which trees read their nodes.
+
+use std::ops::{Deref, Range};
+
+use bytes::Bytes;
+
+use crate::keyspace::limits::slices::part_of;
+use crate::store::StoreError;
+
+/// A source of tree nodes.
+pub trait Nodes {
+    /// The error of a failed read.
+    type Error: From<StoreError>;
+
+    /// Returns the bytes of a node.
+    fn node(&self, node: u64) -> Result<Node<'_>, Self::Error>;
+}
+
+/// The bytes of a node, copied on the first write.
+#[derive(Clone, Debug)]
+pub enum Data {
+    /// The bytes as they are in the store.
+    Shared(Bytes),
+    /// Modified bytes.
+    Owned(Vec<u8>),
+}
+
+impl Data {
+    /// Replaces the bytes in `range` with `new`.
+    pub fn splice(&mut self, range: Range<usize>, new: &[u8]) {
+        match self {
+            Data::Shared(old) => {
+                *self = Data::Owned([&old[..range.start], new, &old[range.end..]].concat());
+            }
+            Data::Owned(bytes) => {
+                let (before, after) = (bytes.len(), range.start + new.len());
+                if new.len() > range.len() {
+                    bytes.resize(before + new.len() - range.len(), 0);
+                }
+                bytes.copy_within(range.end..before, after);
+                bytes.truncate(before - range.len() + new.len());
+                bytes[range.start..after].copy_from_slice(new);
+            }
+        }
+    }
+
+    /// Returns a range of the bytes.
+    pub fn slice(&self, range: Range<usize>) -> Bytes {
+        self.as_node().slice(range)
+    }
+
+    /// Borrows the bytes for reading.
+    pub fn as_node(&self) -> Node<'_> {
+        match self {
+            Data::Shared(bytes) => Node::Shared(bytes.clone()),
+            Data::Owned(bytes) => Node::Owned(bytes),
+        }
+    }
+}
+
+impl Default for Data {
+    fn default() -> Data {
+        Data::Shared(Bytes::new())
+    }
+}
+
+impl Deref for Data {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        match self {
+            Data::Shared(bytes) => bytes,
+            Data::Owned(bytes) => bytes,
+        }
+    }
+}
+
+/// The bytes of a node, for reading.
+#[derive(Clone, Debug)]
+pub enum Node<'a> {
+    /// The bytes as they are in the store.
+    Shared(Bytes),
+    /// Modified bytes in the cache.
+    Owned(&'a [u8]),
+}
+
+impl Node<'_> {
+    /// Returns a range of the bytes.
+    pub fn slice(&self, range: Range<usize>) -> Bytes {
+        match self {
+            Node::Shared(bytes) => part_of(bytes, range),
+            Node::Owned(bytes) => Bytes::copy_from_slice(&bytes[range]),
+        }
+    }
+}
+
+impl Deref for Node<'_> {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        match self {
+            Node::Shared(bytes) => bytes,
+            Node::Owned(bytes) => bytes,
+        }
+    }
+}
