@@ -9,16 +9,16 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
-use super::changes::{COPIED_BYTES_MAX, Sought};
-use super::empty_ranges::EmptyRanges;
-use super::entry_changes::{EntryChanges, Written};
-use super::layers::{LayerRef, Layers};
 use super::local_rows::{LOCAL_FIRST, retired};
+use super::memtable::changes::{COPIED_BYTES_MAX, Sought};
+use super::memtable::empty_ranges::EmptyRanges;
+use super::memtable::entry_changes::{EntryChanges, Written};
+use super::memtable::inline_key::Row;
+use super::memtable::{LayerRef, Layers};
 use super::merge::scan_merged;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::Shared;
-use super::short_row::Row;
 use super::view::{clamp, present};
 
 /// The changes of one log entry over the state before it. Dropped without a commit, it leaves

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
+use super::engine::checksum::unseal;
 use super::engine::{Change, Engine};
-use super::layers::{ChangeIterator, LayerRef};
+use super::memtable::{ChangeIterator, LayerRef};
 use super::rows::StoreError;
-use super::sealed::unseal;
 
 struct Source<'a> {
     next: Option<Change>,

@@ -19,52 +19,37 @@
 //! Left out: compression (sled's is slow, heads compress), expiry and counts (rows of the
 //! keyspace), and any promise after a power cut (see [`Distrust`]).
 
-mod belief;
-mod bulk;
-mod changes;
-mod drain;
-mod empty_ranges;
+mod control_file;
 mod engine;
-mod engine_fence;
-mod engine_fjall;
-mod engine_memory;
-mod engine_sled;
-mod engine_watch;
 mod entry;
-mod entry_changes;
-mod journal;
-mod layers;
+mod flush;
 mod local_rows;
+mod memtable;
 mod merge;
-mod rebuild;
+mod recovery;
 mod row_cache;
 pub mod rows;
-mod sealed;
 mod shared;
-mod short_row;
 mod small_file;
-mod spill;
 #[cfg(test)]
 mod tests;
-mod trust;
-mod undrained;
 mod view;
 
-pub use bulk::{BULK_TAG, UNSCANNED_TAG};
-pub use changes::COPIED_BYTES_MAX;
-pub use drain::{DrainLimits, DrainProgress};
+pub use control_file::{Distrust, boot_clock_ms, boot_id};
+pub use engine::fjall::FjallEngine;
+pub use engine::guard::engine_panic_is_caught;
+pub use engine::memory::MemoryEngine;
+pub use engine::sled::SledEngine;
+pub use engine::watchdog::distrust_engines_of_this_thread;
 pub use engine::{Change, Engine, EngineChoice, Ingest};
-pub use engine_fence::engine_panic_is_caught;
-pub use engine_fjall::FjallEngine;
-pub use engine_memory::MemoryEngine;
-pub use engine_sled::SledEngine;
-pub use engine_watch::distrust_engines_of_this_thread;
 pub use entry::EntryRows;
+pub use flush::{DrainLimits, DrainProgress};
 pub use local_rows::LOCAL_SPACE;
-pub use rebuild::Rebuild;
+pub use memtable::bulk::{BULK_TAG, UNSCANNED_TAG};
+pub use memtable::changes::COPIED_BYTES_MAX;
+pub use memtable::usage::Undrained;
+pub use recovery::rebuild::Rebuild;
 pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::{Opened, Store, StoreOptions, StorePlace};
 pub use small_file::{MemoryFile, RealFile, SmallFile};
-pub use trust::{Distrust, boot_clock_ms, boot_id};
-pub use undrained::Undrained;
 pub use view::{FrozenView, ReadView};

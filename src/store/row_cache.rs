@@ -16,7 +16,7 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use parking_lot::RwLock;
 
-use super::changes::{COPIED_BYTES_MAX, Sought, touch_value};
+use super::memtable::changes::{COPIED_BYTES_MAX, Sought, touch_value};
 
 /// Values above this size are not kept.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;

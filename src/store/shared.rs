@@ -7,18 +7,19 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
-use super::changes::{ChangeRef, Sought, hash_of};
-use super::drain::{Drainer, is_full_disk};
+use super::control_file::{Distrust, HalfRebuilt, TrustRead, TrustState};
+use super::engine::checksum::unseal;
+use super::engine::watchdog::{Calls, WatchedEngine, watch_threads};
 use super::engine::{Engine, EngineChoice};
-use super::engine_watch::{Calls, WatchedEngine, watch_threads};
-use super::layers::Layers;
+use super::entry;
+use super::flush::{Drainer, is_full_disk};
+use super::memtable::Layers;
+use super::memtable::changes::{ChangeRef, Sought, hash_of};
+use super::memtable::usage::UndrainedBytes;
+use super::recovery::{rebuild, validate};
 use super::row_cache::RowCache;
 use super::rows::{RowList, StoreError};
-use super::sealed::unseal;
 use super::small_file::SmallFile;
-use super::trust::{Distrust, HalfRebuilt, TrustRead, TrustState};
-use super::undrained::UndrainedBytes;
-use super::{belief, entry, rebuild};
 
 /// Sizes of a store. The defaults are right unless memory is scarce.
 #[derive(Clone, Debug)]
@@ -334,7 +335,7 @@ impl Store {
                 let mark = Distrust::Leftover.to_string();
                 TrustState { mark, ..running.clone() }.write(&*trust_file)?;
             }
-            match belief::believe(&choice, &*journal, running.floor, missing) {
+            match validate::believe(&choice, &*journal, running.floor, missing) {
                 Ok(Ok(believed)) => {
                     running.write(&*trust_file)?;
                     opened = Some(believed);

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
-use super::changes::{Changes, Sought};
-use super::layers::{FrozenLayer, LayerRef, Layers};
 use super::local_rows::{
     LOCAL_FIRST, LOCAL_SPACE, RETIRED_END, RETIRED_FIRST, retired_space, space_range,
 };
+use super::memtable::changes::{Changes, Sought};
+use super::memtable::{FrozenLayer, LayerRef, Layers};
 use super::merge::scan_merged;
 use super::rows::{RowList, Rows, StoreError};
 use super::shared::{Shared, Store};

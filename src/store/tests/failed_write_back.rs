@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::store::StoreError;
 use crate::store::engine::Engine;
-use crate::store::engine_sled::SledEngine;
+use crate::store::engine::sled::SledEngine;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

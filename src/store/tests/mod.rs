@@ -1,12 +1,12 @@
 //! What the store as a whole promises: entry boundaries after every kill, one state per view, and
 //! an engine that is believed only when it may be.
 
-mod draining;
 mod failed_write_back;
 mod files;
-mod order;
+mod flush;
 mod random;
-mod trust;
+mod recovery;
+mod sorting;
 
 use std::collections::BTreeMap;
 use std::path::Path;

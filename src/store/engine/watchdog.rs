@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::engine::{Change, Engine, Ingest};
-use super::rows::StoreError;
-use super::shared::{Shared, Store};
+use super::{Change, Engine, Ingest};
+use crate::store::rows::StoreError;
+use crate::store::shared::{Shared, Store};
 
 /// A call that has not got on for so long will never return. fjall lets writers wait while it merges what
 /// it has; on a slow disk that takes a minute.
@@ -25,7 +25,7 @@ const STUCK: Duration = Duration::from_secs(300);
 const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(2);
 
 /// How the calls that change an engine get on.
-pub(super) struct Calls {
+pub(in crate::store) struct Calls {
     /// Under way.
     running: AtomicUsize,
     /// Grows when a call begins or ends, and with each row that one takes.
@@ -56,7 +56,7 @@ impl Calls {
 }
 
 /// An engine whose calls are noted.
-pub(super) struct WatchedEngine {
+pub(in crate::store) struct WatchedEngine {
     engine: Box<dyn Engine>,
     calls: Arc<Calls>,
 }
@@ -165,7 +165,7 @@ impl Store {
 static OPENED: Mutex<Vec<Weak<Shared>>> = Mutex::new(Vec::new());
 
 /// Has a panic on a thread of the store's engine marked.
-pub(super) fn watch_threads(shared: &Arc<Shared>) {
+pub(in crate::store) fn watch_threads(shared: &Arc<Shared>) {
     let mut opened = OPENED.lock();
     opened.retain(|store| store.strong_count() > 0);
     opened.push(Arc::downgrade(shared));
@@ -196,9 +196,9 @@ fn belongs_to_engine(thread: &str) -> bool {
 mod tests {
     use std::sync::Barrier;
 
-    use super::super::engine_memory::MemoryEngine;
-    use super::super::{EngineChoice, MemoryFile, StoreOptions, StorePlace};
     use super::*;
+    use crate::store::engine::memory::MemoryEngine;
+    use crate::store::{EngineChoice, MemoryFile, StoreOptions, StorePlace};
 
     /// Hands over what it gets to a test that decides when it returns.
     struct Halting(MemoryEngine, Arc<Barrier>);

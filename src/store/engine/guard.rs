@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rustix::io::Errno;
 
-use super::StoreError;
+use crate::store::rows::StoreError;
 
 thread_local! {
     static CALLS_ENGINE: Cell<bool> = const { Cell::new(false) };
@@ -19,7 +19,7 @@ pub fn engine_panic_is_caught() -> bool {
 }
 
 /// Runs a call into the engine of this name; its panics mean damage.
-pub(super) fn fenced<T>(
+pub(in crate::store) fn fenced<T>(
     engine: &str,
     call: impl FnOnce() -> Result<T, StoreError>,
 ) -> Result<T, StoreError> {
@@ -38,7 +38,7 @@ pub(super) fn fenced<T>(
 
 /// An I/O error that the engine of this name met. Trouble of the machine, such as a full disk or a missing
 /// right, says nothing against what is in the files.
-pub(super) fn io_failed(engine: &str, error: io::Error) -> StoreError {
+pub(in crate::store) fn io_failed(engine: &str, error: io::Error) -> StoreError {
     match is_of_content(&error) {
         true => StoreError::Damaged(format!("{engine}: {error}")),
         false => StoreError::Io(error),

@@ -13,9 +13,9 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::changes::Changes;
-use super::engine::Change;
-use super::journal::{decode_changes, encode_change};
-use super::rows::StoreError;
+use crate::store::engine::Change;
+use crate::store::flush::journal::{decode_changes, encode_change};
+use crate::store::rows::StoreError;
 
 const BLOCK_BYTES: usize = 32 << 10;
 
@@ -27,7 +27,7 @@ struct Block {
 }
 
 /// A layer's changes in a file.
-pub(super) struct SpilledLayer {
+pub(in crate::store) struct SpilledLayer {
     file: fs::File,
     blocks: Vec<Block>,
     /// Sorted.

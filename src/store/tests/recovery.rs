@@ -1,7 +1,7 @@
 //! Each reason not to believe the engine, and the cases in which it is believed.
 
 use super::*;
-use crate::store::trust::REBUILDS;
+use crate::store::control_file::REBUILDS;
 
 #[test]
 fn trusted_after_a_killed_process() {

@@ -4,7 +4,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::StoreError;
+use crate::store::rows::StoreError;
 
 const CHECKSUM_BYTES: usize = 4;
 
@@ -13,7 +13,7 @@ fn checksum(row: &[u8], value: &[u8]) -> u32 {
 }
 
 /// The bytes to keep in the engine.
-pub(super) fn seal(row: &[u8], value: &[u8]) -> Bytes {
+pub(in crate::store) fn seal(row: &[u8], value: &[u8]) -> Bytes {
     let mut bytes = BytesMut::with_capacity(CHECKSUM_BYTES + value.len());
     bytes.put_u32_le(checksum(row, value));
     bytes.put_slice(value);
@@ -21,7 +21,7 @@ pub(super) fn seal(row: &[u8], value: &[u8]) -> Bytes {
 }
 
 /// The value in bytes read from the engine.
-pub(super) fn unseal(row: &[u8], sealed: &Bytes) -> Result<Bytes, StoreError> {
+pub(in crate::store) fn unseal(row: &[u8], sealed: &Bytes) -> Result<Bytes, StoreError> {
     let expected = sealed
         .first_chunk::<CHECKSUM_BYTES>()
         .map(|bytes| u32::from_le_bytes(*bytes))

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use super::shared::Store;
+use crate::store::shared::Store;
 
 /// Sizes of all layers together, in bytes of memory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Undrained {
 }
 
 #[derive(Default)]
-pub(super) struct UndrainedBytes {
+pub(in crate::store) struct UndrainedBytes {
     pub memory: AtomicUsize,
     pub changes: AtomicUsize,
     pub handed: AtomicUsize,

@@ -1,18 +1,18 @@
 //! Whether an engine that is opened can be believed, and bringing it to the end of an entry.
 
-use super::drain::Drainer;
-use super::engine::{Engine, EngineChoice};
-use super::local_rows::{DRAINING, MARKER, index_of};
-use super::rows::StoreError;
-use super::sealed::unseal;
-use super::small_file::SmallFile;
-use super::trust::Distrust;
-use super::{drain, journal};
+use crate::store::control_file::Distrust;
+use crate::store::engine::checksum::unseal;
+use crate::store::engine::{Engine, EngineChoice};
+use crate::store::flush::Drainer;
+use crate::store::flush::{self, journal};
+use crate::store::local_rows::{DRAINING, MARKER, index_of};
+use crate::store::rows::StoreError;
+use crate::store::small_file::SmallFile;
 
 type Believed = Result<(Box<dyn Engine>, Drainer, u64), Distrust>;
 
 /// Opens the engine and brings it to an entry boundary, or says why it cannot be believed.
-pub(super) fn believe(
+pub(in crate::store) fn believe(
     choice: &EngineChoice,
     journal: &dyn SmallFile,
     floor: u64,
@@ -78,7 +78,7 @@ fn finish_draining(
                 let what = format!("it leads from {} on, not {marker}", journal.from);
                 return Ok(Err(Distrust::HalfDrained(what)));
             }
-            drain::apply_journal(engine, &journal)?;
+            flush::apply_journal(engine, &journal)?;
             marker = journal.end;
         }
         _ if draining.is_some() => {

@@ -1,8 +1,8 @@
 //! Rows of layers are put in order when somebody asks for it, and not while all others wait.
 
-use super::super::changes::{Changes, Sought};
-use super::super::layers::LayerRef;
 use super::*;
+use crate::store::memtable::LayerRef;
+use crate::store::memtable::changes::{Changes, Sought};
 
 fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
     let mut found = Vec::new();

@@ -11,7 +11,7 @@
 
 use bytes::Bytes;
 
-use super::engine::Change;
+use crate::store::engine::Change;
 
 const MAGIC: &[u8; 8] = b"ARKDRAIN";
 const VERSION: u8 = 1;
@@ -20,7 +20,7 @@ const FRAME_BYTES: usize = 8 + 1 + 8 + 8 + 4;
 
 /// A complete journal.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Journal {
+pub(in crate::store) struct Journal {
     /// The marker the layer lies over.
     pub from: u64,
     /// The marker it leads to.
@@ -29,7 +29,7 @@ pub(super) struct Journal {
 }
 
 /// The bytes of a journal.
-pub(super) fn encode(from: u64, end: u64, changes: &[Change]) -> Vec<u8> {
+pub(in crate::store) fn encode(from: u64, end: u64, changes: &[Change]) -> Vec<u8> {
     let lengths =
         changes.iter().map(|(row, value)| row.len() + value.as_ref().map_or(0, Bytes::len));
     // At once: what grows step by step is copied, and takes new memory each time.
@@ -48,7 +48,7 @@ pub(super) fn encode(from: u64, end: u64, changes: &[Change]) -> Vec<u8> {
 }
 
 /// Appends one change.
-pub(super) fn encode_change(bytes: &mut Vec<u8>, row: &[u8], value: Option<&Bytes>) {
+pub(in crate::store) fn encode_change(bytes: &mut Vec<u8>, row: &[u8], value: Option<&Bytes>) {
     bytes.extend_from_slice(&length(row.len()).to_le_bytes());
     let value_length = value.map_or(0, |value| length(value.len()) + 1);
     bytes.extend_from_slice(&value_length.to_le_bytes());
@@ -61,7 +61,7 @@ fn length(length: usize) -> u32 {
 }
 
 /// Reads a journal; `None` when it is not complete.
-pub(super) fn decode(bytes: Vec<u8>) -> Option<Journal> {
+pub(in crate::store) fn decode(bytes: Vec<u8>) -> Option<Journal> {
     let bytes = Bytes::from(bytes);
     let body = bytes.len().checked_sub(4)?;
     let checksum = u32::from_le_bytes(bytes[body..].try_into().ok()?);
@@ -77,7 +77,7 @@ pub(super) fn decode(bytes: Vec<u8>) -> Option<Journal> {
 }
 
 /// Reads changes; `None` when they do not end where the bytes end.
-pub(super) fn decode_changes(mut rest: Bytes) -> Option<Vec<Change>> {
+pub(in crate::store) fn decode_changes(mut rest: Bytes) -> Option<Vec<Change>> {
     let mut take = |count: usize| (count <= rest.len()).then(|| rest.split_to(count));
     let mut changes = Vec::new();
     while let Some(lengths) = take(8) {

@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use super::StoreError;
-use super::engine::{Change, Engine, delete_directory, sync_tree};
-use super::engine_fence;
+use super::guard;
+use super::{Change, Engine, delete_directory, sync_tree};
+use crate::store::rows::StoreError;
 
 /// A database that was dropped holds its file until sled's own threads have noticed, a moment later.
 /// Another process that has it open is told of after this time.
@@ -107,10 +107,10 @@ fn is_locked(error: &io::Error) -> bool {
 
 /// Runs a call into sled; its panics mean damage.
 fn fenced<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
-    engine_fence::fenced("sled", || {
+    guard::fenced("sled", || {
         call().map_err(|error| match error {
             sled::Error::Io(error) if is_locked(&error) => StoreError::Io(error),
-            sled::Error::Io(error) => engine_fence::io_failed("sled", error),
+            sled::Error::Io(error) => guard::io_failed("sled", error),
             sled::Error::Corruption { .. } | sled::Error::ReportableBug(_) => {
                 StoreError::Damaged(format!("sled: {error}"))
             }

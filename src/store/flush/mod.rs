@@ -10,6 +10,8 @@
 //!
 //! Many rows go to an engine that has [`Ingest`] in one step instead, with the marker among them.
 
+pub(super) mod journal;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -18,18 +20,18 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::changes::{ChangeRef, Changes, FETCHED_AT_ONCE};
-use super::engine::{Change, Engine, Ingest};
-use super::journal::{self, Journal};
-use super::layers::{FrozenChanges, FrozenLayer};
-use super::local_rows::{
+use self::journal::Journal;
+use crate::planted::{Bug, plants};
+use crate::store::engine::checksum::seal;
+use crate::store::engine::{Change, Engine, Ingest};
+use crate::store::local_rows::{
     DRAINING, MARKER, RETIRED_END, RETIRED_FIRST, retired, retired_space, space_range,
 };
-use super::rows::StoreError;
-use super::sealed::seal;
-use super::shared::{Shared, Store};
-use super::spill::SpilledLayer;
-use crate::planted::{Bug, plants};
+use crate::store::memtable::changes::{ChangeRef, Changes, FETCHED_AT_ONCE};
+use crate::store::memtable::spill::SpilledLayer;
+use crate::store::memtable::{FrozenChanges, FrozenLayer};
+use crate::store::rows::StoreError;
+use crate::store::shared::{Shared, Store};
 
 /// A batch for the engine ends after this many bytes of values, whatever the number of rows.
 const BATCH_BYTES_MAX: usize = 1 << 20;
@@ -90,7 +92,7 @@ pub struct DrainLimits<'a> {
 
 /// Where draining stands.
 #[derive(Default)]
-pub(super) struct Drainer {
+pub(in crate::store) struct Drainer {
     current: Option<Draining>,
     /// Spaces whose retirement the engine knows and whose rows it may still hold.
     retired: BTreeSet<u32>,
@@ -139,13 +141,16 @@ fn sealed_change(row: Bytes, value: Option<&Bytes>) -> Change {
 }
 
 /// What ends a layer's draining: the marker set and the draining row gone.
-pub(super) fn index_changes(end: u64) -> [Change; 2] {
+pub(in crate::store) fn index_changes(end: u64) -> [Change; 2] {
     let end = if plants(Bug::IndexBehindRows) { end - 1 } else { end };
     [local_index(MARKER, end), (Bytes::from_static(DRAINING), None)]
 }
 
 /// Applies a whole journal again. It may have been applied in part.
-pub(super) fn apply_journal(engine: &dyn Engine, journal: &Journal) -> Result<(), StoreError> {
+pub(in crate::store) fn apply_journal(
+    engine: &dyn Engine,
+    journal: &Journal,
+) -> Result<(), StoreError> {
     engine.apply(&[local_index(DRAINING, journal.end)])?;
     for rows in journal.changes.chunks(256) {
         let batch: Vec<Change> =
@@ -365,7 +370,7 @@ impl Draining {
 }
 
 /// Whether there was no room, which others may make.
-pub(super) fn is_full_disk(error: &io::Error) -> bool {
+pub(in crate::store) fn is_full_disk(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 

@@ -22,13 +22,13 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 
 use super::bulk::{is_bulk, may_be_bulk};
-use super::engine::Change;
-use super::short_row::Row;
+use super::inline_key::Row;
+use crate::store::engine::Change;
 
 /// Values up to this size are copied to where the old one was; the processor's caches get all of them.
 pub const COPIED_BYTES_MAX: usize = 512;
 /// So many rows are brought into the processor's caches beside each other.
-pub(super) const FETCHED_AT_ONCE: usize = 32;
+pub(in crate::store) const FETCHED_AT_ONCE: usize = 32;
 /// What the processor's caches take at once.
 const LINE_BYTES: usize = 64;
 
@@ -41,7 +41,7 @@ static HASHER: LazyLock<foldhash::fast::RandomState> = LazyLock::new(Default::de
 
 /// A row to look for, with its hash.
 #[derive(Clone, Copy)]
-pub(super) struct Sought<'a> {
+pub(in crate::store) struct Sought<'a> {
     row: &'a [u8],
     hash: u64,
 }
@@ -69,19 +69,19 @@ impl<'a> Sought<'a> {
 }
 
 /// A row's hash alone: enough to find where it is in memory.
-pub(super) fn hash_of(row: &[u8]) -> u64 {
+pub(in crate::store) fn hash_of(row: &[u8]) -> u64 {
     Sought::new(row).hash
 }
 
 /// Touches a value, or its beginning.
-pub(super) fn touch_value(value: &[u8]) {
+pub(in crate::store) fn touch_value(value: &[u8]) {
     let value = &value[..value.len().min(COPIED_BYTES_MAX)];
     let lines = value.iter().step_by(LINE_BYTES).chain(value.last());
     std::hint::black_box(lines.fold(0, |all, byte| all ^ byte));
 }
 
 /// A row and what became of it; `None` means removed.
-pub(super) struct Changed {
+pub(in crate::store) struct Changed {
     hash: u64,
     /// The row.
     pub row: Row,
@@ -110,7 +110,7 @@ impl Changed {
 
 /// A row and what became of it, where they are. Compared by the row.
 #[derive(Clone, Copy)]
-pub(super) struct ChangeRef<'a> {
+pub(in crate::store) struct ChangeRef<'a> {
     hash: u64,
     /// The row.
     pub row: &'a [u8],
@@ -163,7 +163,7 @@ fn head_of(row: &[u8]) -> Head {
 
 /// A row among others in order, which is that of its bytes. Its beginning is kept where it is
 /// compared, and most rows differ there: the rows themselves are all over the memory.
-pub(super) struct InOrder {
+pub(in crate::store) struct InOrder {
     head: Head,
     row: Row,
 }
@@ -244,7 +244,7 @@ impl Table {
 
 /// Rows and what became of them; `None` means removed.
 #[derive(Default)]
-pub(super) struct Changes {
+pub(in crate::store) struct Changes {
     table: Table,
     /// All rows, once somebody has asked.
     order: OnceLock<BTreeSet<InOrder>>,
@@ -392,7 +392,7 @@ fn in_place_of(old: Option<Bytes>, new: Option<&Bytes>) -> Option<Bytes> {
     Some(room.freeze())
 }
 
-pub(super) fn range_of<'a, G>(
+pub(in crate::store) fn range_of<'a, G>(
     get: G,
     order: &'a BTreeSet<InOrder>,
     first: &[u8],

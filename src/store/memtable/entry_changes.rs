@@ -10,7 +10,7 @@ use hashbrown::hash_table::Entry;
 use super::changes::{Changed, InOrder, Sought, range_of};
 
 /// What became of a row.
-pub(super) struct Written {
+pub(in crate::store) struct Written {
     /// `None`: it was removed.
     pub value: Option<Bytes>,
     /// In which part of the entry.
@@ -19,7 +19,7 @@ pub(super) struct Written {
 
 /// The changes of one entry. Hardly any is scanned; one that is gets its order then, and keeps it.
 #[derive(Default)]
-pub(super) struct EntryChanges {
+pub(in crate::store) struct EntryChanges {
     /// As they came, so that a large entry passes through memory in order.
     rows: Vec<Changed>,
     /// Small, so that it stays in the processor's caches.

@@ -8,13 +8,13 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use super::drain::index_changes;
-use super::engine::{Change, Engine, EngineChoice};
-use super::rows::StoreError;
-use super::sealed::{seal, unseal};
-use super::shared::{Shared, Store};
-use super::small_file::SmallFile;
-use super::trust::{HalfRebuilt, REBUILDS, TrustState};
+use crate::store::control_file::{HalfRebuilt, REBUILDS, TrustState};
+use crate::store::engine::checksum::{seal, unseal};
+use crate::store::engine::{Change, Engine, EngineChoice};
+use crate::store::flush::index_changes;
+use crate::store::rows::StoreError;
+use crate::store::shared::{Shared, Store};
+use crate::store::small_file::SmallFile;
 
 /// Bytes of rows that an engine gets as a batch,
 const BATCH_BYTES: usize = 1 << 20;
@@ -26,7 +26,7 @@ const ROW_OVERHEAD_BYTES: usize = 100;
 /// Opens the engine that a rebuild was stopped with, if the trust file tells of one. Until the rebuild
 /// is finished or stopped again the file is marked as during any other.
 #[allow(clippy::type_complexity)]
-pub(super) fn reopen(
+pub(in crate::store) fn reopen(
     choice: &EngineChoice,
     trust_file: &dyn SmallFile,
     found: &TrustState,
@@ -130,7 +130,7 @@ impl Rebuild {
         if self.last.as_ref().is_some_and(|last| *last >= row) {
             return Err(StoreError::Damaged("rows to rebuild from do not ascend".into()));
         }
-        if row[..] >= super::local_rows::LOCAL_FIRST[..] {
+        if row[..] >= crate::store::local_rows::LOCAL_FIRST[..] {
             return Err(StoreError::Damaged("rows to rebuild from hold a local one".into()));
         }
         self.last = Some(row.clone());

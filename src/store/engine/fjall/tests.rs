@@ -1,7 +1,7 @@
 //! fjall beside rows in memory, across reopening, and what it leaves on disk.
 
-use super::super::engine_memory::MemoryEngine;
 use super::*;
+use crate::store::engine::memory::MemoryEngine;
 
 /// Rows around the length from which they are kept under a hash, with common beginnings.
 fn random_row(random: &mut fastrand::Rng) -> Bytes {

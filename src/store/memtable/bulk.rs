@@ -14,12 +14,12 @@ const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "rows that are many are bes
 const TAG_AT: usize = 4;
 
 /// Whether it is one of many.
-pub(super) fn is_bulk(row: &[u8]) -> bool {
+pub(in crate::store) fn is_bulk(row: &[u8]) -> bool {
     matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }
 
 /// Whether one of many may be a row with `first <= row < end`.
-pub(super) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
+pub(in crate::store) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
     if is_bulk(first) {
         return true;
     }

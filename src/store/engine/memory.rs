@@ -14,8 +14,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::StoreError;
-use super::engine::{Change, Engine, Ingest};
+use super::{Change, Engine, Ingest};
+use crate::store::rows::StoreError;
 
 /// Rows copied out under one hold of the lock, so that visitors may call the engine again.
 const SCAN_CHUNK_ROWS: usize = 128;

@@ -20,9 +20,9 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use parking_lot::RwLock;
 use rustix::fs::statvfs;
 
-use super::StoreError;
-use super::engine::{Change, Engine, Ingest, delete_directory, sync_tree};
-use super::engine_fence;
+use super::guard;
+use super::{Change, Engine, Ingest, delete_directory, sync_tree};
+use crate::store::rows::StoreError;
 
 /// The longest row that is its own key; fjall's limit is 65,535 bytes.
 const PLAIN_BYTES: usize = 60_000;
@@ -130,10 +130,10 @@ impl FjallEngine {
 
     /// Runs a call into fjall; its panics mean damage.
     fn fenced<T>(&self, call: impl FnOnce() -> fjall::Result<T>) -> Result<T, StoreError> {
-        engine_fence::fenced("fjall", || {
+        guard::fenced("fjall", || {
             call().map_err(|error| match error {
                 fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => {
-                    engine_fence::io_failed("fjall", error)
+                    guard::io_failed("fjall", error)
                 }
                 fjall::Error::Poisoned if is_full(&self.directory) => {
                     StoreError::Engine("fjall: one of its threads has failed on a full disk".into())

@@ -7,17 +7,24 @@
 //!
 //! Values are opaque here: the checksum inside them is made and checked by `sealed.rs`.
 
+pub(super) mod checksum;
+pub(super) mod fjall;
+pub(super) mod guard;
+pub(super) mod memory;
+pub(super) mod sled;
+pub(super) mod watchdog;
+
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
-use super::StoreError;
-use super::engine_fjall::FjallEngine;
-use super::engine_memory::MemoryEngine;
-use super::engine_sled::SledEngine;
-use super::small_file::at;
+use self::fjall::FjallEngine;
+use self::memory::MemoryEngine;
+use self::sled::SledEngine;
+use crate::store::rows::StoreError;
+use crate::store::small_file::at;
 
 /// A row's new value; `None` removes the row.
 pub type Change = (Bytes, Option<Bytes>);
@@ -142,12 +149,12 @@ impl EngineChoice {
     }
 
     /// Whether it works on threads of its own.
-    pub(super) fn has_threads(&self) -> bool {
+    pub(in crate::store) fn has_threads(&self) -> bool {
         !matches!(self, EngineChoice::Memory(_))
     }
 
     /// Opens what is there, or creates it. A panic inside the engine is an error here.
-    pub(super) fn open(&self) -> Result<Box<dyn Engine>, StoreError> {
+    pub(in crate::store) fn open(&self) -> Result<Box<dyn Engine>, StoreError> {
         Ok(match self {
             EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms } => {
                 let opened =
@@ -163,7 +170,7 @@ impl EngineChoice {
     }
 
     /// Deletes everything without opening it.
-    pub(super) fn delete_files(&self) -> Result<(), StoreError> {
+    pub(in crate::store) fn delete_files(&self) -> Result<(), StoreError> {
         match self {
             EngineChoice::Sled { directory, .. } | EngineChoice::Fjall { directory, .. } => {
                 Ok(delete_directory(directory).map_err(at(directory))?)
@@ -175,7 +182,7 @@ impl EngineChoice {
     /// Whether there are files that a kill while opening leaves behind. sled writes its recovery
     /// state to `snap.<number>.generating` and takes a torn one for a good one. They are deleted
     /// with all the rest, once the distrust is on disk.
-    pub(super) fn has_leftovers(&self) -> Result<bool, StoreError> {
+    pub(in crate::store) fn has_leftovers(&self) -> Result<bool, StoreError> {
         let EngineChoice::Sled { directory, .. } = self else { return Ok(false) };
         let entries = match fs::read_dir(directory) {
             Ok(entries) => entries,
@@ -202,7 +209,7 @@ fn in_directory(directory: &Path) -> impl Fn(StoreError) -> StoreError + '_ {
 }
 
 /// Deletes a directory with all that is in it; one that is missing is fine.
-pub(super) fn delete_directory(directory: &Path) -> io::Result<()> {
+pub(in crate::store) fn delete_directory(directory: &Path) -> io::Result<()> {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
@@ -210,7 +217,7 @@ pub(super) fn delete_directory(directory: &Path) -> io::Result<()> {
 }
 
 /// Syncs every file and directory at and below `path`.
-pub(super) fn sync_tree(path: &Path) -> io::Result<()> {
+pub(in crate::store) fn sync_tree(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {

@@ -9,7 +9,7 @@ const SHORT_BYTES: usize = 30;
 
 /// A row.
 #[derive(Clone)]
-pub(super) enum Row {
+pub(in crate::store) enum Row {
     Short {
         length: u8,
         bytes: [u8; SHORT_BYTES],

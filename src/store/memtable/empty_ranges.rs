@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 /// At most one range for each space.
 #[derive(Default)]
-pub(super) struct EmptyRanges {
+pub(in crate::store) struct EmptyRanges {
     /// From the first row to the last one, both included.
     ranges: Vec<(Bytes, Bytes)>,
 }

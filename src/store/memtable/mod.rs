@@ -1,19 +1,27 @@
 //! Layers: sorted maps of changes that lie over the engine.
 
+pub(super) mod bulk;
+pub(super) mod changes;
+pub(super) mod empty_ranges;
+pub(super) mod entry_changes;
+pub(super) mod inline_key;
+pub(super) mod spill;
+pub(super) mod usage;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 
-use super::bulk::{is_bulk, may_be_bulk};
-use super::changes::{ChangeRef, Changed, Changes, FETCHED_AT_ONCE, Sought};
-use super::empty_ranges::EmptyRanges;
-use super::engine::Change;
-use super::entry_changes::EntryChanges;
-use super::rows::StoreError;
-use super::spill::SpilledLayer;
-use super::undrained::UndrainedBytes;
+use self::bulk::{is_bulk, may_be_bulk};
+use self::changes::{ChangeRef, Changed, Changes, FETCHED_AT_ONCE, Sought};
+use self::empty_ranges::EmptyRanges;
+use self::entry_changes::EntryChanges;
+use self::spill::SpilledLayer;
+use self::usage::UndrainedBytes;
+use crate::store::engine::Change;
+use crate::store::rows::StoreError;
 
 /// So many rows,
 const ORDERED_ROWS: usize = 4096;
@@ -39,7 +47,7 @@ fn value_bytes(value: &Option<Bytes>) -> usize {
 }
 
 /// Where a frozen layer's changes are.
-pub(super) enum FrozenChanges {
+pub(in crate::store) enum FrozenChanges {
     Memory(Changes),
     Spilled(SpilledLayer),
 }
@@ -55,7 +63,7 @@ impl FrozenChanges {
 }
 
 /// A layer that no longer changes.
-pub(super) struct FrozenLayer {
+pub(in crate::store) struct FrozenLayer {
     pub changes: FrozenChanges,
     /// The index whose state the engine holds once this layer is drained.
     pub end: u64,
@@ -96,7 +104,7 @@ impl FrozenLayer {
 
 /// A layer to read from.
 #[derive(Clone, Copy)]
-pub(super) enum LayerRef<'a> {
+pub(in crate::store) enum LayerRef<'a> {
     Memory(&'a Changes),
     /// Ascending, for who reads it once from end to end.
     Sorted(&'a [ChangeRef<'a>]),
@@ -106,7 +114,8 @@ pub(super) enum LayerRef<'a> {
 }
 
 /// Changes in order.
-pub(super) type ChangeIterator<'a> = Box<dyn Iterator<Item = Result<Change, StoreError>> + 'a>;
+pub(in crate::store) type ChangeIterator<'a> =
+    Box<dyn Iterator<Item = Result<Change, StoreError>> + 'a>;
 
 impl<'a> LayerRef<'a> {
     /// What this layer says about a row: nothing, removed, or its value.
@@ -154,7 +163,7 @@ impl<'a> LayerRef<'a> {
 }
 
 /// All that lies over the engine. `frozen` is ordered, oldest first, with growing `end`.
-pub(super) struct Layers {
+pub(in crate::store) struct Layers {
     /// The index whose state these layers and the engine show.
     pub applied: u64,
     /// The engine's marker: the index whose state it holds once the oldest layers are laid over it.

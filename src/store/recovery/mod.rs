@@ -1,0 +1,4 @@
+//! Opens a store, and rebuilds an engine that cannot be reused.
+
+pub(super) mod rebuild;
+pub(super) mod validate;
