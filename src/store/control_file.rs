@@ -1,14 +1,18 @@
-//! Whether the engine may be believed after a restart.
+//! The control file, `store.control_file`, which decides whether the engine can be reused after a restart.
 //!
-//! The trust file lies outside of the engine, in the directory of the transaction log. It holds
-//! what the engine must at least have applied (the floor), and how the last run began and ended.
-//! Anything that does not fit means: wipe the engine, rebuild from head and log.
+//! The file is kept outside of the engine, in the directory of the transaction log. It records the
+//! index that the engine had synced, and how the last run started and ended. On any mismatch, the
+//! engine is wiped and rebuilt from the snapshot and the log.
 //!
-//! Layout, integers little-endian: magic `ARKTRUST`, version u8, floor u64, clean stop u8, engine
-//! name, boot id and mark (each u16 length and bytes), boot clock in ms u64, what a rebuild that was
-//! stopped is made from and the last row that it has (each u32 length and bytes), CRC32C u32 of all
-//! before it. A mark that is not empty says why the engine must not be believed. Older files end after
-//! the mark.
+//! Layout, with little-endian integers:
+//! - magic `ARKTRUST`, version u8, synced index u64, clean stop u8;
+//! - engine name, boot id and rebuild mark, each as a u16 length and bytes;
+//! - boot clock in milliseconds u64;
+//! - the source and the last row key of a stopped rebuild, each as a u32 length and bytes;
+//! - a CRC32C of all preceding bytes.
+//!
+//! A non-empty mark gives the reason why the engine must be rebuilt. In older files, the checksum
+//! directly follows the mark.
 
 use std::path::Path;
 use std::{fs, io};
@@ -21,104 +25,106 @@ use super::small_file::{SmallFile, at};
 const MAGIC: &[u8; 8] = b"ARKTRUST";
 const VERSION: u8 = 1;
 
-/// Why the engine is not believed and has to be rebuilt.
+/// The reason why the engine cannot be reused and must be rebuilt.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Distrust {
-    /// The engine has lost what it had synced.
-    #[error("the engine has applied {applied}, below the floor {floor}")]
-    BelowFloor {
+    /// The engine lost data that it had synced.
+    #[error("the engine is at index {applied}, but had synced index {synced_index}")]
+    LostSyncedData {
         /// The engine's marker.
         applied: u64,
-        /// What it had synced.
-        floor: u64,
+        /// The index that the engine had synced.
+        synced_index: u64,
     },
     /// The engine's directory is missing or empty.
-    #[error("the engine is empty, but had applied {floor}")]
+    #[error("the engine is empty, but had synced index {synced_index}")]
     Emptied {
-        /// What it had synced.
-        floor: u64,
+        /// The index that the engine had synced.
+        synced_index: u64,
     },
-    /// The engine cannot be opened, or panics while it is.
-    #[error("the engine does not open: {0}")]
+    /// Opening the engine failed or panicked.
+    #[error("the engine cannot be opened: {0}")]
     OpenFailed(String),
-    /// The last opening was killed half way.
-    #[error("the engine's last opening was interrupted")]
-    Leftover,
-    /// The machine went down without the node stopping in order.
-    #[error("the machine restarted without the node having been stopped")]
+    /// The process was killed while it was opening the engine.
+    #[error("the previous run was interrupted while opening the engine")]
+    OpenInterrupted,
+    /// The machine rebooted without a graceful stop of the node.
+    #[error("the machine rebooted without a graceful stop of the node")]
     BootChanged,
-    /// Another engine than the one configured was used last.
-    #[error("the last engine was {before}")]
+    /// The previous run used a different engine than the configured one.
+    #[error("the previous run used the engine {before}")]
     OtherEngine {
-        /// The name of the engine used last.
+        /// The name of the previous engine.
         before: String,
     },
-    /// The trust file is damaged, or missing although the engine is not empty.
-    #[error("the trust file is {0}")]
-    NoTrustFile(&'static str),
-    /// An earlier run found damage, or was rebuilding.
+    /// The control file is corrupt, or is missing although the engine is not empty.
+    #[error("the control file store.trust is {0}")]
+    BadControlFile(&'static str),
+    /// An earlier run found corruption or was interrupted during a rebuild.
     #[error("{0}")]
     Marked(String),
-    /// A layer was being drained, and the journal to finish it with is not there.
-    #[error("a layer was half drained and its journal does not fit: {0}")]
-    HalfDrained(String),
+    /// A flush was interrupted, and its journal is missing or does not match the engine.
+    #[error("an interrupted flush cannot be completed: {0}")]
+    FlushInterrupted(String),
 }
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
-/// The running machine's boot id; changes with every boot, but on machines that have neither a clock nor
-/// chance when they boot.
+/// Returns the machine's boot id. It changes with every boot, except on machines that boot without
+/// a clock or a source of randomness.
 pub fn boot_id() -> io::Result<String> {
     Ok(fs::read_to_string(BOOT_ID).map_err(at(Path::new(BOOT_ID)))?.trim().to_owned())
 }
 
-/// The machine's boot clock.
+/// Returns the time since the machine booted, in milliseconds.
 pub fn boot_clock_ms() -> u64 {
     let now = clock_gettime(ClockId::Boottime);
     now.tv_sec as u64 * 1000 + now.tv_nsec as u64 / 1_000_000
 }
 
-/// The mark while an engine is filled anew.
-pub(super) const REBUILDS: &str = "a rebuild was interrupted";
+/// The mark during a rebuild. It is stored on disk and compared at startup, so it must not change.
+pub(super) const REBUILD_MARK: &str = "a rebuild was interrupted";
 
-/// What the trust file says.
+/// The contents of the control file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct TrustState {
-    /// The engine had synced the state at this index.
-    pub floor: u64,
-    /// The last run closed the store.
+pub(super) struct ControlState {
+    /// The index up to which the engine was synced.
+    pub synced_index: u64,
+    /// Whether the last run closed the store gracefully.
     pub clean_stop: bool,
     pub engine: String,
     pub boot_id: String,
-    /// Why the engine must not be believed; empty when nothing is known against it.
+    /// The reason why the engine must be rebuilt, or empty if there is none.
     pub mark: String,
-    /// The boot clock when this was written.
+    /// The time since boot when the file was written.
     pub boot_clock_ms: u64,
-    /// How far a rebuild was when it was stopped in order.
-    pub half_rebuilt: Option<HalfRebuilt>,
+    /// The progress of a rebuild that was stopped gracefully.
+    pub rebuild_progress: Option<RebuildProgress>,
 }
 
-/// An engine that has the first rows of a state, and no others.
+/// The progress of a stopped rebuild. The engine holds exactly the source's rows up to `last`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct HalfRebuilt {
-    /// Names what the rows come from; not empty.
+pub(super) struct RebuildProgress {
+    /// Identifies the source of the rows. Never empty.
     pub source: Vec<u8>,
-    /// The last one that the engine has.
+    /// The last row key that was written to the engine.
     pub last: Vec<u8>,
 }
 
-/// What reading the trust file gives.
-pub(super) enum TrustRead {
+/// The result of reading the control file.
+pub(super) enum ControlRead {
     Missing,
     Damaged,
-    Found(TrustState),
+    Found(ControlState),
 }
 
-impl TrustState {
-    pub fn read(file: &dyn SmallFile) -> Result<TrustRead, StoreError> {
+impl ControlState {
+    pub fn read(file: &dyn SmallFile) -> Result<ControlRead, StoreError> {
         Ok(match file.read()? {
-            None => TrustRead::Missing,
-            Some(bytes) => TrustState::decode(&bytes).map_or(TrustRead::Damaged, TrustRead::Found),
+            None => ControlRead::Missing,
+            Some(bytes) => {
+                ControlState::decode(&bytes).map_or(ControlRead::Damaged, ControlRead::Found)
+            }
         })
     }
 
@@ -129,7 +135,7 @@ impl TrustState {
     fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         bytes.push(VERSION);
-        bytes.extend_from_slice(&self.floor.to_le_bytes());
+        bytes.extend_from_slice(&self.synced_index.to_le_bytes());
         bytes.push(u8::from(self.clean_stop));
         for text in [&self.engine, &self.boot_id, &self.mark] {
             let mut length = text.len().min(usize::from(u16::MAX));
@@ -140,8 +146,9 @@ impl TrustState {
             bytes.extend_from_slice(&text.as_bytes()[..length]);
         }
         bytes.extend_from_slice(&self.boot_clock_ms.to_le_bytes());
-        let half = self.half_rebuilt.as_ref().map(|half| [&half.source[..], &half.last]);
-        for part in half.unwrap_or_default() {
+        let partial =
+            self.rebuild_progress.as_ref().map(|partial| [&partial.source[..], &partial.last]);
+        for part in partial.unwrap_or_default() {
             bytes.extend_from_slice(&(part.len() as u32).to_le_bytes());
             bytes.extend_from_slice(part);
         }
@@ -150,14 +157,14 @@ impl TrustState {
         bytes
     }
 
-    fn decode(bytes: &[u8]) -> Option<TrustState> {
+    fn decode(bytes: &[u8]) -> Option<ControlState> {
         let (body, checksum) = bytes.split_last_chunk::<4>()?;
         if crc32c::crc32c(body) != u32::from_le_bytes(*checksum) {
             return None;
         }
         let rest = body.strip_prefix(MAGIC)?;
         let (&VERSION, rest) = rest.split_first()? else { return None };
-        let (floor, rest) = rest.split_first_chunk::<8>()?;
+        let (synced_index, rest) = rest.split_first_chunk::<8>()?;
         let (clean_stop, mut rest) = rest.split_first()?;
         let mut text = || {
             let (length, after) = rest.split_first_chunk::<2>()?;
@@ -173,28 +180,34 @@ impl TrustState {
             rest = after;
             Some(part.to_vec()).filter(|part| !part.is_empty())
         };
-        let half_rebuilt = part().zip(part());
-        Some(TrustState {
-            floor: u64::from_le_bytes(*floor),
+        let rebuild_progress = part().zip(part());
+        Some(ControlState {
+            synced_index: u64::from_le_bytes(*synced_index),
             clean_stop: *clean_stop != 0,
             engine,
             boot_id,
             mark,
             boot_clock_ms: u64::from_le_bytes(*boot_clock_ms),
-            half_rebuilt: half_rebuilt.map(|(source, last)| HalfRebuilt { source, last }),
+            rebuild_progress: rebuild_progress
+                .map(|(source, last)| RebuildProgress { source, last }),
         })
     }
 
-    /// What speaks against the engine before it is opened.
-    pub fn against(&self, engine: &str, boot_id: &str, boot_clock_ms: u64) -> Option<Distrust> {
+    /// Returns a reason to rebuild that is known without opening the engine, if there is one.
+    pub fn rebuild_reason(
+        &self,
+        engine: &str,
+        boot_id: &str,
+        boot_clock_ms: u64,
+    ) -> Option<Distrust> {
         if !self.mark.is_empty() {
             return Some(Distrust::Marked(self.mark.clone()));
         }
         if self.engine != engine {
             return Some(Distrust::OtherEngine { before: self.engine.clone() });
         }
-        let has_booted = self.boot_id != boot_id || self.boot_clock_ms > boot_clock_ms;
-        if has_booted && !self.clean_stop {
+        let has_rebooted = self.boot_id != boot_id || self.boot_clock_ms > boot_clock_ms;
+        if has_rebooted && !self.clean_stop {
             return Some(Distrust::BootChanged);
         }
         None

@@ -1,5 +1,5 @@
-//! The rows while one log entry is applied: its changes lie over the store, unseen by others, until
-//! they are committed as a whole.
+//! The write transaction for one log entry. Its changes overlay the store and are invisible to
+//! readers until they are committed atomically.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -10,57 +10,58 @@ use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
 use super::local_rows::{LOCAL_FIRST, retired};
-use super::memtable::changes::{COPIED_BYTES_MAX, Sought};
+use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
 use super::memtable::entry_changes::{EntryChanges, Written};
-use super::memtable::inline_key::Row;
+use super::memtable::inline_key::InlineKey;
 use super::memtable::{LayerRef, Layers};
 use super::merge::scan_merged;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
-use super::shared::Shared;
-use super::view::{clamp, present};
+use super::shared::{Shared, Store};
+use super::view::{clamp, skip_tombstones};
 
-/// The changes of one log entry over the state before it. Dropped without a commit, it leaves
-/// nothing behind.
+/// The uncommitted changes of one log entry, overlaid on the previous state. Dropping it without a
+/// commit discards them.
 pub struct EntryRows {
     shared: Arc<Shared>,
     changes: EntryChanges,
-    /// The running parts, each within the one before,
-    parts: Vec<Part>,
-    /// how many there were,
-    parts_begun: u32,
-    /// and what they replaced in `changes`, in order: of each row what it was when the part began. A script may write one
-    /// a million times.
-    replaced: Vec<(Row, Option<Written>)>,
+    /// The stack of open savepoints, outermost first.
+    savepoints: Vec<Savepoint>,
+    /// The number of savepoints created so far.
+    savepoints_begun: u32,
+    /// The undo log: the state of each row before its first write in an open savepoint. A row is
+    /// recorded once per savepoint, because a script may write it a million times.
+    undo_log: Vec<(InlineKey, Option<Written>)>,
     fetched: RefCell<Fetched>,
     empty: EmptyRanges,
     retired: Vec<u32>,
 }
 
-/// A part that can be undone.
-struct Part {
-    /// From 1; later ones have higher numbers.
+/// An open savepoint.
+struct Savepoint {
+    /// Numbered from 1 in order of creation.
     number: u32,
-    /// What it replaced is in `replaced` from here on.
+    /// The index in `undo_log` at which this savepoint's undo records start.
     begin: usize,
 }
 
-/// Whether a row became this before the part began. Later numbers are of parts that have ended within it.
-fn is_before(written: &Option<Written>, part: u32) -> bool {
-    written.as_ref().is_none_or(|written| written.part < part)
+/// Returns whether the row's last write precedes the savepoint. Higher numbers belong to savepoints
+/// that were nested in it.
+fn is_before(written: &Option<Written>, savepoint: u32) -> bool {
+    written.as_ref().is_none_or(|written| written.savepoint < savepoint)
 }
 
-/// Large values that an entry had the engine look up, which takes as long as to read a file: commands
-/// that do not change the row would ask for it over and over. The engine's value of a row stays what
-/// it is as long as no layer holds the row, and only entries add to layers.
+/// Large values that this entry read from the engine. They are too large for the row cache, and
+/// commands that only read the row would otherwise load it repeatedly. They cannot become stale:
+/// the engine's value changes only if a memtable holds the row, and only entries add to memtables.
 #[derive(Default)]
 struct Fetched {
     values: HashMap<Bytes, Bytes>,
     bytes: usize,
 }
 
-/// Bytes of such values that are kept for one entry.
+/// The maximum total size of the values in [`Fetched`].
 const FETCHED_BYTES_MAX: usize = 128 << 20;
 
 impl Fetched {
@@ -73,26 +74,35 @@ impl Fetched {
     }
 }
 
+impl Store {
+    /// Starts the write transaction for the next log entry. Only one may be open at a time.
+    pub fn entry(&self) -> EntryRows {
+        let open = self.shared.entry_open.swap(true, Ordering::AcqRel);
+        assert!(!open, "two entries applied at once");
+        EntryRows::new(self.shared.clone())
+    }
+}
+
 impl EntryRows {
-    pub(super) fn new(shared: Arc<Shared>) -> Self {
+    fn new(shared: Arc<Shared>) -> Self {
         EntryRows {
             shared,
             changes: EntryChanges::default(),
-            parts: Vec::new(),
-            parts_begun: 0,
-            replaced: Vec::new(),
+            savepoints: Vec::new(),
+            savepoints_begun: 0,
+            undo_log: Vec::new(),
             fetched: RefCell::default(),
             empty: EmptyRanges::default(),
             retired: Vec::new(),
         }
     }
 
-    /// Makes all changes visible at once, as the state at `index`, the one after the last.
+    /// Makes all changes visible atomically. `index` must follow the last applied index.
     pub fn commit(mut self, index: u64) {
-        assert!(self.parts.is_empty(), "entry {index} ends inside a part");
+        assert!(self.savepoints.is_empty(), "entry {index} was committed with an open savepoint");
         let changes = std::mem::take(&mut self.changes);
         let mut layers = self.shared.layers.write();
-        assert!(layers.ready, "entry {index} applied while the state is being replaced");
+        assert!(layers.ready, "entry {index} was applied during a rebuild");
         layers.commit(index, changes.into_rows());
         layers.empty.extend(std::mem::take(&mut self.empty));
         self.retired.iter().for_each(|space| layers.empty.forget(space.to_be_bytes()));
@@ -101,13 +111,13 @@ impl EntryRows {
         }
     }
 
-    /// Recursive, because a visitor of `scan` may read: waiting behind a waiting writer there would
-    /// wait for ever.
+    /// Takes the read lock recursively. A scan's visitor may read again, and would otherwise
+    /// deadlock behind a waiting writer.
     fn layers(&self) -> RwLockReadGuard<'_, Layers> {
         self.shared.layers.read_recursive()
     }
 
-    /// What the engine has.
+    /// Reads a row from the engine, or from this entry's cache of large values.
     fn fetch(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let mut fetched = self.fetched.borrow_mut();
         if let Some(value) = fetched.values.get(row) {
@@ -119,16 +129,16 @@ impl EntryRows {
     }
 
     fn set(&mut self, row: &[u8], value: Option<Bytes>) {
-        let part = self.parts.last().map_or(0, |part| part.number);
-        let before = self.changes.insert(row, Written { value, part });
-        if part > 0 && is_before(&before, part) {
-            self.replaced.push((Row::new(row), before));
+        let savepoint = self.savepoints.last().map_or(0, |savepoint| savepoint.number);
+        let before = self.changes.insert(row, Written { value, savepoint });
+        if savepoint > 0 && is_before(&before, savepoint) {
+            self.undo_log.push((InlineKey::new(row), before));
         }
     }
 }
 
-/// A value cut out of a log entry would keep the whole entry in memory. Short ones are copied when they are
-/// committed.
+/// Copies a long value that is a slice of a log entry, which it would otherwise keep in memory.
+/// Short values are copied at commit.
 fn owned(value: Bytes) -> Bytes {
     match value.len() <= COPIED_BYTES_MAX || value.is_unique() {
         true => value,
@@ -144,23 +154,23 @@ impl Drop for EntryRows {
 
 impl Rows for EntryRows {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let sought = Sought::new(row);
-        if let Some(value) = self.changes.get(sought) {
+        let key = HashedKey::new(row);
+        if let Some(value) = self.changes.get(key) {
             return Ok(value.clone());
         }
         let fetch = |row: &[u8]| self.fetch(row);
-        self.shared.get_to_change(&self.layers(), sought, fetch)
+        self.shared.get_for_write(&self.layers(), key, fetch)
     }
 
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
-        let sought = Sought::new(row);
+        let key = HashedKey::new(row);
         let mut look = |value: Option<&[u8]>| value.into_iter().for_each(&mut *look);
-        if let Some(value) = self.changes.get(sought) {
+        if let Some(value) = self.changes.get(key) {
             look(value.as_deref());
             return Ok(());
         }
         let fetch = |row: &[u8]| self.fetch(row);
-        self.shared.peek_to_change(&self.layers(), sought, fetch, look)
+        self.shared.peek_for_write(&self.layers(), key, fetch, look)
     }
 
     fn scan(
@@ -172,8 +182,9 @@ impl Rows for EntryRows {
     ) -> Result<(), StoreError> {
         let mut layers = self.layers();
         if !layers.ask_for_order(first, end) {
-            // Not within another scan: what that has found in order is so still. Nobody scans rows of
-            // keys within a scan of others, which asks for no order; that would wait for itself.
+            // Sorting needs the write lock, so this must not happen inside another scan. It cannot:
+            // an outer scan of bulk rows has already sorted them, and no caller scans bulk rows
+            // from inside a scan of non-bulk rows.
             drop(layers);
             self.shared.put_in_order();
             layers = self.layers();
@@ -187,59 +198,72 @@ impl Rows for EntryRows {
         };
         let maps = std::iter::once(LayerRef::Entry(&self.changes)).chain(layers.newest_first());
         let engine = &*self.shared.engine;
-        let visit = &mut present(visit);
+        let visit = &mut skip_tombstones(visit);
         let scanned = scan_merged(maps, engine, first, Some(clamp(end)), reverse, visit);
-        self.shared.distrust_damage(scanned)
+        self.shared.record_corruption(scanned)
     }
 }
 
 impl RowsMut for EntryRows {
     fn put(&mut self, row: &[u8], value: Bytes) {
-        assert!(*row < LOCAL_FIRST[..], "row {} is local", row.escape_ascii());
+        assert!(
+            *row < LOCAL_FIRST[..],
+            "row {} is in the reserved local space",
+            row.escape_ascii()
+        );
         self.empty.check(row);
         self.set(row, Some(owned(value)));
     }
 
     fn delete(&mut self, row: &[u8]) {
-        assert!(*row < LOCAL_FIRST[..], "row {} is local", row.escape_ascii());
+        assert!(
+            *row < LOCAL_FIRST[..],
+            "row {} is in the reserved local space",
+            row.escape_ascii()
+        );
         self.set(row, None);
     }
 
     fn expect(&mut self, rows: &RowList) {
         self.changes.reserve(rows.len());
-        self.shared.touch_to_change(&self.layers(), rows);
+        self.shared.prefetch_for_write(&self.layers(), rows);
     }
 
     fn stays_empty(&mut self, first: Bytes, last: Bytes) {
-        assert!(self.parts.is_empty(), "what is undone may come again");
+        assert!(self.savepoints.is_empty(), "a rollback could refill a range declared empty");
         self.empty.note(first, last);
     }
 
     fn retire_space(&mut self, space: u32) {
-        assert_ne!(space, super::LOCAL_SPACE, "the local space is not for retiring");
+        assert_ne!(space, super::LOCAL_SPACE, "the local space cannot be retired");
         self.retired.push(space);
         self.set(&retired(space), Some(Bytes::new()));
     }
 
     fn begin_part(&mut self) {
-        self.parts_begun += 1;
-        self.parts.push(Part { number: self.parts_begun, begin: self.replaced.len() });
+        self.savepoints_begun += 1;
+        self.savepoints
+            .push(Savepoint { number: self.savepoints_begun, begin: self.undo_log.len() });
     }
 
     fn keep_part(&mut self) {
-        let Some(Part { begin, .. }) = self.parts.pop() else { panic!("no part to keep") };
-        let outer = self.parts.last().map(|outer| outer.number);
-        let replaced = self.replaced.drain(begin..);
-        // The part around it remembers what it was itself.
+        let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
+            panic!("no savepoint to release")
+        };
+        let outer = self.savepoints.last().map(|outer| outer.number);
+        let undo_log = self.undo_log.drain(begin..);
+        // The enclosing savepoint keeps only the records of rows that it has not written itself.
         if let Some(outer) = outer {
-            let new: Vec<_> = replaced.filter(|(_, before)| is_before(before, outer)).collect();
-            self.replaced.extend(new);
+            let new: Vec<_> = undo_log.filter(|(_, before)| is_before(before, outer)).collect();
+            self.undo_log.extend(new);
         }
     }
 
     fn undo_part(&mut self) {
-        let Some(Part { begin, .. }) = self.parts.pop() else { panic!("no part to undo") };
-        for (row, before) in self.replaced.drain(begin..).rev() {
+        let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
+            panic!("no savepoint to roll back")
+        };
+        for (row, before) in self.undo_log.drain(begin..).rev() {
             match before {
                 Some(written) => drop(self.changes.insert(&row, written)),
                 None => self.changes.remove_last(&row),
@@ -250,11 +274,11 @@ impl RowsMut for EntryRows {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Store, StoreOptions, StorePlace};
+    use super::super::{StoreOptions, StorePlace};
     use super::*;
 
     #[test]
-    fn a_part_remembers_a_row_once_and_undoes_all_that_was_written() {
+    fn a_savepoint_records_each_row_once_and_rolls_back_all_writes() {
         let (store, _) =
             Store::open(StoreOptions::default(), StorePlace::in_memory()).expect("opens");
         let row = |number: u32| [b"\0\0\0\x01", &number.to_be_bytes()[..]].concat();
@@ -263,16 +287,16 @@ mod tests {
         rows.put(&row(0), value(0));
         rows.begin_part();
         rows.put(&row(1), value(1));
-        for part in 0..200 {
+        for savepoint in 0..200 {
             rows.begin_part();
             for write in 0..200 {
-                rows.put(&row(write % 10), value(part * write));
+                rows.put(&row(write % 10), value(savepoint * write));
             }
-            match part % 2 {
+            match savepoint % 2 {
                 0 => rows.keep_part(),
                 _ => rows.undo_part(),
             }
-            assert!(rows.replaced.len() <= 11, "{} rows", rows.replaced.len());
+            assert!(rows.undo_log.len() <= 11, "{} rows", rows.undo_log.len());
         }
         assert_eq!(rows.get(&row(9)).expect("reads"), Some(value(198 * 199)));
         rows.undo_part();
@@ -281,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_value_is_fetched_once_for_an_entry_and_still_changes() {
+    fn a_large_value_is_fetched_once_per_entry_and_can_be_overwritten() {
         let options = StoreOptions { cache_bytes: 0, ..StoreOptions::default() };
         let (store, _) = Store::open(options, StorePlace::in_memory()).expect("opens");
         let row = |name: &str| Bytes::from([b"\0\0\0\x01", name.as_bytes()].concat());
@@ -292,7 +316,7 @@ mod tests {
         rows.put(&row("huge"), value(FETCHED_BYTES_MAX));
         rows.commit(1);
         store.freeze_for_drain();
-        while store.drain_step(&|| 1).expect("drains").worked() {}
+        while store.drain_step(&|| 1).expect("flushes").worked() {}
 
         let mut rows = store.entry();
         let kept = |rows: &EntryRows| {
@@ -313,6 +337,10 @@ mod tests {
         assert_eq!(rows.get(&row("large")).expect("reads"), Some(value(1)));
         rows.commit(2);
         let rows = store.entry();
-        assert_eq!(rows.get(&row("large")).expect("reads"), Some(value(1)), "of the layer");
+        assert_eq!(
+            rows.get(&row("large")).expect("reads"),
+            Some(value(1)),
+            "read from the memtable"
+        );
     }
 }

@@ -1,9 +1,10 @@
-//! The merged scan over layers and engine, where the newest that knows a row decides.
+//! A merging scan over the memtables and the engine. The newest version of each row wins.
 
 use bytes::Bytes;
 
-use super::engine::checksum::unseal;
-use super::engine::{Change, Engine};
+use super::change::Change;
+use super::engine::Engine;
+use super::engine::checksum::verify_checksum;
 use super::memtable::{ChangeIterator, LayerRef};
 use super::rows::StoreError;
 
@@ -12,7 +13,7 @@ struct Source<'a> {
     rest: ChangeIterator<'a>,
 }
 
-/// Several layers as one.
+/// Merges the scans of several memtables.
 struct Merged<'a> {
     /// Newest first.
     sources: Vec<Source<'a>>,
@@ -36,13 +37,14 @@ impl<'a> Merged<'a> {
         Ok(Merged { sources, reverse })
     }
 
-    /// The next row.
+    /// Returns the next row key without consuming it.
     fn peek(&self) -> Option<Bytes> {
         let rows = self.sources.iter().filter_map(|source| Some(&source.next.as_ref()?.0));
         if self.reverse { rows.max() } else { rows.min() }.cloned()
     }
 
-    /// Takes `row`, the one [`Merged::peek`] named, out of every layer; the newest one's word on it.
+    /// Consumes `row`, which [`Merged::peek`] returned, from every memtable and returns its newest
+    /// value.
     fn take(&mut self, row: &Bytes) -> Result<Option<Bytes>, StoreError> {
         let mut newest = None;
         for source in &mut self.sources {
@@ -55,20 +57,20 @@ impl<'a> Merged<'a> {
     }
 }
 
-/// A visit of one scan, and how it ended.
-struct Visits<'a> {
+/// A scan's visitor, and whether it has asked to stop.
+struct Visitor<'a> {
     visit: &'a mut dyn FnMut(&[u8], Option<&Bytes>) -> bool,
     stopped: bool,
 }
 
-impl Visits<'_> {
+impl Visitor<'_> {
     fn call(&mut self, row: &[u8], value: Option<&Bytes>) {
         self.stopped = !(self.visit)(row, value);
     }
 }
 
-/// Visits the rows that `layers` (newest first) over `engine` show, as
-/// [`super::Rows::scan_with_removed`] says.
+/// Scans `layers` (newest first) overlaid on `engine`, with the contract of
+/// [`super::Rows::scan_with_removed`].
 pub(super) fn scan_merged<'a>(
     layers: impl Iterator<Item = LayerRef<'a>>,
     engine: &dyn Engine,
@@ -81,28 +83,28 @@ pub(super) fn scan_merged<'a>(
         return Ok(());
     }
     let mut merged = Merged::new(layers, first, end, reverse)?;
-    let mut visits = Visits { visit, stopped: false };
+    let mut visitor = Visitor { visit, stopped: false };
     let mut result = Ok(());
-    engine.scan(first, end, reverse, &mut |row, sealed| {
-        result = visit_to(&mut merged, row, &sealed, &mut visits);
-        result.is_ok() && !visits.stopped
+    engine.scan(first, end, reverse, &mut |row, checksummed| {
+        result = visit_through(&mut merged, row, &checksummed, &mut visitor);
+        result.is_ok() && !visitor.stopped
     })?;
     result?;
-    while !visits.stopped
+    while !visitor.stopped
         && let Some(next) = merged.peek()
     {
         let value = merged.take(&next)?;
-        visits.call(&next, value.as_ref());
+        visitor.call(&next, value.as_ref());
     }
     Ok(())
 }
 
-/// Visits the layers' rows before an engine's row, then that row as the layers have it.
-fn visit_to(
+/// Visits the memtable rows that precede an engine row, and then the newest version of that row.
+fn visit_through(
     merged: &mut Merged<'_>,
     row: &[u8],
-    sealed: &Bytes,
-    visits: &mut Visits<'_>,
+    checksummed: &Bytes,
+    visitor: &mut Visitor<'_>,
 ) -> Result<(), StoreError> {
     while let Some(next) = merged.peek() {
         let same = next[..] == *row;
@@ -110,11 +112,11 @@ fn visit_to(
             break;
         }
         let value = merged.take(&next)?;
-        visits.call(&next, value.as_ref());
-        if same || visits.stopped {
+        visitor.call(&next, value.as_ref());
+        if same || visitor.stopped {
             return Ok(());
         }
     }
-    visits.call(row, Some(&unseal(row, sealed)?));
+    visitor.call(row, Some(&verify_checksum(row, checksummed)?));
     Ok(())
 }

@@ -1,31 +1,35 @@
-//! Rows on disk: the write-behind layer and the engine below it.
+//! The row store: memtables and a row cache on top of a storage engine.
 //!
-//! Truth is the transaction log and the head; this is an index over them that can be rebuilt at any
-//! time. One entry at a time changes it ([`EntryRows`]); the changes of a whole entry become
-//! visible at once, in the *active layer*, a sorted map in memory. A layer that is big enough is
-//! *frozen*, and frozen layers are *drained* to the engine, oldest first, by whoever calls
-//! [`Store::drain_step`]; the store has no threads. A layer that waits for a long-lived view goes to
-//! a file when memory runs out. Reads look in the layers, from the newest down, then in the row
-//! cache, then in the engine.
+//! The transaction log and the snapshot are the source of truth, and the store can be rebuilt from
+//! them at any time. Log entries modify it one at a time through [`EntryRows`]. An entry's changes
+//! become visible atomically in the *active memtable*. A full memtable is *frozen*, and frozen
+//! memtables are *flushed* to the engine, oldest first, by the caller of [`Store::drain_step`]; the
+//! store starts no threads. If a long-lived view blocks flushing and memory runs low, memtables are
+//! spilled to files. Reads check the memtables from newest to oldest, then the row cache, then the
+//! engine.
 //!
 //! Invariants:
-//! - The engine's *marker* is the index whose state the engine holds, unless a layer is being
-//!   drained; then the drain journal holds that layer whole until the engine has it for good.
-//! - The marker never passes what the caller says is synced in the node's own transaction log, nor
-//!   the index of a living [`FrozenView`].
-//! - What the row cache says of a row is what the engine has, unless a layer holds the row; layers
-//!   are looked at first, and one that goes leaves its rows in the cache.
+//! - The engine's *marker* row holds the index of the state in the engine. During a flush, the
+//!   flush journal holds all changes until the engine has written them.
+//! - The marker never exceeds the durable index of the local transaction log, as reported by the
+//!   caller, or the index of a live [`FrozenView`].
+//! - The row cache agrees with the engine for every row that no memtable holds. Memtables are read
+//!   first, and a flush copies their rows into the cache before dropping them.
 //!
-//! Left out: compression (sled's is slow, heads compress), expiry and counts (rows of the
-//! keyspace), and any promise after a power cut (see [`Distrust`]).
+//! The store has no compression (sled's is slow, and snapshots are compressed), and knows nothing
+//! of expiry or key counts, which the keyspace stores as rows. After a power failure the engine is
+//! rebuilt (see [`Distrust`]).
 
+mod change;
 mod control_file;
 mod engine;
 mod entry;
 mod flush;
+mod health;
 mod local_rows;
 mod memtable;
 mod merge;
+mod options;
 mod recovery;
 mod row_cache;
 pub mod rows;
@@ -35,21 +39,25 @@ mod small_file;
 mod tests;
 mod view;
 
+pub use change::Change;
 pub use control_file::{Distrust, boot_clock_ms, boot_id};
+pub use engine::choice::EngineChoice;
 pub use engine::fjall::FjallEngine;
 pub use engine::guard::engine_panic_is_caught;
 pub use engine::memory::MemoryEngine;
 pub use engine::sled::SledEngine;
-pub use engine::watchdog::distrust_engines_of_this_thread;
-pub use engine::{Change, Engine, EngineChoice, Ingest};
+pub use engine::{Engine, Ingest};
 pub use entry::EntryRows;
 pub use flush::{DrainLimits, DrainProgress};
+pub use health::distrust_engines_of_this_thread;
 pub use local_rows::LOCAL_SPACE;
 pub use memtable::bulk::{BULK_TAG, UNSCANNED_TAG};
 pub use memtable::changes::COPIED_BYTES_MAX;
 pub use memtable::usage::Undrained;
+pub use options::StoreOptions;
 pub use recovery::rebuild::Rebuild;
+pub use recovery::{Opened, StorePlace};
 pub use rows::{RowList, Rows, RowsMut, StoreError};
-pub use shared::{Opened, Store, StoreOptions, StorePlace};
+pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};
 pub use view::{FrozenView, ReadView};

@@ -1,14 +1,12 @@
-//! Rows as the engine has them, kept in memory up to a bound.
+//! A bounded in-memory cache of the engine's rows.
 //!
-//! With millions of rows nearly every place in memory that a read looks at is one that the processor
-//! has to wait for, and that costs more than all else the read does. So there are few of them: a row
-//! and its value are one piece of memory. With a short value nobody shares it, so there is no counter
-//! elsewhere; who reads it gets a copy. And who knows several rows that will
-//! be looked at has them fetched beside each other ([`RowCache::touch`]), which no cache that is a
-//! library offers.
+//! With millions of rows, CPU cache misses dominate the cost of a read, so the layout minimizes
+//! them. A key and its value share one allocation. Short values are returned as copies, which
+//! avoids a separate reference count. A caller that knows several keys in advance can prefetch them
+//! together with [`RowCache::touch`], which cache libraries do not offer.
 //!
-//! What makes room is found by a clock: a hand goes round all rows, takes a use off each that was
-//! used since, and forgets those that were not.
+//! Eviction uses the CLOCK algorithm: a hand cycles through the rows, decrements each use count,
+//! and evicts the first row whose count is zero.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -16,62 +14,62 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use parking_lot::RwLock;
 
-use super::memtable::changes::{COPIED_BYTES_MAX, Sought, touch_value};
+use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
 
-/// Values above this size are not kept.
+/// Larger values are not cached.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;
-/// Nor are longer rows.
+/// Rows with longer keys are not cached.
 const CACHED_ROW_BYTES_MAX: usize = u16::MAX as usize;
-/// What a row costs beside its bytes and its value, about: its place in a table that grows by a quarter, in the
-/// index, and what the allocator rounds up.
+/// The approximate overhead per row: its slot, spare capacity, its index entry and allocator
+/// padding.
 const OVERHEAD_BYTES: usize = 64;
-/// Uses that are remembered of a row.
+/// The limit of a row's use count.
 const USES_MAX: u8 = 3;
-/// The hand passes so many rows at most for one that is to come.
-const PASSED_MAX: usize = 64;
-/// Parts have their own locks and their own tables. What a table holds moves when it grows, while all
-/// others wait, so there are as many as are needed to keep each below twice this.
-const PART_BYTES: usize = 2 << 20;
-/// A table that has room for so many times the rows in it gives it back.
-const ROOM_MAX: usize = 4;
-/// One that is full gets this part more of it.
-const GROWN_PART: usize = 4;
-/// No table has less room.
-const ROOM_MIN: usize = 256;
+/// The clock hand skips at most this many rows per eviction.
+const SKIPPED_MAX: usize = 64;
+/// Each shard has its own lock and table. Resizing a table blocks the shard, so there are enough
+/// shards to keep each below twice this size.
+const SHARD_BYTES: usize = 2 << 20;
+/// A table shrinks when its capacity exceeds its length by this factor.
+const SHRINK_FACTOR: usize = 4;
+/// A full table grows by its length divided by this number.
+const GROWTH_DIVISOR: usize = 4;
+/// The minimum capacity of a table.
+const CAPACITY_MIN: usize = 256;
 
-/// What is known of a row.
+/// A cached row.
 struct Slot {
-    /// The row, then its value.
+    /// The key followed by the value.
     data: Bytes,
-    /// The lower half of the row's.
+    /// The lower 32 bits of the key's hash.
     hash: u32,
     row_bytes: u16,
-    /// False: it is known that there is no such row.
+    /// False for a negative entry, which records that the row does not exist.
     exists: bool,
     uses: AtomicU8,
 }
 
 impl Slot {
-    fn new(sought: Sought, value: Option<&Bytes>) -> Slot {
+    fn new(key: HashedKey, value: Option<&Bytes>) -> Slot {
         Slot {
-            data: [sought.row(), value.map_or(&[], |value| value)].concat().into(),
-            hash: sought.known_hash() as u32,
-            row_bytes: u16::try_from(sought.row().len()).expect("longer rows are not kept"),
+            data: [key.row(), value.map_or(&[], |value| value)].concat().into(),
+            hash: key.known_hash() as u32,
+            row_bytes: u16::try_from(key.row().len()).expect("longer keys are not cached"),
             exists: value.is_some(),
             uses: AtomicU8::default(),
         }
     }
 
-    fn is(&self, sought: Sought) -> bool {
-        self.hash == sought.known_hash() as u32
-            && self.data[..usize::from(self.row_bytes)] == *sought.row()
+    fn is(&self, key: HashedKey) -> bool {
+        self.hash == key.known_hash() as u32
+            && self.data[..usize::from(self.row_bytes)] == *key.row()
     }
 
     fn value(&self) -> Option<&[u8]> {
         self.exists.then(|| &self.data[usize::from(self.row_bytes)..])
     }
 
-    /// A copy of a short value; a long one is shared.
+    /// Returns the value. A short one is copied and a long one is shared.
     fn owned_value(&self) -> Option<Bytes> {
         self.value().map(|value| match value.len() {
             ..=COPIED_BYTES_MAX => Bytes::copy_from_slice(value),
@@ -79,46 +77,46 @@ impl Slot {
         })
     }
 
-    /// The memory it takes.
+    /// Returns the slot's memory use.
     fn bytes(&self) -> usize {
         self.data.len() + OVERHEAD_BYTES
     }
 }
 
-/// A slot's hash as the index needs it, which looks at the highest and the lowest bits.
+/// Widens a slot's hash for the index, which uses both the highest and the lowest bits.
 fn widened(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }
 
 #[derive(Default)]
-struct Part {
-    /// Places in `slots`.
+struct Shard {
+    /// Indices into `slots`.
     index: HashTable<u32>,
     slots: Vec<Slot>,
-    /// The next place that the hand comes to.
+    /// The next slot that the clock hand examines.
     hand: usize,
     bytes: usize,
 }
 
-impl Part {
-    fn place(&self, sought: Sought) -> Option<usize> {
-        let is = |at: &u32| self.slots[*at as usize].is(sought);
-        self.index.find(widened(sought.known_hash() as u32), is).map(|at| *at as usize)
+impl Shard {
+    fn position(&self, key: HashedKey) -> Option<usize> {
+        let is = |at: &u32| self.slots[*at as usize].is(key);
+        self.index.find(widened(key.known_hash() as u32), is).map(|at| *at as usize)
     }
 
-    fn remove(&mut self, place: usize) {
-        let slot = self.slots.swap_remove(place);
+    fn remove(&mut self, position: usize) {
+        let slot = self.slots.swap_remove(position);
         self.bytes -= slot.bytes();
-        let at = |place: usize| move |at: &u32| *at as usize == place;
-        let found = self.index.find_entry(widened(slot.hash), at(place));
-        found.expect("a row is in the index").remove();
-        if let Some(moved) = self.slots.get(place) {
+        let at = |position: usize| move |at: &u32| *at as usize == position;
+        let found = self.index.find_entry(widened(slot.hash), at(position));
+        found.expect("every slot is indexed").remove();
+        if let Some(moved) = self.slots.get(position) {
             let last = self.slots.len();
             let found = self.index.find_mut(widened(moved.hash), at(last));
-            *found.expect("a row is in the index") = place as u32;
+            *found.expect("every slot is indexed") = position as u32;
         }
-        let rows = self.slots.len().max(ROOM_MIN);
-        if self.slots.capacity() / ROOM_MAX > rows {
+        let rows = self.slots.len().max(CAPACITY_MIN);
+        if self.slots.capacity() / SHRINK_FACTOR > rows {
             self.slots.shrink_to(rows * 2);
             self.index.shrink_to(rows * 2, |at| widened(self.slots[*at as usize].hash));
         }
@@ -126,26 +124,26 @@ impl Part {
 
     fn add(&mut self, slot: Slot) {
         self.bytes += slot.bytes();
-        let place = u32::try_from(self.slots.len()).expect("a part has a few MiB");
+        let position = u32::try_from(self.slots.len()).expect("a shard holds only a few MiB");
         let hash = widened(slot.hash);
         if self.slots.len() == self.slots.capacity() {
-            // Not twice as much: slots are much of what a row costs.
-            self.slots.reserve_exact((self.slots.len() / GROWN_PART).max(ROOM_MIN));
+            // Grow by less than double, because slots are a large part of a row's overhead.
+            self.slots.reserve_exact((self.slots.len() / GROWTH_DIVISOR).max(CAPACITY_MIN));
         }
         self.slots.push(slot);
-        self.index.insert_unique(hash, place, |at| widened(self.slots[*at as usize].hash));
+        self.index.insert_unique(hash, position, |at| widened(self.slots[*at as usize].hash));
     }
 
-    /// Another value for the same row, which keeps its uses.
-    fn set(&mut self, place: usize, new: Slot) {
-        let slot = &mut self.slots[place];
+    /// Replaces a row's value and keeps its use count.
+    fn set(&mut self, position: usize, new: Slot) {
+        let slot = &mut self.slots[position];
         self.bytes = self.bytes - slot.bytes() + new.bytes();
         (slot.data, slot.exists) = (new.data, new.exists);
     }
 
-    /// Forgets a row that was not used of late; there is one.
-    fn make_room(&mut self) {
-        for _ in 0..PASSED_MAX {
+    /// Evicts a row that was not used recently. The shard must not be empty.
+    fn evict(&mut self) {
+        for _ in 0..SKIPPED_MAX {
             self.hand %= self.slots.len();
             let uses = self.slots[self.hand].uses.get_mut();
             match uses.checked_sub(1) {
@@ -156,46 +154,46 @@ impl Part {
         }
         self.hand %= self.slots.len();
         self.remove(self.hand);
-        // Past the row that took its place: that may be the newest.
+        // Skip the row that was swapped into this slot, because it may be the newest.
         self.hand += 1;
     }
 }
 
-/// Values and absences of rows.
+/// A cache of row values and of rows known to be absent.
 pub(super) struct RowCache {
-    /// A power of two.
-    parts: Vec<RwLock<Part>>,
-    part_bytes_max: usize,
+    /// The number of shards is a power of two.
+    shards: Vec<RwLock<Shard>>,
+    shard_bytes_max: usize,
 }
 
 impl RowCache {
-    /// One that takes so much memory.
+    /// Creates a cache that uses up to `bytes_max` bytes.
     pub fn new(bytes_max: u64) -> RowCache {
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-        let parts = 1 << (bytes_max / PART_BYTES).max(1).ilog2();
-        let part_bytes_max = bytes_max / parts;
-        let parts = std::iter::repeat_with(RwLock::default).take(parts).collect();
-        RowCache { parts, part_bytes_max }
+        let shards = 1 << (bytes_max / SHARD_BYTES).max(1).ilog2();
+        let shard_bytes_max = bytes_max / shards;
+        let shards = std::iter::repeat_with(RwLock::default).take(shards).collect();
+        RowCache { shards, shard_bytes_max }
     }
 
-    /// By bits that the parts themselves do not look at.
-    fn part(&self, hash: u64) -> &RwLock<Part> {
-        &self.parts[(hash >> 40) as usize & (self.parts.len() - 1)]
+    /// Returns the shard for a hash. It uses bits that the shard's own table ignores.
+    fn shard(&self, hash: u64) -> &RwLock<Shard> {
+        &self.shards[(hash >> 40) as usize & (self.shards.len() - 1)]
     }
 
-    /// What is known of a row: nothing, that there is none, or its value.
-    pub fn get(&self, sought: Sought) -> Option<Option<Bytes>> {
-        self.with_slot(sought, Slot::owned_value)
+    /// Looks up a row. Returns `None` on a miss, and `Some(None)` if the row is known to be absent.
+    pub fn get(&self, key: HashedKey) -> Option<Option<Bytes>> {
+        self.with_slot(key, Slot::owned_value)
     }
 
-    /// The same, looked at where it is. Its lock is held meanwhile.
-    pub fn peek<R>(&self, sought: Sought, look: impl FnOnce(Option<&[u8]>) -> R) -> Option<R> {
-        self.with_slot(sought, |slot| look(slot.value()))
+    /// Like `get`, but passes the value by reference while the shard is locked.
+    pub fn peek<R>(&self, key: HashedKey, look: impl FnOnce(Option<&[u8]>) -> R) -> Option<R> {
+        self.with_slot(key, |slot| look(slot.value()))
     }
 
-    fn with_slot<R>(&self, sought: Sought, look: impl FnOnce(&Slot) -> R) -> Option<R> {
-        let part = self.part(sought.known_hash()).read();
-        let slot = &part.slots[part.place(sought)?];
+    fn with_slot<R>(&self, key: HashedKey, look: impl FnOnce(&Slot) -> R) -> Option<R> {
+        let shard = self.shard(key.known_hash()).read();
+        let slot = &shard.slots[shard.position(key)?];
         let uses = slot.uses.load(Ordering::Relaxed);
         if uses < USES_MAX {
             slot.uses.store(uses + 1, Ordering::Relaxed);
@@ -203,55 +201,57 @@ impl RowCache {
         Some(look(slot))
     }
 
-    /// Brings the rows with these hashes, and so many bytes of their values, into the processor's caches. Like
-    /// `Layers::touch`: first all indices, then all slots, then all values, so that no step waits for
-    /// what another one finds.
+    /// Prefetches the rows with these hashes and up to `value_bytes` of each value. As in
+    /// `Layers::touch`, the loads are grouped to be independent: all index entries, then all slots,
+    /// then all values.
     pub fn touch(&self, hashes: &[u64], value_bytes: usize) {
-        // Tried, since somebody may wait to write while another one's part is held.
-        let part_of = |hash: &u64| Some((*hash, self.part(*hash).try_read_recursive()?));
-        let parts: Vec<_> = hashes.iter().filter_map(part_of).collect();
-        let places = parts.iter().filter_map(|(hash, part)| {
-            // The first whose tag fits, which most likely is the one.
-            part.index.find(widened(*hash as u32), |_| true).map(|at| (&part.slots, *at as usize))
+        // Only try the locks: blocking on one shard while holding another could deadlock with
+        // writers.
+        let shard_of = |hash: &u64| Some((*hash, self.shard(*hash).try_read_recursive()?));
+        let shards: Vec<_> = hashes.iter().filter_map(shard_of).collect();
+        let positions = shards.iter().filter_map(|(hash, shard)| {
+            // Take the first candidate without comparing keys; it is almost always the right one.
+            shard.index.find(widened(*hash as u32), |_| true).map(|at| (&shard.slots, *at as usize))
         });
-        let places: Vec<_> = places.collect();
-        let wanted = places.iter().map(|(slots, at)| {
+        let positions: Vec<_> = positions.collect();
+        let wanted = positions.iter().map(|(slots, at)| {
             let Slot { data, row_bytes, .. } = &slots[*at];
             &data[..data.len().min(value_bytes.saturating_add(usize::from(*row_bytes)))]
         });
         let wanted: Vec<_> = wanted.collect();
-        wanted.into_iter().for_each(touch_value);
+        wanted.into_iter().for_each(prefetch_value);
     }
 
-    /// Remembers a row's value, or its absence; forgets the row if that is too large.
-    pub fn insert(&self, sought: Sought, value: Option<&Bytes>) {
+    /// Caches a row's value or absence. If the row is too large, removes any cached version
+    /// instead.
+    pub fn insert(&self, key: HashedKey, value: Option<&Bytes>) {
         let value_bytes = value.map_or(0, Bytes::len);
-        let bytes = sought.row().len() + value_bytes + OVERHEAD_BYTES;
-        let mut part = self.part(sought.known_hash()).write();
-        let place = part.place(sought);
+        let bytes = key.row().len() + value_bytes + OVERHEAD_BYTES;
+        let mut shard = self.shard(key.known_hash()).write();
+        let position = shard.position(key);
         if value_bytes > CACHED_VALUE_BYTES_MAX
-            || sought.row().len() > CACHED_ROW_BYTES_MAX
-            || bytes > self.part_bytes_max
+            || key.row().len() > CACHED_ROW_BYTES_MAX
+            || bytes > self.shard_bytes_max
         {
-            return place.into_iter().for_each(|place| part.remove(place));
+            return position.into_iter().for_each(|position| shard.remove(position));
         }
-        let slot = Slot::new(sought, value);
-        if let Some(place) = place {
-            part.set(place, slot);
-            while part.bytes > self.part_bytes_max {
-                part.make_room();
+        let slot = Slot::new(key, value);
+        if let Some(position) = position {
+            shard.set(position, slot);
+            while shard.bytes > self.shard_bytes_max {
+                shard.evict();
             }
             return;
         }
-        while part.bytes + slot.bytes() > self.part_bytes_max {
-            part.make_room();
+        while shard.bytes + slot.bytes() > self.shard_bytes_max {
+            shard.evict();
         }
-        part.add(slot);
+        shard.add(slot);
     }
 
-    /// Forgets all.
+    /// Removes all rows.
     pub fn clear(&self) {
-        self.parts.iter().for_each(|part| *part.write() = Part::default());
+        self.shards.iter().for_each(|shard| *shard.write() = Shard::default());
     }
 }
 
@@ -266,40 +266,44 @@ mod tests {
         let value = |length: usize| Bytes::from(vec![b'v'; length]);
         let lengths = [0, 1, 300, CACHED_ROW_BYTES_MAX];
         for length in lengths {
-            cache.insert(Sought::new(&row(length)), Some(&value(length)));
+            cache.insert(HashedKey::new(&row(length)), Some(&value(length)));
         }
         for length in lengths {
-            assert_eq!(cache.get(Sought::new(&row(length))), Some(Some(value(length))), "{length}");
+            assert_eq!(
+                cache.get(HashedKey::new(&row(length))),
+                Some(Some(value(length))),
+                "{length}"
+            );
         }
-        assert_eq!(cache.get(Sought::new(&row(2))), None);
+        assert_eq!(cache.get(HashedKey::new(&row(2))), None);
         let too_long = row(CACHED_ROW_BYTES_MAX + 1);
-        cache.insert(Sought::new(&too_long), None);
-        assert_eq!(cache.get(Sought::new(&too_long)), None);
-        cache.insert(Sought::new(&row(1)), None);
-        assert_eq!(cache.get(Sought::new(&row(1))), Some(None));
-        // Zeros are no filling.
-        assert_eq!(cache.get(Sought::new(b"x\0")), None);
-        cache.insert(Sought::new(&row(1)), Some(&value(CACHED_VALUE_BYTES_MAX + 1)));
-        assert_eq!(cache.get(Sought::new(&row(1))), None);
+        cache.insert(HashedKey::new(&too_long), None);
+        assert_eq!(cache.get(HashedKey::new(&too_long)), None);
+        cache.insert(HashedKey::new(&row(1)), None);
+        assert_eq!(cache.get(HashedKey::new(&row(1))), Some(None));
+        // Trailing zero bytes are part of the key.
+        assert_eq!(cache.get(HashedKey::new(b"x\0")), None);
+        cache.insert(HashedKey::new(&row(1)), Some(&value(CACHED_VALUE_BYTES_MAX + 1)));
+        assert_eq!(cache.get(HashedKey::new(&row(1))), None);
         cache.clear();
-        assert_eq!(cache.get(Sought::new(&row(300))), None);
+        assert_eq!(cache.get(HashedKey::new(&row(300))), None);
     }
 
     #[test]
-    fn rows_longer_than_a_part_are_not_kept() {
+    fn rows_larger_than_a_shard_are_not_cached() {
         let cache = RowCache::new(1 << 14);
         let value = Bytes::from_static(b"v");
-        for _ in ["an empty part", "a full one"] {
+        for _ in ["empty shard", "full shard"] {
             for length in [(1 << 14) - OVERHEAD_BYTES, 1 << 14, 3 << 20] {
                 let row = vec![b'x'; length];
                 for value in [None, Some(&value)] {
-                    cache.insert(Sought::new(&row), value);
+                    cache.insert(HashedKey::new(&row), value);
                     let fits = length < 1 << 14 && value.is_none();
-                    assert_eq!(cache.get(Sought::new(&row)), fits.then_some(None));
+                    assert_eq!(cache.get(HashedKey::new(&row)), fits.then_some(None));
                 }
             }
             for n in 0..10_000_u32 {
-                cache.insert(Sought::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])));
+                cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])));
             }
         }
     }
@@ -309,20 +313,21 @@ mod tests {
         let cache = RowCache::new(1 << 20);
         for (length, shared) in [(COPIED_BYTES_MAX, false), (COPIED_BYTES_MAX + 1, true)] {
             let value = Bytes::from(vec![b'v'; length]);
-            cache.insert(Sought::new(b"row"), Some(&value));
+            cache.insert(HashedKey::new(b"row"), Some(&value));
             let [found, again] =
-                [(); 2].map(|()| cache.get(Sought::new(b"row")).flatten().expect("is there"));
+                [(); 2].map(|()| cache.get(HashedKey::new(b"row")).flatten().expect("exists"));
             assert_eq!((found.len(), found.as_ptr() == again.as_ptr()), (length, shared));
         }
     }
 
     #[test]
-    fn it_keeps_its_bound() {
+    fn the_cache_respects_its_size_limit() {
         let cache = RowCache::new(1 << 20);
         for n in 0..100_000_u32 {
-            cache.insert(Sought::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])));
+            cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])));
         }
-        let kept = (0..100_000_u32).filter(|n| cache.get(Sought::new(&n.to_be_bytes())).is_some());
+        let kept =
+            (0..100_000_u32).filter(|n| cache.get(HashedKey::new(&n.to_be_bytes())).is_some());
         let rows = (1 << 20) / (100 + OVERHEAD_BYTES);
         let kept = kept.count();
         assert!((rows / 2..=rows).contains(&kept), "{kept} of {rows}");

@@ -1,32 +1,34 @@
-//! Rows: the sorted map of byte strings that the whole keyspace is made of.
+//! The interface of the store: a sorted map of byte strings, called rows.
 //!
-//! Everything above (keys, deadlines, counters, databases) is rows; everything below (layers,
-//! journal, sled) knows nothing but rows. The first four bytes of a row are its space; see
-//! `keyspace.rs` for who uses which.
+//! The keyspace encodes keys, expiry times, counters and databases as rows. The memtables, the
+//! journal and the engine handle only rows. The first four bytes of a row key are its *space*; the
+//! `keyspace` module assigns them.
 
 use bytes::Bytes;
 
-/// The store cannot answer. Always ends the node; never an answer to a client.
+/// An error from the store. It is never sent to a client. `Io`, `Engine` and `Damaged` stop the
+/// node.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The file system said no.
+    /// A file system operation failed.
     #[error("store: {0}")]
     Io(#[from] std::io::Error),
-    /// The engine said no.
+    /// The engine failed for a reason other than corruption.
     #[error("store engine: {0}")]
     Engine(String),
-    /// Bytes that this version cannot have written.
+    /// The stored data is corrupt, or was not written by this version.
     #[error("store damaged: {0}")]
     Damaged(String),
-    /// Memory alone does not have it, and to wait was not allowed. With the next one, an error that
-    /// nothing is wrong with: who asked tries again and waits.
+    /// The row is not in memory, and the caller disallowed blocking. The caller should retry where
+    /// it may block.
     #[error("the row is not in memory")]
     NotInMemory,
-    /// It would take long, or somebody else is at it, and to wait was not allowed.
+    /// The scan would need a slow sort, and the caller disallowed that. The caller should retry
+    /// where it may block.
     #[error("the store would have to wait")]
     WouldWait,
-    /// The whole state is being replaced, or was replaced since this view was taken.
-    #[error("the store is being replaced by a head")]
+    /// The state is being rebuilt, or was rebuilt after this view was taken.
+    #[error("the store is being rebuilt from a snapshot")]
     Replaced,
     /// The item that is being applied exceeded its budget. It is rolled back, and the node continues.
     #[error("the command exceeded its budget")]
@@ -35,34 +37,34 @@ pub enum StoreError {
 
 /// A consistent, readable view of all rows.
 pub trait Rows {
-    /// The row's value; `None` when there is no such row.
+    /// Returns the row's value, or `None` if the row does not exist.
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
-    /// Shows the row's value, if there is such a row, without taking it.
+    /// Passes the row's value to `look` without cloning it. Does nothing if the row does not exist.
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
         self.get(row)?.iter().for_each(|value| look(value));
         Ok(())
     }
 
-    /// The log's index whose state this is; `None`: it is not known, or that of an entry under way.
+    /// Returns the log index of this state, or `None` if it is unknown or an entry is in progress.
     fn index(&self) -> Option<u64> {
         None
     }
 
-    /// From now on a row that is not in memory is refused with [`StoreError::NotInMemory`]: to fetch
-    /// it may take long. Only a hint; does nothing where it cannot be told.
+    /// Makes later reads fail with [`StoreError::NotInMemory`] instead of accessing the engine,
+    /// which may be slow. This is a hint that an implementation may ignore.
     fn refuse_to_wait(&self) {}
 
-    /// From now on a scan is refused with [`StoreError::WouldWait`] if many rows had to be put in order
-    /// for it: all updates would wait meanwhile. Only a hint, too.
+    /// Makes later scans fail with [`StoreError::WouldWait`] instead of sorting many rows, which
+    /// would block all writes. This is a hint that an implementation may ignore.
     fn refuse_to_put_in_order(&self) {}
 
-    /// Says which rows are about to be looked at, so that their places in memory are fetched beside
-    /// each other instead of one after the other. Only a hint.
+    /// Hints that these rows will be read soon, so that they can be prefetched into the CPU cache
+    /// together.
     fn touch(&self, _rows: &RowList) {}
 
-    /// Visits the rows with `first <= row < end` (`end` `None`: to the last row), ascending, or
-    /// descending when `reverse`, until `visit` returns false.
+    /// Visits the rows with `first <= row < end` in ascending order, or descending if `reverse` is
+    /// set, until `visit` returns false. An `end` of `None` means no upper bound.
     fn scan(
         &self,
         first: &[u8],
@@ -71,9 +73,9 @@ pub trait Rows {
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError>;
 
-    /// The same; also visits removed rows that it has to step over, without a value, because they
-    /// take time as well. Which these are differs between nodes: only a reader may ask, never an
-    /// entry that is being applied.
+    /// Like [`Rows::scan`], but also visits tombstones, with a value of `None`, because skipping
+    /// them takes time too. Tombstones differ between nodes, so this must never be used while
+    /// applying an entry.
     fn scan_with_removed(
         &self,
         first: &[u8],
@@ -85,7 +87,7 @@ pub trait Rows {
     }
 }
 
-/// Rows one behind the other in memory, in any order.
+/// An unsorted list of row keys in one contiguous buffer.
 #[derive(Default)]
 pub struct RowList {
     bytes: Vec<u8>,
@@ -93,55 +95,54 @@ pub struct RowList {
 }
 
 impl RowList {
-    /// Adds the row that consists of these parts.
+    /// Appends the key that is the concatenation of `parts`.
     pub fn add(&mut self, parts: &[&[u8]]) {
         parts.iter().for_each(|part| self.bytes.extend_from_slice(part));
         self.ends.push(self.bytes.len());
     }
 
-    /// The rows.
+    /// Returns the keys in insertion order.
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
         let mut from = 0;
         self.ends.iter().map(move |&end| &self.bytes[std::mem::replace(&mut from, end)..end])
     }
 
-    /// How many rows there are.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether the list is empty.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
 
-    /// Takes all rows out.
+    /// Removes all keys.
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.ends.clear();
     }
 }
 
-/// Rows that one log entry is changing. Reads see the changes made so far; nobody else sees any of
-/// them before the whole entry is committed.
+/// The rows as modified by one log entry. Reads through it see its own changes. Other readers see
+/// none of them until the entry is committed.
 pub trait RowsMut: Rows {
-    /// Sets a row. The value may lie beside others in memory; it is copied from there.
+    /// Sets a row. A value that is a slice of a larger buffer is copied.
     fn put(&mut self, row: &[u8], value: Bytes);
-    /// Removes a row, if it is there.
+    /// Removes a row if it exists.
     fn delete(&mut self, row: &[u8]);
-    /// The same as [`Rows::touch`] of rows that are about to be changed.
+    /// Like [`Rows::touch`], for rows that are about to be modified.
     fn expect(&mut self, _rows: &RowList) {}
-    /// Says that there is no row in `first..=last`, of one space, and never will be again: scans of
-    /// later entries need not step over what was removed there. Only a hint. One range for each
-    /// space: the last one counts.
+    /// Hints that `first..=last`, within one space, is permanently empty, so that later entries can
+    /// skip its tombstones when they scan. Only the latest range of each space is kept.
     fn stays_empty(&mut self, _first: Bytes, _last: Bytes) {}
-    /// Forgets a whole space at once, in constant time: no row in it will be read or written again.
-    /// The store frees the room later.
+    /// Retires a whole space in constant time. Its rows must never be read or written again. The
+    /// store purges them in the background.
     fn retire_space(&mut self, space: u32);
-    /// Starts a part that can be undone. A part may have others within it.
+    /// Opens a savepoint. Savepoints can be nested.
     fn begin_part(&mut self);
-    /// Keeps what was done since [`RowsMut::begin_part`].
+    /// Closes the innermost savepoint and keeps its changes.
     fn keep_part(&mut self);
-    /// Undoes what was done since [`RowsMut::begin_part`].
+    /// Closes the innermost savepoint and rolls back its changes.
     fn undo_part(&mut self);
 }

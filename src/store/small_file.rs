@@ -1,6 +1,6 @@
-//! A file that is read and written as a whole: the drain journal and the trust file.
+//! Files that are read and written whole: the flush journal and the control file.
 //!
-//! A trait of the store's own, because the store knows nothing of the node's disk.
+//! The store has its own trait for them because it does not depend on the `disk` module.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -9,31 +9,36 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// One file, read and written as a whole.
+/// A file that is read and written whole.
 pub trait SmallFile: Send + Sync {
-    /// All bytes; `None` when there is no such file.
+    /// Returns the contents, or `None` if the file does not exist.
     fn read(&self) -> io::Result<Option<Vec<u8>>>;
-    /// Writes the file, over an old one in place: a killed process may leave a part of it.
+    /// Overwrites the file in place. A killed process may leave it truncated.
     fn write(&self, bytes: &[u8]) -> io::Result<()>;
-    /// Replaces the file as a whole and durably.
+    /// Replaces the file atomically and durably.
     fn replace(&self, bytes: &[u8]) -> io::Result<()>;
-    /// Removes the file, if it is there. Not durable.
+    /// Removes the file if it exists. The removal is not synced.
     fn remove(&self) -> io::Result<()>;
 }
 
-/// Has an error name the file or directory that it is about.
+/// Returns a function that adds `path` to an I/O error's message.
 pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error + '_ {
     |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// A [`SmallFile`] of the operating system.
+/// Returns whether the error means that the disk or the quota is full, which may be temporary.
+pub(super) fn is_full_disk(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// A [`SmallFile`] in the file system.
 #[derive(Clone, Debug)]
 pub struct RealFile {
     path: PathBuf,
 }
 
 impl RealFile {
-    /// The file at `path`; its directory must exist when it is written.
+    /// Refers to the file at `path`. Its directory must exist before the file is written.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         RealFile { path: path.into() }
     }
@@ -67,12 +72,12 @@ impl SmallFile for RealFile {
 
 impl RealFile {
     fn replace_durably(&self, bytes: &[u8]) -> io::Result<()> {
-        let mut aside = self.path.clone().into_os_string();
-        aside.push(".new");
-        let mut file = File::create(&aside)?;
+        let mut temporary = self.path.clone().into_os_string();
+        temporary.push(".new");
+        let mut file = File::create(&temporary)?;
         file.write_all(bytes)?;
         file.sync_all()?;
-        fs::rename(&aside, &self.path)?;
+        fs::rename(&temporary, &self.path)?;
         match self.path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             Some(parent) => File::open(parent)?.sync_all(),
             None => File::open(".")?.sync_all(),
@@ -80,24 +85,24 @@ impl RealFile {
     }
 }
 
-/// A [`SmallFile`] in memory; clones share it. For simulation and tests.
+/// An in-memory [`SmallFile`] for simulation and tests. Clones share the contents.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryFile {
     bytes: Arc<Mutex<Option<Vec<u8>>>>,
 }
 
 impl MemoryFile {
-    /// A file that is not there yet.
+    /// Creates a handle to a file that does not exist yet.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The bytes as they are.
+    /// Returns the contents, or `None` if the file does not exist.
     pub fn bytes(&self) -> Option<Vec<u8>> {
         self.bytes.lock().clone()
     }
 
-    /// Puts other bytes (or none) in place, as a fault would.
+    /// Replaces or removes the contents, to simulate a fault.
     pub fn set(&self, bytes: Option<Vec<u8>>) {
         *self.bytes.lock() = bytes;
     }

@@ -1,5 +1,5 @@
-//! Views to read from: a short one that borrows the store's present, and a long one that keeps the
-//! state at one index while updates go on.
+//! Read views: a short-lived one that holds the store's lock, and a frozen one that keeps the state
+//! at one index while writes continue.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -11,35 +11,35 @@ use parking_lot::RwLockReadGuard;
 use super::local_rows::{
     LOCAL_FIRST, LOCAL_SPACE, RETIRED_END, RETIRED_FIRST, retired_space, space_range,
 };
-use super::memtable::changes::{Changes, Sought};
+use super::memtable::changes::{Changes, HashedKey};
 use super::memtable::{FrozenLayer, LayerRef, Layers};
 use super::merge::scan_merged;
 use super::rows::{RowList, Rows, StoreError};
 use super::shared::{Shared, Store};
 
-/// Ends a scan before the local space.
+/// Limits the end of a scan so that it excludes the local space.
 pub(super) fn clamp(end: Option<&[u8]>) -> &[u8] {
     end.map_or(&LOCAL_FIRST, |end| end.min(&LOCAL_FIRST))
 }
 
-/// Visits only rows that are there.
-pub(super) fn present(
+/// Wraps a visitor so that it skips tombstones.
+pub(super) fn skip_tombstones(
     visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
 ) -> impl FnMut(&[u8], Option<&Bytes>) -> bool {
     |row, value| value.is_none_or(|value| visit(row, value))
 }
 
-/// The present state. It holds up the next entry while it lives: read and drop it, and never take
-/// a second one on the same thread meanwhile.
+/// A view of the current state. It blocks the next commit, so it must be dropped quickly. Taking a
+/// second one on the same thread can deadlock.
 pub struct ReadView<'a> {
     shared: &'a Shared,
     layers: RwLockReadGuard<'a, Layers>,
     may_wait: Cell<bool>,
-    may_put_in_order: Cell<bool>,
+    may_sort: Cell<bool>,
 }
 
 impl ReadView<'_> {
-    /// The index whose state this is.
+    /// Returns the index of the state that this view shows.
     pub fn applied(&self) -> u64 {
         self.layers.applied
     }
@@ -62,7 +62,7 @@ impl Rows for ReadView<'_> {
     }
 
     fn refuse_to_put_in_order(&self) {
-        self.may_put_in_order.set(false);
+        self.may_sort.set(false);
     }
 
     fn touch(&self, rows: &RowList) {
@@ -76,7 +76,7 @@ impl Rows for ReadView<'_> {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        self.scan_with_removed(first, end, reverse, &mut present(visit))
+        self.scan_with_removed(first, end, reverse, &mut skip_tombstones(visit))
     }
 
     fn scan_with_removed(
@@ -89,18 +89,18 @@ impl Rows for ReadView<'_> {
         if !self.layers.ready {
             return Err(StoreError::Replaced);
         }
-        if !self.may_put_in_order.get() && !self.layers.ask_for_order(first, end) {
+        if !self.may_sort.get() && !self.layers.ask_for_order(first, end) {
             return Err(StoreError::WouldWait);
         }
         let maps = self.layers.newest_first();
         let engine = &*self.shared.engine;
         let scanned = scan_merged(maps, engine, first, Some(clamp(end)), reverse, visit);
-        self.shared.distrust_damage(scanned)
+        self.shared.record_corruption(scanned)
     }
 }
 
-/// The state at one index, for as long as it lives. Layers newer than it wait in memory meanwhile.
-/// It reads past the row cache. Take and drop it while holding no [`ReadView`] on the same thread.
+/// A long-lived view of the state at one index. Newer memtables cannot be flushed while it exists.
+/// It bypasses the row cache. Do not create or drop it on a thread that holds a [`ReadView`].
 pub struct FrozenView {
     shared: Arc<Shared>,
     applied: u64,
@@ -110,20 +110,20 @@ pub struct FrozenView {
 }
 
 impl Store {
-    /// The present state, briefly.
+    /// Returns a short-lived view of the current state.
     pub fn read(&self) -> ReadView<'_> {
         let layers = self.shared.layers.read();
-        let [may_wait, may_put_in_order] = [true, true].map(Cell::new);
-        ReadView { shared: &self.shared, layers, may_wait, may_put_in_order }
+        let [may_wait, may_sort] = [true, true].map(Cell::new);
+        ReadView { shared: &self.shared, layers, may_wait, may_sort }
     }
 
-    /// The present state, for long. The state is not being replaced: only who applies entries knows
-    /// that, others ask [`Store::freeze_if_ready`].
+    /// Returns a long-lived view of the current state. Panics during a rebuild, which only the
+    /// thread that applies entries can rule out. Other threads use [`Store::freeze_if_ready`].
     pub fn freeze(&self) -> FrozenView {
-        self.freeze_if_ready().expect("the state is not being replaced")
+        self.freeze_if_ready().expect("no rebuild is in progress")
     }
 
-    /// The present state, for long; `None`: it is being replaced.
+    /// Returns a long-lived view of the current state, or `None` during a rebuild.
     pub fn freeze_if_ready(&self) -> Option<FrozenView> {
         let mut layers = self.shared.layers.write();
         if !layers.ready {
@@ -153,19 +153,20 @@ impl Drop for FrozenView {
 }
 
 impl FrozenView {
-    /// The index whose state this is.
+    /// Returns the index of the state that this view shows.
     pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    /// Visits, ascending, every row from `first` on that a head holds: all but the store's own and
-    /// those of retired spaces.
+    /// Visits the rows that belong in a snapshot, in ascending order from `first`. The local space
+    /// and retired spaces are excluded.
     pub fn export_rows(
         &self,
         first: &[u8],
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        // In order for this one time: the order that scans leave behind costs more, and more to follow.
+        // Sort into temporary slices. Building the sorted sets would cost more, and would also make
+        // later memtables sort on insertion.
         let sorted = self.layers.iter().map(|layer| layer.changes.in_memory().map(Changes::sorted));
         let sorted: Vec<_> = sorted.collect();
         let layers = self.layers.iter().zip(&sorted).map(|(layer, sorted)| match sorted {
@@ -173,27 +174,27 @@ impl FrozenView {
             None => layer.layer(),
         });
         let mut retired = BTreeSet::new();
-        let noted = &mut |row: &[u8], _: &Bytes| {
+        let collect_retired = &mut |row: &[u8], _: &Bytes| {
             retired.extend(retired_space(row));
             true
         };
-        self.scan_layers(layers.clone(), RETIRED_FIRST, RETIRED_END, false, noted)?;
+        self.scan_layers(layers.clone(), RETIRED_FIRST, RETIRED_END, false, collect_retired)?;
         retired.insert(LOCAL_SPACE);
         let mut from = first.to_vec();
-        let mut going = true;
+        let mut proceed = true;
         for space in retired {
             let (start, end) = space_range(space);
             self.scan_layers(layers.clone(), &from, &start, false, &mut |row, value| {
-                going = visit(row, value);
-                going
+                proceed = visit(row, value);
+                proceed
             })?;
-            let Some(end) = end.filter(|_| going) else { break };
+            let Some(end) = end.filter(|_| proceed) else { break };
             from = from.max(end.to_vec());
         }
         Ok(())
     }
 
-    /// Fails once the store's state has been replaced: the engine no longer holds this one.
+    /// Fails if the store was rebuilt, because the engine no longer holds this view's state.
     fn check(&self) -> Result<(), StoreError> {
         let layers = self.shared.layers.read_recursive();
         if layers.generation == self.generation { Ok(()) } else { Err(StoreError::Replaced) }
@@ -218,11 +219,11 @@ impl FrozenView {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let visit = &mut present(visit);
+        let visit = &mut skip_tombstones(visit);
         let scanned = scan_merged(layers, &*self.shared.engine, first, Some(end), reverse, visit);
-        // Checked afterwards, so that what was visited is known to be of this state.
+        // Check after the scan, which proves that all visited rows belong to this view's state.
         self.check()?;
-        self.shared.distrust_damage(scanned)
+        self.shared.record_corruption(scanned)
     }
 }
 
@@ -232,9 +233,9 @@ impl Rows for FrozenView {
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let sought = Sought::new(row);
+        let key = HashedKey::new(row);
         for layer in &self.layers {
-            if let Some(value) = layer.layer().get(sought)? {
+            if let Some(value) = layer.layer().get(key)? {
                 return Ok(value);
             }
         }

@@ -58,7 +58,7 @@ fn filled_store(engine: EngineChoice) -> Store {
     let place = StorePlace {
         engine,
         journal: Box::new(MemoryFile::new()),
-        trust: Box::new(MemoryFile::new()),
+        control_file: Box::new(MemoryFile::new()),
         boot_id: "boot".to_owned(),
         boot_clock_ms: || 0,
     };

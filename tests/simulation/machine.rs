@@ -242,7 +242,7 @@ impl Machine {
         let location = StorePlace {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
-            trust: Box::new(self.trust.clone()),
+            control_file: Box::new(self.trust.clone()),
             boot_id: format!("boot-{}", self.boots),
             boot_clock_ms: || 0,
         };

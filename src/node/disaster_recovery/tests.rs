@@ -79,7 +79,7 @@ impl Machine {
         let place = StorePlace {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
-            trust: Box::new(self.trust.clone()),
+            control_file: Box::new(self.trust.clone()),
             ..StorePlace::in_memory()
         };
         let member = |name| Member { name, ..Member::default() };

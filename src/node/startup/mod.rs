@@ -129,7 +129,7 @@ pub fn open(
     let (applied, (meta, lives, cluster)) = match read_state(&store) {
         Ok(state) => (applied, state),
         Err(StoreError::Damaged(reason)) => {
-            let opened = Opened { applied, distrust: Some(Distrust::Marked(reason)) };
+            let opened = Opened { applied, rebuild_reason: Some(Distrust::Marked(reason)) };
             let applied =
                 rebuild(&store, &opened, &heads, &found, directory, &settings.early_stop)?;
             (applied, read_state(&store)?)
@@ -285,7 +285,7 @@ fn take_over_members(
 
 /// The store is at an index from which the log can be replayed.
 fn fitting(opened: &Opened, found: &transaction_log::Recovered) -> bool {
-    opened.distrust.is_none()
+    opened.rebuild_reason.is_none()
         && opened.applied >= found.base.index.0
         && opened.applied <= found.last.0
 }
@@ -298,8 +298,8 @@ fn rebuild(
     directory: &Path,
     early_stop: &EarlyStop,
 ) -> Result<u64, StartError> {
-    let reason = match &opened.distrust {
-        Some(distrust) => distrust.to_string(),
+    let reason = match &opened.rebuild_reason {
+        Some(reason) => reason.to_string(),
         None => format!("it is at entry {}, the log holds others", opened.applied),
     };
     // The older head serves as well, if the newest is damaged.
@@ -324,7 +324,7 @@ fn rebuild(
             base: found.base.index,
         });
     }
-    if opened.applied > 0 || (opened.distrust.is_some() && found.last > Index(0)) {
+    if opened.applied > 0 || (opened.rebuild_reason.is_some() && found.last > Index(0)) {
         tracing::warn!(reason, "rebuilds the store from the whole log");
     }
     store.reset_to_rows(0, std::iter::empty())?;

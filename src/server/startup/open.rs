@@ -94,7 +94,7 @@ fn open_on(
     let location = StorePlace {
         engine: engine(node, &caches),
         journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
-        trust: Box::new(RealFile::new(log_directory.join("store.trust"))),
+        control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
         boot_id: boot_id().context("cannot read the machine's boot id")?,
         boot_clock_ms,
     };

@@ -1,6 +1,6 @@
-//! The form of a value inside the engine: a CRC32C of row and value, then the value.
+//! The encoding of a value in the engine: a CRC32C of the key and the value, followed by the value.
 //!
-//! The row is covered too, so that a value found under the wrong row is damage, not data.
+//! The checksum covers the key so that a value found under the wrong key is detected as corrupt.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -12,21 +12,24 @@ fn checksum(row: &[u8], value: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(row), value)
 }
 
-/// The bytes to keep in the engine.
-pub(in crate::store) fn seal(row: &[u8], value: &[u8]) -> Bytes {
+/// Returns the value with its checksum prepended.
+pub(in crate::store) fn add_checksum(row: &[u8], value: &[u8]) -> Bytes {
     let mut bytes = BytesMut::with_capacity(CHECKSUM_BYTES + value.len());
     bytes.put_u32_le(checksum(row, value));
     bytes.put_slice(value);
     bytes.freeze()
 }
 
-/// The value in bytes read from the engine.
-pub(in crate::store) fn unseal(row: &[u8], sealed: &Bytes) -> Result<Bytes, StoreError> {
-    let expected = sealed
+/// Verifies the checksum of a value read from the engine, and returns the value without it.
+pub(in crate::store) fn verify_checksum(
+    row: &[u8],
+    checksummed: &Bytes,
+) -> Result<Bytes, StoreError> {
+    let expected = checksummed
         .first_chunk::<CHECKSUM_BYTES>()
         .map(|bytes| u32::from_le_bytes(*bytes))
-        .ok_or_else(|| damaged(row, "is cut short"))?;
-    let value = sealed.slice(CHECKSUM_BYTES..);
+        .ok_or_else(|| damaged(row, "is truncated"))?;
+    let value = checksummed.slice(CHECKSUM_BYTES..);
     if checksum(row, &value) != expected {
         return Err(damaged(row, "fails its checksum"));
     }

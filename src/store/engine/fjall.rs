@@ -1,10 +1,12 @@
-//! fjall 3 as the engine.
+//! The engine adapter for fjall 3.
 //!
-//! A log-structured tree: batches go to its journal and to a table in memory, and from there to
-//! sorted files that are merged in the background. A batch reaches the operating system with
-//! [`Engine::flush`] and the disk with [`Engine::sync`]. Its keys are shorter than ours may be, so
-//! the few rows longer than [`PLAIN_BYTES`] are kept under their beginning and a hash; they lie
-//! together, behind all that sorts before them, and are put in order when they are visited.
+//! fjall is an LSM tree: batches go to its journal and write buffer, and from there to sorted
+//! tables that are compacted in the background. A batch reaches the operating system with
+//! [`Engine::flush`] and the disk with [`Engine::sync`].
+//!
+//! fjall's key limit is below ours, so a row key longer than [`PLAIN_BYTES`] is stored as its
+//! prefix plus a hash. Long keys with the same prefix are adjacent, and a scan sorts each such
+//! group.
 
 use std::fs;
 use std::ops::Bound;
@@ -21,56 +23,60 @@ use parking_lot::RwLock;
 use rustix::fs::statvfs;
 
 use super::guard;
-use super::{Change, Engine, Ingest, delete_directory, sync_tree};
+use super::{Engine, Ingest, delete_directory, sync_tree};
+use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// The longest row that is its own key; fjall's limit is 65,535 bytes.
+/// The longest row key that is stored unchanged. fjall's limit is 65,535 bytes.
 const PLAIN_BYTES: usize = 60_000;
 const HASH_BYTES: usize = blake3::OUT_LEN;
 
-/// One fjall database; its only keyspace holds the rows.
+/// A fjall database with a single keyspace that holds the rows.
 pub struct FjallEngine {
     directory: PathBuf,
     cache_capacity_bytes: u64,
-    /// `None` once closed, and when opening again after a wipe failed.
+    /// `None` after closing, or if reopening after a wipe failed.
     files: RwLock<Option<Files>>,
-    /// So many times there may be room to give back.
-    to_give_back: AtomicU8,
+    /// The number of remaining compaction rounds that may release disk space.
+    reclaim_rounds: AtomicU8,
 }
 
 #[derive(Clone)]
 struct Files {
-    // Before the database: the database waits for what still works on its keyspaces.
+    // Declared first so that it is dropped first: the database waits for users of its keyspaces.
     rows: Keyspace,
     database: Database,
 }
 
-/// Threads that flush and compact. One of them only flushes, and as long as all others compact it turns
-/// without end, with a processor to itself: with as many threads as processors, if those are two, it did
-/// so during each compaction. There are hardly ever so many compactions at once. A single thread may
-/// wait for itself.
+/// The number of fjall's flush and compaction threads. One of them only flushes, and it busy-loops
+/// while all the others are compacting, so there must be more threads than concurrent compactions.
+/// With a single thread, fjall can deadlock.
 const WORKERS: usize = 6;
 
-/// No row of ours: what removes it changes nothing.
-const NO_ROW: &[u8] = &[u8::MAX; 5];
-/// So many tables that overlap are merged with what lies below. Less merging with more of them, and
-/// more tables that a read looks at.
-const OVERLAPPING_MERGED: u8 = 8;
-/// With so many, compactions are behind.
-const OVERLAPPING_MANY: usize = 12;
-/// With so many, what is ingested waits for compactions, a while; what is in batches waits by itself.
-const OVERLAPPING_MAX: usize = 24;
-/// A journal begins with half of it. Batches that ingestions come between would let it grow for ever.
+/// A key that is never used for a row, so removing it has no effect.
+const UNUSED_KEY: &[u8] = &[u8::MAX; 5];
+/// The number of level-0 tables that triggers a compaction. A higher value means less compaction
+/// work, but more tables per read.
+const L0_COMPACTION_TRIGGER: u8 = 8;
+/// With this many level-0 tables, compaction is falling behind.
+const L0_BACKLOG: usize = 12;
+/// With this many level-0 tables, ingestion waits a bounded time for compaction. fjall stalls
+/// batches by itself.
+const L0_STALL_TRIGGER: usize = 24;
+/// The journal size at which a flush is forced. A new journal is preallocated at half this size.
+/// Batches interleaved with ingestions would otherwise let it grow without bound.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
-/// What was ingested leads to compactions, each of which removes what the one before replaced.
-const GIVEN_BACK_TIMES: u8 = 2;
-/// With less free a disk counts as full: a thread that writes a table needs about as much.
-const FULL_BYTES: u64 = 128 << 20;
+/// The number of compaction rounds after an ingestion. Each deletes the files that the previous
+/// round replaced.
+const RECLAIM_ROUNDS: u8 = 2;
+/// The disk is considered full below this much free space, which is about what writing a table
+/// needs.
+const FREE_BYTES_MIN: u64 = 128 << 20;
 const COMPACTION_WAIT: Duration = Duration::from_millis(10);
 const COMPACTION_WAITS_MAX: usize = 1000;
 
 impl FjallEngine {
-    /// Files it may keep open, beside clients and peers.
+    /// The number of file descriptors that fjall may keep open, in addition to clients and peers.
     pub const OPEN_FILES_MAX: usize = 256;
 
     /// Opens or creates the database in `directory`.
@@ -79,7 +85,7 @@ impl FjallEngine {
             directory,
             cache_capacity_bytes,
             files: RwLock::new(None),
-            to_give_back: AtomicU8::new(0),
+            reclaim_rounds: AtomicU8::new(0),
         };
         *engine.files.write() = Some(engine.open_files()?);
         Ok(engine)
@@ -87,59 +93,60 @@ impl FjallEngine {
 
     fn open_files(&self) -> Result<Files, StoreError> {
         fs::create_dir_all(&self.directory)?;
-        self.fenced(|| {
+        self.guarded(|| {
             let database = Database::builder(&self.directory)
                 .cache_size(self.cache_capacity_bytes)
                 .max_cached_files(Some(FjallEngine::OPEN_FILES_MAX))
                 .worker_threads(WORKERS)
                 .open()?;
             let rows = database.keyspace("rows", || {
-                let strategy = Leveled::default().with_l0_threshold(OVERLAPPING_MERGED);
+                let strategy = Leveled::default().with_l0_threshold(L0_COMPACTION_TRIGGER);
                 KeyspaceCreateOptions::default().compaction_strategy(Arc::new(strategy))
             })?;
             Ok(Files { rows, database })
         })
     }
 
-    /// The handles are cloned out, so that no lock is held while visitors run.
+    /// Returns clones of the handles, so that no lock is held while visitors run.
     fn files(&self) -> Result<Files, StoreError> {
         self.files.read().clone().ok_or_else(|| StoreError::Engine("fjall is closed".into()))
     }
 
-    /// Has compactions looked for, and files removed that are needed no longer: what is flushed asks for
-    /// that, with as many compactions as there are workers. What is ingested asks for one compaction only,
-    /// in vain while another one has its tables, and the journal and the tables that the last compaction
-    /// replaced stay.
-    fn ask_for_compactions(rows: &Keyspace) -> fjall::Result<()> {
-        rows.remove(NO_ROW)?;
+    /// Triggers compactions and the deletion of obsolete files by forcing a flush of fjall's write
+    /// buffer, which schedules one compaction per worker. An ingestion schedules only one, which
+    /// does nothing if another compaction holds its tables, and leaves the journal and replaced
+    /// tables on disk.
+    fn request_compactions(rows: &Keyspace) -> fjall::Result<()> {
+        rows.remove(UNUSED_KEY)?;
         rows.rotate_memtable().map(drop)
     }
 
     fn persist(&self, mode: PersistMode) -> Result<(), StoreError> {
         let files = self.files()?;
-        self.fenced(|| files.database.persist(mode))
+        self.guarded(|| files.database.persist(mode))
     }
 
     fn drop_files(&self) -> Result<(), StoreError> {
         let files = self.files.write().take();
-        self.fenced(|| {
+        self.guarded(|| {
             drop(files);
             Ok(())
         })
     }
 
-    /// Runs a call into fjall; its panics mean damage.
-    fn fenced<T>(&self, call: impl FnOnce() -> fjall::Result<T>) -> Result<T, StoreError> {
-        guard::fenced("fjall", || {
+    /// Runs a call into fjall, classifies its errors and reports panics as corruption.
+    fn guarded<T>(&self, call: impl FnOnce() -> fjall::Result<T>) -> Result<T, StoreError> {
+        guard::guarded("fjall", || {
             call().map_err(|error| match error {
                 fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => {
                     guard::io_failed("fjall", error)
                 }
-                fjall::Error::Poisoned if is_full(&self.directory) => {
-                    StoreError::Engine("fjall: one of its threads has failed on a full disk".into())
-                }
+                fjall::Error::Poisoned if is_full(&self.directory) => StoreError::Engine(
+                    "a background thread of fjall failed because the disk is full; free disk space"
+                        .into(),
+                ),
                 fjall::Error::Poisoned => {
-                    StoreError::Damaged("fjall: one of its threads has failed".into())
+                    StoreError::Damaged("a background thread of fjall failed".into())
                 }
                 fjall::Error::KeyspaceDeleted | fjall::Error::Locked => {
                     StoreError::Engine(format!("fjall: {error}"))
@@ -150,31 +157,32 @@ impl FjallEngine {
     }
 }
 
-/// Whether a thread that writes tables may have found no room there. What it had written is removed.
+/// Returns whether a background thread may have failed for lack of disk space. Its partial output
+/// has already been deleted, so some space can be free again.
 fn is_full(directory: &Path) -> bool {
-    statvfs(directory).is_ok_and(|stat| stat.f_bavail * stat.f_frsize < FULL_BYTES)
+    statvfs(directory).is_ok_and(|stat| stat.f_bavail * stat.f_frsize < FREE_BYTES_MIN)
 }
 
-/// A row as it is kept: its key and what stands before its value.
+/// Returns the fjall key for a row, and the key suffix that must be stored before the value.
 fn stored(row: &[u8]) -> (Bytes, &[u8]) {
     match row.split_at_checked(PLAIN_BYTES) {
         None | Some((_, [])) => (Bytes::copy_from_slice(row), &[]),
-        Some((beginning, rest)) => {
-            (Bytes::from([beginning, blake3::hash(row).as_bytes()].concat()), rest)
+        Some((prefix, rest)) => {
+            (Bytes::from([prefix, blake3::hash(row).as_bytes()].concat()), rest)
         }
     }
 }
 
-/// A long row's value, and the rest of the row that stands before it, in one piece.
+/// Encodes the suffix of a long key together with the value.
 fn join(rest: &[u8], value: &[u8]) -> Vec<u8> {
     [&(rest.len() as u32).to_le_bytes(), rest, value].concat()
 }
 
-/// The rest of a long row, and its value.
-fn split(kept: &[u8]) -> Result<(&[u8], &[u8]), StoreError> {
-    let cut = || StoreError::Damaged("fjall: a long row is cut short".into());
-    let (length, kept) = kept.split_first_chunk::<4>().ok_or_else(cut)?;
-    kept.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(cut)
+/// Decodes the suffix of a long key and the value.
+fn split(encoded: &[u8]) -> Result<(&[u8], &[u8]), StoreError> {
+    let cut = || StoreError::Damaged("fjall: a row with a long key is truncated".into());
+    let (length, encoded) = encoded.split_first_chunk::<4>().ok_or_else(cut)?;
+    encoded.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(cut)
 }
 
 fn is_long(key: &[u8]) -> bool {
@@ -188,7 +196,7 @@ impl Ingest for FjallEngine {
 
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError> {
         let Files { rows, database } = self.files()?;
-        self.fenced(|| {
+        self.guarded(|| {
             let mut ingestion = rows.start_ingestion()?;
             for (row, value) in changes {
                 match value {
@@ -196,15 +204,16 @@ impl Ingest for FjallEngine {
                     None => ingestion.write_tombstone(&row[..])?,
                 }
             }
-            // Once killed, fjall takes from its journal what is newer than all its tables. A value that
-            // stays, the marker, keeps these tables from vanishing with all that they removed.
+            // After a kill, fjall replays the journal entries that are newer than all its tables.
+            // The marker is never removed, so compaction cannot drop these tables together with
+            // their tombstones.
             ingestion.finish()?;
-            self.to_give_back.store(GIVEN_BACK_TIMES, Ordering::Relaxed);
+            self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
             let journal_grows = database.journal_disk_space()? > JOURNAL_BYTES_MAX;
-            if journal_grows || rows.l0_table_count() >= OVERLAPPING_MANY {
-                FjallEngine::ask_for_compactions(&rows)?;
+            if journal_grows || rows.l0_table_count() >= L0_BACKLOG {
+                FjallEngine::request_compactions(&rows)?;
             }
-            let waits = |_: &usize| rows.l0_table_count() >= OVERLAPPING_MAX;
+            let waits = |_: &usize| rows.l0_table_count() >= L0_STALL_TRIGGER;
             (0..COMPACTION_WAITS_MAX)
                 .take_while(waits)
                 .for_each(|_| thread::sleep(COMPACTION_WAIT));
@@ -216,7 +225,7 @@ impl Ingest for FjallEngine {
 impl Engine for FjallEngine {
     fn apply(&self, changes: &[Change]) -> Result<(), StoreError> {
         let Files { rows, database } = self.files()?;
-        self.fenced(|| {
+        self.guarded(|| {
             let mut batch = database.batch();
             for (row, value) in changes {
                 let (key, rest) = stored(row);
@@ -236,15 +245,15 @@ impl Engine for FjallEngine {
         let guard = self.files.read();
         let files = guard.as_ref().ok_or_else(|| StoreError::Engine("fjall is closed".into()))?;
         if row.len() <= PLAIN_BYTES {
-            // Copied, because the value may be a slice that keeps a whole block alive.
+            // Copy the value, because it may be a slice that keeps a whole block alive.
             return Ok(self
-                .fenced(|| files.rows.get(row))?
+                .guarded(|| files.rows.get(row))?
                 .map(|value| Bytes::copy_from_slice(&value)));
         }
         let (key, rest) = stored(row);
-        let Some(kept) = self.fenced(|| files.rows.get(&key))? else { return Ok(None) };
-        let (kept_rest, value) = split(&kept)?;
-        Ok((kept_rest == rest).then(|| Bytes::copy_from_slice(value)))
+        let Some(encoded) = self.guarded(|| files.rows.get(&key))? else { return Ok(None) };
+        let (stored_rest, value) = split(&encoded)?;
+        Ok((stored_rest == rest).then(|| Bytes::copy_from_slice(value)))
     }
 
     fn scan(
@@ -259,18 +268,19 @@ impl Engine for FjallEngine {
         }
         let Files { rows, database: _open } = self.files()?;
         let low = &first[..first.len().min(PLAIN_BYTES)];
-        let behind_all_long;
+        let after_all_long;
         let high = match end {
             None => Bound::Unbounded,
             Some(end) if end.len() <= PLAIN_BYTES => Bound::Excluded(end),
             Some(end) => {
-                behind_all_long = [&end[..PLAIN_BYTES], &[u8::MAX; HASH_BYTES]].concat();
-                Bound::Included(&behind_all_long[..])
+                after_all_long = [&end[..PLAIN_BYTES], &[u8::MAX; HASH_BYTES]].concat();
+                Bound::Included(&after_all_long[..])
             }
         };
-        let mut found = self.fenced(|| Ok(rows.range::<&[u8], _>((Bound::Included(low), high))))?;
+        let mut found =
+            self.guarded(|| Ok(rows.range::<&[u8], _>((Bound::Included(low), high))))?;
         let within = |row: &[u8]| row >= first && end.is_none_or(|end| row < end);
-        // Long rows of one beginning, which come in the order of their hashes.
+        // Collects long keys with the same prefix, which fjall returns in hash order.
         let mut long: Vec<Vec<u8>> = Vec::new();
         let visit_long = |long: &mut Vec<Vec<u8>>,
                           visit: &mut dyn FnMut(&[u8], Bytes) -> bool|
@@ -280,7 +290,7 @@ impl Engine for FjallEngine {
                 long.reverse();
             }
             for row in long.drain(..) {
-                // Gone meanwhile: as for any row that is changed during the scan.
+                // A row may be removed concurrently, as in any scan.
                 if let Some(value) = self.get(&row)?
                     && !visit(&row, value)
                 {
@@ -289,22 +299,22 @@ impl Engine for FjallEngine {
             }
             Ok(true)
         };
-        // Only fjall's own steps are fenced: a panic of the visitor is not fjall's.
-        while let Some((key, kept)) = self.fenced(|| {
+        // Only the calls into fjall are guarded, because a panic in the visitor is not corruption.
+        while let Some((key, encoded)) = self.guarded(|| {
             let next = if reverse { found.next_back() } else { found.next() };
             next.map(|row| row.into_inner()).transpose()
         })? {
-            let beginning = &key[..key.len().min(PLAIN_BYTES)];
-            let other = long.first().is_some_and(|row| &row[..PLAIN_BYTES] != beginning);
+            let prefix = &key[..key.len().min(PLAIN_BYTES)];
+            let other = long.first().is_some_and(|row| &row[..PLAIN_BYTES] != prefix);
             if (other || !is_long(&key)) && !visit_long(&mut long, visit)? {
                 return Ok(());
             }
             if is_long(&key) {
-                let row = [beginning, split(&kept)?.0].concat();
+                let row = [prefix, split(&encoded)?.0].concat();
                 if within(&row) {
                     long.push(row);
                 }
-            } else if within(&key) && !visit(&key, Bytes::copy_from_slice(&kept)) {
+            } else if within(&key) && !visit(&key, Bytes::copy_from_slice(&encoded)) {
                 return Ok(());
             }
         }
@@ -312,24 +322,24 @@ impl Engine for FjallEngine {
     }
 
     fn give_back(&self) -> Result<bool, StoreError> {
-        let left = self.to_give_back.load(Ordering::Relaxed);
+        let left = self.reclaim_rounds.load(Ordering::Relaxed);
         if left == 0 {
             return Ok(true);
         }
         let Files { rows, database } = self.files()?;
-        // What is being replaced can go only after that.
+        // Tables that a running compaction replaces can be deleted only after it ends.
         if database.active_compactions() > 0 {
             return Ok(false);
         }
-        self.to_give_back.store(left - 1, Ordering::Relaxed);
-        self.fenced(|| FjallEngine::ask_for_compactions(&rows))?;
+        self.reclaim_rounds.store(left - 1, Ordering::Relaxed);
+        self.guarded(|| FjallEngine::request_compactions(&rows))?;
         Ok(true)
     }
 
     fn check(&self) -> Result<(), StoreError> {
         match &*self.files.read() {
-            // The one call that changes nothing and tells.
-            Some(files) => self.fenced(|| files.database.persist(PersistMode::Buffer)),
+            // This is the only fjall call that reports a failed thread without changing any data.
+            Some(files) => self.guarded(|| files.database.persist(PersistMode::Buffer)),
             None => Ok(()),
         }
     }

@@ -1,4 +1,4 @@
-//! A fence around calls into an engine: what panics in there becomes damage out here.
+//! Guards calls into an engine: converts panics into corruption errors, and classifies I/O errors.
 
 use std::cell::Cell;
 use std::io;
@@ -12,14 +12,14 @@ thread_local! {
     static CALLS_ENGINE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether a panic on this thread is about to become an error: for a panic hook, which runs before
-/// it is caught.
+/// Returns whether a panic on this thread will be caught and converted into an error. The panic
+/// hook needs this because it runs before the panic is caught.
 pub fn engine_panic_is_caught() -> bool {
     CALLS_ENGINE.with(Cell::get)
 }
 
-/// Runs a call into the engine of this name; its panics mean damage.
-pub(in crate::store) fn fenced<T>(
+/// Runs a call into the named engine and reports a panic as [`StoreError::Damaged`].
+pub(in crate::store) fn guarded<T>(
     engine: &str,
     call: impl FnOnce() -> Result<T, StoreError>,
 ) -> Result<T, StoreError> {
@@ -36,29 +36,30 @@ pub(in crate::store) fn fenced<T>(
     })
 }
 
-/// An I/O error that the engine of this name met. Trouble of the machine, such as a full disk or a missing
-/// right, says nothing against what is in the files.
+/// Classifies an I/O error from the named engine. A problem of the environment, such as a full disk
+/// or a missing permission, is not treated as corruption.
 pub(in crate::store) fn io_failed(engine: &str, error: io::Error) -> StoreError {
-    match is_of_content(&error) {
+    match indicates_corruption(&error) {
         true => StoreError::Damaged(format!("{engine}: {error}")),
         false => StoreError::Io(error),
     }
 }
 
-/// Whether what stands in the files is wrong, or which of them are there: a flipped bit in a name, an
-/// offset or a length comes back as such an error. So is what the device has lost: the next start would
-/// read the same sectors, or take pages for written that are not.
-fn is_of_content(error: &io::Error) -> bool {
+/// Returns whether the error indicates corrupt or missing files. A flipped bit in a name, offset or
+/// length surfaces as such an error. Data lost by the device also counts, because the next start
+/// would read the same sectors or assume that unwritten pages were written.
+fn indicates_corruption(error: &io::Error) -> bool {
     use io::ErrorKind::{
         AlreadyExists, InvalidData, InvalidInput, IsADirectory, NotADirectory, NotFound,
         OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
         UnexpectedEof,
     };
     let Some(number) = error.raw_os_error() else {
-        // Of the engine itself, or the system's and wrapped, as by sled: then the kind is left.
-        let of_machine =
+        // The engine created this error, or wrapped a system error as sled does. Only the kind is
+        // available.
+        let environmental =
             [OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull];
-        return !of_machine.contains(&error.kind());
+        return !environmental.contains(&error.kind());
     };
     let kinds = [
         AlreadyExists,
@@ -69,7 +70,7 @@ fn is_of_content(error: &io::Error) -> bool {
         NotFound,
         UnexpectedEof,
     ];
-    // EUCLEAN and EBADMSG are what file systems say of their own damage.
+    // File systems report their own corruption as EUCLEAN or EBADMSG.
     let lost = [Errno::IO, Errno::UCLEAN, Errno::BADMSG].map(Errno::raw_os_error);
     lost.contains(&number) || kinds.contains(&error.kind())
 }
@@ -86,13 +87,13 @@ mod tests {
         };
         assert_eq!([Errno::IO, Errno::UCLEAN, Errno::NOENT].map(damaged), [true; 3]);
         assert_eq!([Errno::NOSPC, Errno::ACCESS, Errno::MFILE].map(damaged), [false; 3]);
-        let wrapped = io::Error::new(io::ErrorKind::StorageFull, "as sled hands it on");
+        let wrapped = io::Error::new(io::ErrorKind::StorageFull, "wrapped by sled");
         assert!(matches!(io_failed("sled", wrapped), StoreError::Io(_)));
     }
 
     #[test]
     fn a_panic_inside_an_engine_is_damage() {
-        let result = fenced("sled", || -> Result<(), StoreError> { panic!("page {} is torn", 7) });
+        let result = guarded("sled", || -> Result<(), StoreError> { panic!("page {} is torn", 7) });
         assert!(
             matches!(&result, Err(StoreError::Damaged(what)) if what == "sled panicked: page 7 is torn")
         );

@@ -1,9 +1,9 @@
-//! The engine for simulation and tests: rows in memory, behind a handle that can be given to the
-//! next incarnation of a simulated node.
+//! An in-memory engine for simulation and tests. Its handle can be passed to a simulated node after
+//! a restart.
 //!
-//! A killed process loses batches that were not flushed, from the newest back;
-//! [`MemoryEngine::lose_unflushed`] does that. [`Engine::wipe`] and [`MemoryEngine::damage`] stand
-//! for an emptied directory and for flipped bits.
+//! [`MemoryEngine::lose_unflushed`] simulates a killed process, which loses a suffix of the
+//! unflushed batches. [`Engine::wipe`] simulates an emptied directory, and [`MemoryEngine::damage`]
+//! a flipped bit.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,24 +14,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Change, Engine, Ingest};
+use super::{Engine, Ingest};
+use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// Rows copied out under one hold of the lock, so that visitors may call the engine again.
+/// The number of rows copied per lock acquisition. Visitors run without the lock, so they may call
+/// the engine.
 const SCAN_CHUNK_ROWS: usize = 128;
 
 #[derive(Default)]
 struct Inner {
     rows: BTreeMap<Bytes, Bytes>,
-    /// What undoes each batch since the last flush, oldest first.
+    /// The undo record of each batch since the last flush, oldest first.
     undo: Vec<Vec<Change>>,
 }
 
-/// A handle on rows in memory; clones share them.
+/// A handle to an in-memory engine. Clones share the same rows.
 #[derive(Clone, Default)]
 pub struct MemoryEngine {
     inner: Arc<Mutex<Inner>>,
-    /// The longest row to ingest; 0: it does not.
+    /// The longest row key that can be ingested, or 0 if ingestion is disabled.
     ingests: Arc<AtomicUsize>,
 }
 
@@ -42,22 +44,22 @@ impl fmt::Debug for MemoryEngine {
 }
 
 impl MemoryEngine {
-    /// An engine without rows.
+    /// Creates an empty engine.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// From now on it has [`Ingest`] for rows of so many bytes, or `None`.
+    /// Enables [`Ingest`] for row keys up to this length, or disables it with `None`.
     pub fn set_ingests(&self, row_bytes_max: Option<usize>) {
         self.ingests.store(row_bytes_max.unwrap_or(0), Ordering::Relaxed);
     }
 
-    /// Batches applied since the last flush.
+    /// Returns the number of batches applied since the last flush.
     pub fn unflushed(&self) -> usize {
         self.inner.lock().undo.len()
     }
 
-    /// What a killed process leaves: of the batches since the last flush only the oldest `kept`.
+    /// Simulates a killed process: keeps only the oldest `kept` batches since the last flush.
     pub fn lose_unflushed(&self, kept: usize) {
         let mut inner = self.inner.lock();
         while inner.undo.len() > kept {
@@ -69,8 +71,8 @@ impl MemoryEngine {
         inner.undo.clear();
     }
 
-    /// Flips one bit of a value: of the row at `position` (modulo the number of rows), at `bit`
-    /// (modulo its length). Nothing happens when there is no row.
+    /// Flips one bit in a value. `position` selects the row and `bit` the bit, both modulo the
+    /// available number. Does nothing if the engine is empty.
     pub fn damage(&self, position: usize, bit: usize) {
         let mut inner = self.inner.lock();
         let count = inner.rows.len().max(1);
@@ -84,7 +86,7 @@ impl MemoryEngine {
         }
     }
 
-    /// A copy that shares nothing with this one.
+    /// Returns an independent copy.
     pub fn fork(&self) -> Self {
         let inner = self.inner.lock();
         let copy = Inner { rows: inner.rows.clone(), undo: inner.undo.clone() };
@@ -107,7 +109,10 @@ impl Ingest for MemoryEngine {
 
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError> {
         let changes: Vec<Change> = changes.collect();
-        assert!(changes.is_sorted_by(|one, other| one.0 < other.0), "changes ascend");
+        assert!(
+            changes.is_sorted_by(|one, other| one.0 < other.0),
+            "ingested changes must be sorted"
+        );
         self.apply(&changes)?;
         self.flush()
     }
@@ -163,8 +168,7 @@ impl Engine for MemoryEngine {
             if complete {
                 return Ok(());
             }
-            // A range from Excluded(x) to Excluded(x) panics in BTreeMap: the last row is the
-            // first possible one only when nothing can follow.
+            // `BTreeMap::range` panics on some empty ranges, so stop if no row can follow.
             if reverse {
                 if last[..] == *first {
                     return Ok(());

@@ -1,12 +1,15 @@
-//! sled 0.34 as the engine.
+//! The engine adapter for sled 0.34.
 //!
-//! What was measured shapes it: sled's own `flush` writes without fsync, so [`Engine::sync`] also
-//! syncs the file `db`; sled panics on damage, at open and later, so every call is fenced; clearing
-//! a tree removes row by row, so [`Engine::wipe`] deletes the files and opens new ones. The
-//! background flush stays on and compression off.
+//! The adapter works around three behaviours of sled:
+//! - Its `flush` does not fsync, so [`Engine::sync`] also syncs the file `db`.
+//! - It panics on corruption, both when opening and later, so every call is guarded.
+//! - It clears a tree row by row, so [`Engine::wipe`] deletes and recreates the files instead.
 //!
-//! `db` is synced through a descriptor of ours from before sled opens it: the system reports a failed write
-//! once to each descriptor that was open by then, and sled's own thread, which syncs as well, only logs it.
+//! Background flushing is enabled and compression is disabled.
+//!
+//! `db` is synced through a separate descriptor that is opened before sled starts. The kernel
+//! reports a failed writeback once to each descriptor that was open at the time, and sled's
+//! background thread only logs the error that it receives.
 
 use std::fs::{self, File};
 use std::io;
@@ -19,26 +22,27 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 
 use super::guard;
-use super::{Change, Engine, delete_directory, sync_tree};
+use super::{Engine, delete_directory, sync_tree};
+use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// A database that was dropped holds its file until sled's own threads have noticed, a moment later.
-/// Another process that has it open is told of after this time.
-const FORMER_LETS_GO: Duration = Duration::from_secs(2);
+/// How long to retry when the database is locked. A dropped database keeps its file lock briefly,
+/// until sled's threads exit. After this time, the lock is assumed to belong to another process.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// One sled database; its default tree holds the rows.
+/// A sled database whose default tree holds the rows.
 pub struct SledEngine {
     directory: PathBuf,
     cache_capacity_bytes: u64,
     flush_every_ms: u64,
-    /// `None` once closed, and when opening again after a wipe failed.
+    /// `None` after closing, or if reopening after a wipe failed.
     files: RwLock<Option<Files>>,
 }
 
 #[derive(Clone)]
 struct Files {
     db: sled::Db,
-    /// Its data, opened before sled wrote anything.
+    /// sled's data file, opened before sled wrote anything.
     data: Arc<File>,
 }
 
@@ -75,9 +79,9 @@ impl SledEngine {
             .path(&self.directory)
             .cache_capacity(self.cache_capacity_bytes)
             .flush_every_ms(Some(self.flush_every_ms));
-        let deadline = Instant::now() + FORMER_LETS_GO;
+        let deadline = Instant::now() + LOCK_TIMEOUT;
         loop {
-            match fenced(|| config.open()) {
+            match guarded(|| config.open()) {
                 Err(StoreError::Io(error)) if is_locked(&error) && Instant::now() < deadline => {
                     std::thread::sleep(Duration::from_millis(5));
                 }
@@ -86,28 +90,28 @@ impl SledEngine {
         }
     }
 
-    /// The handle is cloned out, so that no lock is held while visitors run.
+    /// Returns clones of the handles, so that no lock is held while visitors run.
     fn files(&self) -> Result<Files, StoreError> {
         self.files.read().clone().ok_or_else(|| StoreError::Engine("sled is closed".into()))
     }
 
     fn close_files(&self) -> Result<(), StoreError> {
         let files = self.files.write().take();
-        fenced(|| {
+        guarded(|| {
             drop(files);
             Ok(())
         })
     }
 }
 
-/// Whether another process, or a database that was dropped just now, has it open.
+/// Returns whether the database is locked by another process or by a recently dropped instance.
 fn is_locked(error: &io::Error) -> bool {
     error.to_string().starts_with("could not acquire lock")
 }
 
-/// Runs a call into sled; its panics mean damage.
-fn fenced<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
-    guard::fenced("sled", || {
+/// Runs a call into sled, classifies its errors and reports panics as corruption.
+fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
+    guard::guarded("sled", || {
         call().map_err(|error| match error {
             sled::Error::Io(error) if is_locked(&error) => StoreError::Io(error),
             sled::Error::Io(error) => guard::io_failed("sled", error),
@@ -129,14 +133,14 @@ impl Engine for SledEngine {
                 None => batch.remove(&row[..]),
             }
         }
-        fenced(|| db.apply_batch(batch))
+        guarded(|| db.apply_batch(batch))
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let guard = self.files.read();
         let files = guard.as_ref().ok_or_else(|| StoreError::Engine("sled is closed".into()))?;
-        // Copied, because a sled value may be a slice that keeps a whole page alive.
-        Ok(fenced(|| files.db.get(row))?.map(|value| Bytes::copy_from_slice(&value)))
+        // Copy the value, because it may be a slice that keeps a whole page alive.
+        Ok(guarded(|| files.db.get(row))?.map(|value| Bytes::copy_from_slice(&value)))
     }
 
     fn scan(
@@ -151,10 +155,10 @@ impl Engine for SledEngine {
         }
         let Files { db, .. } = self.files()?;
         let high = end.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut rows = fenced(|| Ok(db.range::<&[u8], _>((Bound::Included(first), high))))?;
-        // Only sled's own steps are fenced: a panic of the visitor is not sled's.
+        let mut rows = guarded(|| Ok(db.range::<&[u8], _>((Bound::Included(first), high))))?;
+        // Only the calls into sled are guarded, because a panic in the visitor is not corruption.
         while let Some((row, value)) =
-            fenced(|| if reverse { rows.next_back() } else { rows.next() }.transpose())?
+            guarded(|| if reverse { rows.next_back() } else { rows.next() }.transpose())?
         {
             if !visit(&row, Bytes::copy_from_slice(&value)) {
                 break;
@@ -165,14 +169,16 @@ impl Engine for SledEngine {
 
     fn flush(&self) -> Result<(), StoreError> {
         let Files { db, .. } = self.files()?;
-        fenced(|| db.flush()).map(|_| ())
+        guarded(|| db.flush()).map(|_| ())
     }
 
     fn sync(&self) -> Result<(), StoreError> {
         let Files { db, data } = self.files()?;
-        let flushed = fenced(|| db.flush());
-        // Whatever the reason, what sled takes for written is not, also if sled itself only lacks room.
-        data.sync_all().map_err(|error| StoreError::Damaged(format!("sled's file: {error}")))?;
+        let flushed = guarded(|| db.flush());
+        // Any failed sync, even on a full disk, means that data sled considers written is lost.
+        data.sync_all().map_err(|error| {
+            StoreError::Damaged(format!("cannot sync sled's data file: {error}"))
+        })?;
         flushed.map(|_| ())
     }
 
@@ -187,7 +193,9 @@ impl Engine for SledEngine {
         let Files { data, .. } = self.files()?;
         self.flush()?;
         self.close_files()?;
-        data.sync_all().map_err(|error| StoreError::Damaged(format!("sled's file: {error}")))?;
+        data.sync_all().map_err(|error| {
+            StoreError::Damaged(format!("cannot sync sled's data file: {error}"))
+        })?;
         Ok(sync_tree(&self.directory)?)
     }
 }
@@ -197,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_held_by_another_is_no_damage() {
+    fn a_locked_database_is_not_reported_as_corrupt() {
         let directory = tempfile::tempdir().expect("a directory");
         let open = || SledEngine::open(directory.path().join("sled"), 1 << 20, 500);
         let _first = open().expect("opens");

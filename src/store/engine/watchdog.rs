@@ -1,61 +1,56 @@
-//! Trouble of an engine that no call of ours hears of: its own threads fail, panic, or never let a call
-//! return.
+//! Detects calls into the engine that never return.
 //!
-//! Both engines write, merge and sync on threads of their own. [`WatchedEngine`] notes which calls that
-//! change the engine are under way, so that another thread can tell when one has stopped getting on
-//! ([`Store::check_engine`]). [`distrust_engines_of_this_thread`] is for the panic hook: the process is
-//! about to end, and whatever made the engine panic would meet the next start as well.
+//! Both engines write, compact and sync on background threads, and a call can block forever if one
+//! of those fails. [`WatchedEngine`] counts the progress of calls that modify the engine, so that
+//! another thread can detect a stuck call.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Weak};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Change, Engine, Ingest};
+use super::{Engine, Ingest};
+use crate::store::change::Change;
 use crate::store::rows::StoreError;
-use crate::store::shared::{Shared, Store};
 
-/// A call that has not got on for so long will never return. fjall lets writers wait while it merges what
-/// it has; on a slow disk that takes a minute.
-const STUCK: Duration = Duration::from_secs(300);
-/// Two looks that are further apart say nothing about the time in between: this process stood still.
-const BETWEEN_LOOKS_MAX: Duration = Duration::from_secs(2);
+/// The most time that one interval between checks can count. A longer gap means that the whole
+/// process was paused.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
-/// How the calls that change an engine get on.
+/// Progress counters for the calls that modify an engine.
 pub(in crate::store) struct Calls {
-    /// Under way.
+    /// The number of calls in progress.
     running: AtomicUsize,
-    /// Grows when a call begins or ends, and with each row that one takes.
+    /// Incremented when a call starts or ends, and for each ingested row.
     steps: AtomicU64,
-    last_look: Mutex<Look>,
+    last_sample: Mutex<Sample>,
 }
 
-/// What was seen, and since when nothing has changed.
-struct Look {
+/// The result of the previous check, and how long the counters have been unchanged.
+struct Sample {
     at: Instant,
     steps: u64,
     unchanged: Duration,
 }
 
 impl Calls {
-    /// How long a call has been under way without getting on, as far as looks were taken.
-    fn stuck_for(&self, now: Instant) -> Duration {
-        let mut look = self.last_look.lock();
-        let since = now.saturating_duration_since(look.at).min(BETWEEN_LOOKS_MAX);
+    /// Returns how long a running call has been observed without progress.
+    pub fn stuck_for(&self, now: Instant) -> Duration {
+        let mut sample = self.last_sample.lock();
+        let since = now.saturating_duration_since(sample.at).min(CHECK_INTERVAL_MAX);
         let steps = self.steps.load(Relaxed);
-        let unchanged = match steps == look.steps && self.running.load(Relaxed) > 0 {
-            true => look.unchanged + since,
+        let unchanged = match steps == sample.steps && self.running.load(Relaxed) > 0 {
+            true => sample.unchanged + since,
             false => Duration::ZERO,
         };
-        *look = Look { at: now, steps, unchanged };
+        *sample = Sample { at: now, steps, unchanged };
         unchanged
     }
 }
 
-/// An engine whose calls are noted.
+/// Wraps an engine and records the progress of its calls.
 pub(in crate::store) struct WatchedEngine {
     engine: Box<dyn Engine>,
     calls: Arc<Calls>,
@@ -63,9 +58,9 @@ pub(in crate::store) struct WatchedEngine {
 
 impl WatchedEngine {
     pub fn new(engine: Box<dyn Engine>) -> (WatchedEngine, Arc<Calls>) {
-        let look = Look { at: Instant::now(), steps: 0, unchanged: Duration::ZERO };
+        let sample = Sample { at: Instant::now(), steps: 0, unchanged: Duration::ZERO };
         let (running, steps) = Default::default();
-        let calls = Arc::new(Calls { running, steps, last_look: Mutex::new(look) });
+        let calls = Arc::new(Calls { running, steps, last_sample: Mutex::new(sample) });
         (WatchedEngine { engine, calls: calls.clone() }, calls)
     }
 
@@ -144,66 +139,18 @@ impl Engine for WatchedEngine {
     }
 }
 
-impl Store {
-    /// Whether the engine's own threads are well and its calls return; to be asked every second, by a
-    /// thread that does nothing else. An error ends the node, and has been noted for the next start.
-    pub fn check_engine(&self) -> Result<(), StoreError> {
-        let stuck_for = self.shared.engine_calls.stuck_for(Instant::now());
-        // Threads that have failed explain why a call is stuck, and there is no need to wait for it.
-        let well = self.shared.engine.check().and_then(|()| match stuck_for < STUCK {
-            true => Ok(()),
-            false => {
-                let seconds = stuck_for.as_secs();
-                Err(StoreError::Damaged(format!("the engine has not got on for {seconds} s")))
-            }
-        });
-        self.shared.distrust_damage(well)
-    }
-}
-
-/// Stores whose engines have threads.
-static OPENED: Mutex<Vec<Weak<Shared>>> = Mutex::new(Vec::new());
-
-/// Has a panic on a thread of the store's engine marked.
-pub(in crate::store) fn watch_threads(shared: &Arc<Shared>) {
-    let mut opened = OPENED.lock();
-    opened.retain(|store| store.strong_count() > 0);
-    opened.push(Arc::downgrade(shared));
-}
-
-/// If this thread belongs to an engine, notes that the engines of this process must not be believed at
-/// the next start. For a panic hook: it waits for no lock that this thread may hold.
-pub fn distrust_engines_of_this_thread() {
-    if !thread::current().name().is_some_and(belongs_to_engine) {
-        return;
-    }
-    for shared in OPENED.lock().iter().filter_map(Weak::upgrade) {
-        let panicked = StoreError::Damaged("a thread of the engine panicked".into());
-        if let Err(error) = shared.distrust_damage::<()>(Err(panicked)) {
-            tracing::error!("{error}");
-        }
-        // The last handle on a store waits for the engine's threads, and this is one of them.
-        std::mem::forget(shared);
-    }
-}
-
-/// By the names that fjall's workers, and sled's flusher and pool have.
-fn belongs_to_engine(thread: &str) -> bool {
-    thread == "fjall:worker" || thread == "log flusher" || thread.starts_with("sled-io-")
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Barrier;
+    use std::thread;
 
     use super::*;
     use crate::store::engine::memory::MemoryEngine;
-    use crate::store::{EngineChoice, MemoryFile, StoreOptions, StorePlace};
 
-    /// Hands over what it gets to a test that decides when it returns.
-    struct Halting(MemoryEngine, Arc<Barrier>);
+    /// An engine whose `apply` blocks until the test releases it.
+    struct BlockingEngine(MemoryEngine, Arc<Barrier>);
 
-    impl Engine for Halting {
+    impl Engine for BlockingEngine {
         fn apply(&self, changes: &[Change]) -> Result<(), StoreError> {
             self.1.wait();
             self.1.wait();
@@ -236,51 +183,21 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_does_not_get_on_is_noticed_but_no_standstill_of_the_process() {
+    fn a_stuck_call_is_detected_but_a_paused_process_is_not() {
         let turns = Arc::new(Barrier::new(2));
-        let halting = Halting(MemoryEngine::new(), turns.clone());
-        let (engine, calls) = WatchedEngine::new(Box::new(halting));
+        let blocking = BlockingEngine(MemoryEngine::new(), turns.clone());
+        let (engine, calls) = WatchedEngine::new(Box::new(blocking));
         let began = Instant::now();
-        let look = |seconds| calls.stuck_for(began + Duration::from_secs(seconds)).as_secs();
-        assert_eq!([look(1), look(2)], [0, 0], "nothing is under way");
+        let sample = |seconds| calls.stuck_for(began + Duration::from_secs(seconds)).as_secs();
+        assert_eq!([sample(1), sample(2)], [0, 0], "no call is running");
         thread::scope(|scope| {
             let call = scope.spawn(|| engine.apply(&[]));
             turns.wait();
-            assert_eq!([look(3), look(4), look(5)], [0, 1, 2]);
-            assert_eq!(look(5000), 4, "nobody looked meanwhile");
+            assert_eq!([sample(3), sample(4), sample(5)], [0, 1, 2]);
+            assert_eq!(sample(5000), 4, "a long gap between checks is capped");
             turns.wait();
             call.join().expect("no panic").expect("applies");
         });
-        assert_eq!([look(5001), look(5002)], [0, 0]);
-    }
-
-    #[test]
-    fn a_panic_on_an_engines_thread_is_remembered() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let open = |trust: &MemoryFile, boot_id: &str| {
-            let place = StorePlace {
-                engine: EngineChoice::sled(directory.path().join("sled")),
-                journal: Box::new(MemoryFile::new()),
-                trust: Box::new(trust.clone()),
-                boot_id: boot_id.into(),
-                boot_clock_ms: || 0,
-            };
-            Store::open(StoreOptions::default(), place).expect("opens")
-        };
-        let trust = MemoryFile::new();
-        let (_store, opened) = open(&trust, "boot");
-        assert_eq!(opened.distrust, None);
-        let panics_on = |name: &str| {
-            let thread = thread::Builder::new().name(name.into());
-            let hook = thread.spawn(distrust_engines_of_this_thread).expect("a thread");
-            hook.join().expect("no panic");
-        };
-        let before = trust.bytes();
-        panics_on("drain");
-        assert_eq!(trust.bytes(), before, "a fault of ours says nothing against the engine");
-        panics_on("sled-io-3");
-        let (_, opened) = open(&trust, "boot");
-        let text = opened.distrust.expect("it is not believed").to_string();
-        assert!(text.contains("a thread of the engine panicked"), "{text}");
+        assert_eq!([sample(5001), sample(5002)], [0, 0]);
     }
 }

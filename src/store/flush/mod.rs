@@ -1,19 +1,19 @@
-//! Draining: moving frozen layers to the engine, and freeing the rows of retired spaces.
+//! Flushes frozen memtables to the engine, and purges the rows of retired spaces.
 //!
-//! Layers take these steps, one or, when several wait, some together, and a kill between any two of them leaves a state that opening
-//! brings to an entry boundary:
-//! 1. the journal gets all their rows;
-//! 2. batches of its rows, in order; the first also sets the draining row, the last also sets the
-//!    marker and removes the draining row;
-//! 3. the engine is flushed, because until then a kill may take back any suffix of the batches;
-//! 4. the journal is removed, and the layers are dropped.
+//! A flush takes the oldest memtable, or several if more are waiting, through the steps below. If
+//! the process is killed between any two steps, startup restores the engine to an entry boundary.
+//! 1. All rows are written to the flush journal.
+//! 2. The rows are applied in sorted batches. The first batch also sets the flush-in-progress row.
+//!    The last batch sets the marker and removes that row.
+//! 3. [`Engine::flush`] is called, because until then a kill may lose any suffix of the batches.
+//! 4. The journal is removed and the memtables are dropped.
 //!
-//! Many rows go to an engine that has [`Ingest`] in one step instead, with the marker among them.
+//! If the engine supports [`Ingest`], a large flush is a single atomic ingestion that includes the
+//! marker.
 
 pub(super) mod journal;
+pub(super) mod state;
 
-use std::collections::BTreeSet;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -21,110 +21,77 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use self::journal::Journal;
+use self::state::{ActiveFlush, Flusher};
 use crate::planted::{Bug, plants};
-use crate::store::engine::checksum::seal;
-use crate::store::engine::{Change, Engine, Ingest};
-use crate::store::local_rows::{
-    DRAINING, MARKER, RETIRED_END, RETIRED_FIRST, retired, retired_space, space_range,
-};
-use crate::store::memtable::changes::{ChangeRef, Changes, FETCHED_AT_ONCE};
+use crate::store::change::Change;
+use crate::store::engine::checksum::add_checksum;
+use crate::store::engine::{Engine, Ingest};
+use crate::store::local_rows::{DRAINING, MARKER, retired, retired_space, space_range};
+use crate::store::memtable::changes::{ChangeRef, Changes, PREFETCH_ROWS};
 use crate::store::memtable::spill::SpilledLayer;
 use crate::store::memtable::{FrozenChanges, FrozenLayer};
 use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
+use crate::store::small_file::is_full_disk;
 
-/// A batch for the engine ends after this many bytes of values, whatever the number of rows.
+/// A batch ends once it holds this many bytes, regardless of its number of rows.
 const BATCH_BYTES_MAX: usize = 1 << 20;
-/// The engine answers nobody while it takes a batch. One that took longer than this was too large,
+/// The engine blocks readers while it applies a batch. Batches shrink after one takes longer than
+/// this.
 const BATCH_US_MAX: u64 = 8_000;
-/// and one that took less than this may have been larger.
+/// Batches grow after one takes less time than this.
 const BATCH_US_MIN: u64 = 3_000;
-/// No batch is made smaller than this.
+/// The minimum batch size, in rows.
 const BATCH_ROWS_MIN: usize = 16;
 
-/// After so many ingested rows, about a millisecond, there may be a rest.
-const INGESTED_AT_ONCE: usize = 1024;
+/// An ingestion offers to pause after this many rows, which take about a millisecond.
+const INGEST_CHUNK_ROWS: usize = 1024;
 
-/// So many drained rows go to the row cache under one lock, so that nobody who applies waits for it.
-const REMEMBERED_AT_ONCE: usize = 16;
+/// The number of flushed rows added to the row cache per lock acquisition. It is small so that the
+/// apply thread does not wait.
+const CACHE_CHUNK_ROWS: usize = 16;
 
-/// Layers that take no more than this, or than two full ones, are drained together. One alone may take
-/// more, and full ones are larger unless a test has them smaller.
-const TOGETHER_BYTES: usize = 128 << 20;
+/// Memtables are flushed together up to this total size, or up to the size of two full memtables if
+/// that is larger. A single memtable is flushed regardless of its size.
+const COMBINED_BYTES_MAX: usize = 128 << 20;
 
-/// Layers that wait for a view are moved to files once layers take this part of the memory that they may take:
-/// before updates are held back.
-const SPILLED_FROM: f64 = 0.5;
+/// Memtables blocked by a frozen view are spilled to disk once this fraction of the memtable memory
+/// is in use, which is before write stalls begin.
+const SPILL_THRESHOLD: f64 = 0.5;
 
-/// What a call of [`Store::drain_step`] did.
+/// The result of one call to [`Store::drain_step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DrainProgress {
-    /// Nothing can be done now.
+    /// No work can be done now.
     Idle,
-    /// A piece of work was done; there may be more.
+    /// Part of a flush was done, and more may remain.
     Worked,
-    /// So was one that brings no layer nearer to the engine: rows of a retired space went, or a layer went
-    /// to a file.
+    /// Work other than flushing was done: rows of a retired space were purged, or a memtable was
+    /// spilled.
     Tidied,
-    /// A layer is drained: the engine holds the state at this index.
+    /// A flush completed. The engine holds the state at this index.
     Drained(u64),
-    /// The disk has no room for the journal, or for what is ingested; nothing has happened.
+    /// The disk has no space for the journal, the ingestion or the spill file. Nothing was changed.
     NoRoom,
 }
 
 impl DrainProgress {
-    /// Whether another step may find work.
+    /// Returns whether the step made progress, in which case another step may find more work.
     pub fn worked(self) -> bool {
         !matches!(self, DrainProgress::Idle | DrainProgress::NoRoom)
     }
 }
 
-/// What a step of draining has to heed.
+/// The limits that a flush step must respect.
 pub struct DrainLimits<'a> {
-    /// Up to where the node's own transaction log is on disk, see [`Store::drain_step`].
+    /// Returns the index up to which the local transaction log is durable. See
+    /// [`Store::drain_step`].
     pub log_durable: &'a dyn Fn() -> u64,
-    /// Of several layers no more than these are taken together.
+    /// The maximum total size of memtables that are flushed together, and of one that is spilled.
     pub bytes_max: usize,
-    /// Called within long steps, with the time that has gone by since the last call of it: leaves the
-    /// processor and the disk to others, unless [`Store::drain_is_awaited`].
+    /// Called periodically during a long step with the time spent since the previous call. It may
+    /// sleep to leave CPU and disk to other work, unless [`Store::drain_is_awaited`] is true.
     pub rest: &'a dyn Fn(Duration),
-}
-
-/// Where draining stands.
-#[derive(Default)]
-pub(in crate::store) struct Drainer {
-    current: Option<Draining>,
-    /// Spaces whose retirement the engine knows and whose rows it may still hold.
-    retired: BTreeSet<u32>,
-}
-
-struct Draining {
-    /// The changes of these layers, ascending.
-    changes: Vec<Change>,
-    /// How many layers they are of.
-    layers: usize,
-    /// The memory that these take, unless they are in files.
-    layers_bytes: usize,
-    /// The marker they lead to.
-    end: u64,
-    /// How many of them the engine has.
-    done: usize,
-}
-
-impl Drainer {
-    pub fn new(engine: &dyn Engine) -> Result<Self, StoreError> {
-        let mut drainer = Drainer::default();
-        engine.scan(RETIRED_FIRST, Some(RETIRED_END), false, &mut |row, _| {
-            drainer.retired.extend(retired_space(row));
-            true
-        })?;
-        Ok(drainer)
-    }
-
-    /// Forgets everything: the engine is being wiped.
-    pub fn reset(&mut self) {
-        *self = Drainer::default();
-    }
 }
 
 fn change_ref((row, value): &Change) -> ChangeRef<'_> {
@@ -132,29 +99,31 @@ fn change_ref((row, value): &Change) -> ChangeRef<'_> {
 }
 
 fn local_index(row: &'static [u8], index: u64) -> Change {
-    (Bytes::from_static(row), Some(seal(row, &index.to_le_bytes())))
+    (Bytes::from_static(row), Some(add_checksum(row, &index.to_le_bytes())))
 }
 
-fn sealed_change(row: Bytes, value: Option<&Bytes>) -> Change {
-    let value = value.map(|value| seal(&row, value));
+fn checksummed_change(row: Bytes, value: Option<&Bytes>) -> Change {
+    let value = value.map(|value| add_checksum(&row, value));
     (row, value)
 }
 
-/// What ends a layer's draining: the marker set and the draining row gone.
+/// Returns the changes that complete a flush: set the marker and remove the flush-in-progress row.
 pub(in crate::store) fn index_changes(end: u64) -> [Change; 2] {
     let end = if plants(Bug::IndexBehindRows) { end - 1 } else { end };
     [local_index(MARKER, end), (Bytes::from_static(DRAINING), None)]
 }
 
-/// Applies a whole journal again. It may have been applied in part.
+/// Replays a complete journal, which may already have been applied in part.
 pub(in crate::store) fn apply_journal(
     engine: &dyn Engine,
     journal: &Journal,
 ) -> Result<(), StoreError> {
     engine.apply(&[local_index(DRAINING, journal.end)])?;
     for rows in journal.changes.chunks(256) {
-        let batch: Vec<Change> =
-            rows.iter().map(|(row, value)| sealed_change(row.clone(), value.as_ref())).collect();
+        let batch: Vec<Change> = rows
+            .iter()
+            .map(|(row, value)| checksummed_change(row.clone(), value.as_ref()))
+            .collect();
         engine.apply(&batch)?;
     }
     engine.apply(&index_changes(journal.end))?;
@@ -162,8 +131,8 @@ pub(in crate::store) fn apply_journal(
 }
 
 impl Store {
-    /// Says how long the last step took, so that the batches of the next ones are of a size at which
-    /// readers do not wait long. Without it they are as large as they may be.
+    /// Adapts the batch size to the duration of the last step, so that readers are not blocked for
+    /// long. If this is never called, batches have the maximum size.
     pub fn note_step(&self, us: u64) {
         let shared = &*self.shared;
         let rows = shared.batch_rows.load(Ordering::Relaxed);
@@ -177,55 +146,59 @@ impl Store {
         shared.batch_rows.store(rows, Ordering::Relaxed);
     }
 
-    /// What the next step may write, about, until it rests; more if it takes several layers.
+    /// Estimates the bytes that the next step writes before it pauses. The step may write more if
+    /// it combines several memtables.
     pub fn drain_step_bytes(&self) -> usize {
-        let going_on = self.shared.drainer.lock().current.is_some();
+        let in_progress = self.shared.flusher.lock().current.is_some();
         let layers = self.shared.layers.read();
         match layers.frozen.front() {
-            Some(layer) if !going_on => layer.changes_bytes,
+            Some(layer) if !in_progress => layer.changes_bytes,
             _ => BATCH_BYTES_MAX,
         }
     }
 
-    /// Whether somebody waits for the end of a step.
+    /// Returns whether another thread is waiting for the current step to end.
     pub fn drain_is_awaited(&self) -> bool {
-        self.shared.drain_awaited.load(Ordering::Relaxed) > 0
+        self.shared.flush_waiters.load(Ordering::Relaxed) > 0
     }
 
-    /// Gives back room on disk that the engine needs no longer, unless it cannot now: then `false`. Goes on
-    /// afterwards, and then there may be more: to be called again some seconds later.
+    /// Asks the engine to release disk space that it no longer needs. Returns `false` if it cannot
+    /// do so now. The work continues in the background and may free more, so call this again a few
+    /// seconds later.
     pub fn give_back(&self) -> Result<bool, StoreError> {
-        // The engine's files must not be replaced meanwhile.
-        let _drainer = self.shared.drainer.lock();
-        self.shared.distrust_damage(self.shared.engine.give_back())
+        // The lock prevents a rebuild from replacing the engine's files.
+        let _drainer = self.shared.flusher.lock();
+        self.shared.record_corruption(self.shared.engine.give_back())
     }
 
-    /// Does one bounded piece of background work: a batch of rows to the engine, or of retired rows
-    /// out of it, or a layer to a file when a view keeps it from draining. `log_durable` is the index up
-    /// to which the node's own transaction log is on disk; no layer that ends past it is touched.
+    /// Performs one bounded unit of background work: flushes a batch of rows, purges a batch of
+    /// retired rows, or spills a memtable that a frozen view blocks. `log_durable` returns the
+    /// index up to which the local transaction log is durable. Memtables that end after it are not
+    /// flushed.
     ///
-    /// The log may lose its end, and what comes in its place is in layers before it is in the log. So
-    /// `log_durable` is asked after the layers were looked at, while none can be added.
+    /// The log's tail may be truncated, and the replacement entries reach the memtables before they
+    /// reach the log. `log_durable` is therefore called under the memtable lock, while no memtable
+    /// can be added.
     pub fn drain_step(&self, log_durable: &dyn Fn() -> u64) -> Result<DrainProgress, StoreError> {
         self.drain_step_within(&DrainLimits { log_durable, bytes_max: usize::MAX, rest: &|_| () })
     }
 
-    /// The same, for who has others to heed.
+    /// Like [`Store::drain_step`], but with a size limit and a callback for throttling.
     pub fn drain_step_within(&self, limits: &DrainLimits) -> Result<DrainProgress, StoreError> {
         let shared = &*self.shared;
-        let mut drainer = shared.drainer.lock();
-        let progress = drainer.step(shared, limits);
-        shared.distrust_damage(progress)
+        let mut flusher = shared.flusher.lock();
+        let progress = flusher.step(shared, limits);
+        shared.record_corruption(progress)
     }
 }
 
-impl Drainer {
+impl Flusher {
     fn step(&mut self, shared: &Shared, limits: &DrainLimits) -> Result<DrainProgress, StoreError> {
         let Some(mut current) = self.current.take() else {
             return match self.start_layers(shared, limits)? {
                 DrainProgress::Idle => match spill(shared, limits)? {
                     DrainProgress::Tidied => Ok(DrainProgress::Tidied),
-                    // What is removed makes room.
+                    // Purge even if the spill found the disk full, because purging frees space.
                     none => match self.purge(shared)? {
                         DrainProgress::Idle => Ok(none),
                         purged => Ok(purged),
@@ -244,7 +217,7 @@ impl Drainer {
         Ok(self.finish(shared, rows, current.layers, current.end))
     }
 
-    /// The engine has the oldest layers.
+    /// Drops the `count` oldest memtables, which the engine now holds.
     fn finish<'a>(
         &mut self,
         shared: &Shared,
@@ -253,17 +226,17 @@ impl Drainer {
         end: u64,
     ) -> DrainProgress {
         self.retired.extend(rows.filter_map(retired_space));
-        // Freeing their rows takes long, so it is not done under the lock.
+        // Freeing their rows is slow, so it happens after the lock is released.
         let mut layers = shared.layers.write();
         let gone: Vec<_> = (0..count).map_while(|_| layers.pop_oldest()).collect();
-        shared.undrained.handed.store(0, Ordering::Relaxed);
+        shared.undrained.written.store(0, Ordering::Relaxed);
         drop(layers);
         drop(gone);
         DrainProgress::Drained(end)
     }
 
-    /// Takes the oldest layers that may be drained, together: a row that is in several of them goes to
-    /// the engine once. Many rows go there at once; others are journaled.
+    /// Starts to flush the oldest eligible memtables together, so that a row present in several is
+    /// written once. A large flush is ingested at once; any other is written to the journal.
     fn start_layers(
         &mut self,
         shared: &Shared,
@@ -276,9 +249,9 @@ impl Drainer {
             }
             let pinned = layers.pins.keys().next().copied().unwrap_or(u64::MAX);
             let log_durable = (limits.log_durable)();
-            // A full one has a little more than it takes to be full.
+            // A full memtable is slightly larger than the threshold at which it was frozen.
             let two_bytes = shared.options.layer_bytes / 4 * 9;
-            let bytes_max = TOGETHER_BYTES.max(two_bytes).min(limits.bytes_max);
+            let bytes_max = COMBINED_BYTES_MAX.max(two_bytes).min(limits.bytes_max);
             let mut bytes = 0;
             let together = layers.frozen.iter().take_while(|layer| {
                 let first = bytes == 0;
@@ -291,7 +264,7 @@ impl Drainer {
         let Some(end) = layers.last().map(|layer| layer.end) else {
             return Ok(DrainProgress::Idle);
         };
-        assert!(from < end, "layers from {from} to {end}");
+        assert!(from < end, "a flush must advance the marker: from {from} to {end}");
         let spilled: Vec<_> =
             layers.iter().map(|layer| layer.read_spilled()).collect::<Result<_, _>>()?;
         let sorted = layers.iter().zip(&spilled).map(|(layer, spilled)| match spilled {
@@ -300,10 +273,10 @@ impl Drainer {
         });
         let changes: Vec<ChangeRef> = sorted.reduce(merged).unwrap_or_default();
         let layers_bytes = layers.iter().map(|layer| layer.changes_bytes).sum();
-        if let Some(engine) = who_ingests(shared, &changes) {
+        if let Some(engine) = ingester_for(shared, &changes) {
             match ingest(shared, engine, &changes, (end, layers_bytes), limits.rest) {
                 Err(StoreError::Io(error)) if is_full_disk(&error) => {
-                    shared.undrained.handed.store(0, Ordering::Relaxed);
+                    shared.undrained.written.store(0, Ordering::Relaxed);
                     return Ok(DrainProgress::NoRoom);
                 }
                 ingested => ingested?,
@@ -320,12 +293,12 @@ impl Drainer {
             written => written?,
         }
         let layers = layers.len();
-        self.current = Some(Draining { changes, layers, layers_bytes, end, done: 0 });
+        self.current = Some(ActiveFlush { changes, layers, layers_bytes, end, done: 0 });
         Ok(DrainProgress::Worked)
     }
 
-    /// Removes some rows of a retired space from the engine. Safe beside living views: what the
-    /// engine knows as retired is retired for each of them.
+    /// Removes one batch of a retired space's rows from the engine. This is safe while views exist,
+    /// because a retirement that has reached the engine is visible to all of them.
     fn purge(&mut self, shared: &Shared) -> Result<DrainProgress, StoreError> {
         let Some(&space) = self.retired.first() else { return Ok(DrainProgress::Idle) };
         let (first, end) = space_range(space);
@@ -339,8 +312,8 @@ impl Drainer {
     }
 }
 
-impl Draining {
-    /// Hands the next batch to the engine; whether it was the last.
+impl ActiveFlush {
+    /// Applies the next batch to the engine and returns whether it was the last.
     fn apply_batch(&mut self, shared: &Shared) -> Result<bool, StoreError> {
         let rows_max = shared.batch_rows.load(Ordering::Relaxed);
         let mut batch = Vec::with_capacity(rows_max + 2);
@@ -350,7 +323,7 @@ impl Draining {
                 break;
             }
             bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
-            batch.push(sealed_change(row.clone(), value.as_ref()));
+            batch.push(checksummed_change(row.clone(), value.as_ref()));
         }
         let done = self.done + batch.len();
         let complete = done == self.changes.len();
@@ -360,36 +333,32 @@ impl Draining {
             batch.push(local_index(DRAINING, self.end));
         }
         shared.engine.apply(&batch)?;
-        for rows in self.changes[self.done..done].chunks(REMEMBERED_AT_ONCE) {
-            remember(shared, &rows.iter().map(change_ref).collect::<Vec<_>>());
+        for rows in self.changes[self.done..done].chunks(CACHE_CHUNK_ROWS) {
+            cache_flushed(shared, &rows.iter().map(change_ref).collect::<Vec<_>>());
         }
         self.done = done;
-        has_handed(shared, self.layers_bytes, done, self.changes.len());
+        report_progress(shared, self.layers_bytes, done, self.changes.len());
         Ok(complete)
     }
 }
 
-/// Whether there was no room, which others may make.
-pub(in crate::store) fn is_full_disk(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-}
-
-/// Who takes these changes at once, if they are so many that it pays.
-fn who_ingests<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn Ingest> {
+/// Returns the engine's ingestion interface if it accepts these changes and there are enough of
+/// them to make it worthwhile.
+fn ingester_for<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn Ingest> {
     let engine = shared.engine.ingest()?;
     let longest = changes.iter().map(|change| change.row.len()).max()?;
     let many = changes.len() >= shared.options.ingest_rows_min;
     (many && longest <= engine.row_bytes_max()).then_some(engine)
 }
 
-/// The engine has so many of all rows of layers that take `bytes`.
-fn has_handed(shared: &Shared, bytes: usize, rows: usize, all: usize) {
+/// Publishes flush progress: the engine has `rows` of `all` rows, from memtables of size `bytes`.
+fn report_progress(shared: &Shared, bytes: usize, rows: usize, all: usize) {
     let handed_bytes = bytes as f64 * rows as f64 / all.max(1) as f64;
-    shared.undrained.handed.store(handed_bytes as usize, Ordering::Relaxed);
+    shared.undrained.written.store(handed_bytes as usize, Ordering::Relaxed);
 }
 
-/// Hands changes that lead to `end`, and are of layers of that size, to the engine at once, with the
-/// marker.
+/// Ingests the changes and the marker `end` atomically. `layers_bytes` is the size of the memtables
+/// that the changes come from.
 fn ingest(
     shared: &Shared,
     engine: &dyn Ingest,
@@ -402,41 +371,41 @@ fn ingest(
         rest(began.elapsed());
         began = Instant::now();
     };
-    let sealed =
-        |change: &ChangeRef| sealed_change(Bytes::copy_from_slice(change.row), change.value);
-    // The marker stands among the store's own rows, which are the last.
-    let marker_place = changes.partition_point(|change| *change.row < *MARKER);
-    let (before, behind) = changes.split_at(marker_place);
+    let checksummed =
+        |change: &ChangeRef| checksummed_change(Bytes::copy_from_slice(change.row), change.value);
+    // Ingested rows must be sorted, so the marker is inserted among the store's internal rows.
+    let marker_position = changes.partition_point(|change| *change.row < *MARKER);
+    let (before, after) = changes.split_at(marker_position);
     let (all, mut bytes) = (changes.len(), 0);
-    let before = before.chunks(FETCHED_AT_ONCE).enumerate().flat_map(|(number, changes)| {
+    let before = before.chunks(PREFETCH_ROWS).enumerate().flat_map(|(number, changes)| {
         bytes += changes.iter().map(ChangeRef::bytes).sum::<usize>();
-        if number % (INGESTED_AT_ONCE / FETCHED_AT_ONCE) == 0 || bytes >= BATCH_BYTES_MAX {
+        if number % (INGEST_CHUNK_ROWS / PREFETCH_ROWS) == 0 || bytes >= BATCH_BYTES_MAX {
             bytes = 0;
-            has_handed(shared, layers_bytes, number * FETCHED_AT_ONCE, all);
+            report_progress(shared, layers_bytes, number * PREFETCH_ROWS, all);
             rest();
         }
         changes.iter().for_each(ChangeRef::touch);
-        changes.iter().map(sealed)
+        changes.iter().map(checksummed)
     });
     let [marker, _] = index_changes(end);
-    engine.ingest(&mut before.chain([marker]).chain(behind.iter().map(sealed)))?;
-    for changes in changes.chunks(INGESTED_AT_ONCE) {
+    engine.ingest(&mut before.chain([marker]).chain(after.iter().map(checksummed)))?;
+    for changes in changes.chunks(INGEST_CHUNK_ROWS) {
         rest();
-        for rows in changes.chunks(REMEMBERED_AT_ONCE) {
-            remember(shared, rows);
+        for rows in changes.chunks(CACHE_CHUNK_ROWS) {
+            cache_flushed(shared, rows);
         }
     }
     Ok(())
 }
 
-/// Drained rows are as hot as they were. Until the layer is gone it hides what the cache says of them; a
-/// newer layer goes on doing so.
-fn remember(shared: &Shared, changes: &[ChangeRef]) {
+/// Adds flushed rows to the row cache, since recently written rows are likely to be read. The
+/// cached values stay shadowed while this or a newer memtable holds the row.
+fn cache_flushed(shared: &Shared, changes: &[ChangeRef]) {
     let _layers = shared.layers.read();
-    shared.remember_all(changes);
+    shared.cache_rows(changes);
 }
 
-/// Both in order; where they name the same row, the newer one counts.
+/// Merges two sorted lists of changes. If both contain a row, the newer change wins.
 fn merged<'a>(older: Vec<ChangeRef<'a>>, newer: Vec<ChangeRef<'a>>) -> Vec<ChangeRef<'a>> {
     let mut all = Vec::with_capacity(older.len() + newer.len());
     let mut older = older.into_iter().peekable();
@@ -452,14 +421,14 @@ fn merged<'a>(older: Vec<ChangeRef<'a>>, newer: Vec<ChangeRef<'a>>) -> Vec<Chang
     all
 }
 
-/// Moves the oldest layer that waits for a view to a file, when the layers take too much memory. Idle:
-/// there is none.
+/// Spills the oldest memtable that a frozen view blocks, if memtables use too much memory. Returns
+/// `Idle` if there is nothing to spill.
 fn spill(shared: &Shared, limits: &DrainLimits) -> Result<DrainProgress, StoreError> {
     let Some(directory) = &shared.options.spill_directory else { return Ok(DrainProgress::Idle) };
     let layer = {
         let layers = shared.layers.read();
         let taken_bytes = shared.undrained.memory.load(Ordering::Relaxed);
-        if taken_bytes as f64 <= SPILLED_FROM * shared.options.layers_bytes_max as f64 {
+        if taken_bytes as f64 <= SPILL_THRESHOLD * shared.options.layers_bytes_max as f64 {
             return Ok(DrainProgress::Idle);
         }
         let Some(pinned) = layers.pins.keys().next() else { return Ok(DrainProgress::Idle) };
@@ -474,7 +443,7 @@ fn spill(shared: &Shared, limits: &DrainLimits) -> Result<DrainProgress, StoreEr
         return Ok(DrainProgress::NoRoom);
     }
     let spilled = match SpilledLayer::write(directory, changes) {
-        // What was written of it is gone with the file.
+        // The file was already unlinked, so the partial data is freed.
         Err(StoreError::Io(error)) if is_full_disk(&error) => return Ok(DrainProgress::NoRoom),
         written => written?,
     };
@@ -486,7 +455,7 @@ fn spill(shared: &Shared, limits: &DrainLimits) -> Result<DrainProgress, StoreEr
 }
 
 #[test]
-fn the_newer_of_two_changes_of_a_row_counts() {
+fn the_newer_change_of_a_row_wins() {
     let changes = |rows: &[(&'static str, &'static str)]| -> Vec<Change> {
         let value = |value: &'static str| (!value.is_empty()).then(|| Bytes::from(value));
         rows.iter().map(|(row, it)| (Bytes::from(*row), value(it))).collect()

@@ -1,24 +1,26 @@
-//! Which rows are many. Behind its space each row has a tag, see `keyspace`, and those with one
-//! certain tag are the keys themselves. Hardly ever must somebody who holds up others scan these, so they
-//! are in no order until somebody does. Entries scan all other rows again and again, such as the index by
-//! deadline, and mostly there are few of them: they are in order from the start.
+//! Distinguishes bulk rows, which memtables sort lazily, from rows that are always kept sorted.
+//!
+//! Each row key has a tag after its space (see `keyspace`). Bulk rows hold user keys and collection
+//! nodes. They are numerous and rarely scanned under the store's lock, so they stay unsorted until
+//! a scan needs them. The other rows, such as the expiry index, are usually few and are scanned by
+//! many log entries, so they are sorted on insertion.
 
-/// The tag of the rows that are many.
+/// The tag of the rows that hold user keys.
 pub const BULK_TAG: u8 = b'K';
 
-/// Behind it: that of the collections' nodes, which are as many, and are never scanned.
+/// The tag of the rows that hold collection nodes. They are bulk rows too, but are never scanned.
 pub const UNSCANNED_TAG: u8 = b'L';
-const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "rows that are many are beside each other");
+const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "the bulk tags must be adjacent");
 
-/// Where the tag is.
+/// The offset of the tag in a row key.
 const TAG_AT: usize = 4;
 
-/// Whether it is one of many.
+/// Returns whether `row` is a bulk row.
 pub(in crate::store) fn is_bulk(row: &[u8]) -> bool {
     matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }
 
-/// Whether one of many may be a row with `first <= row < end`.
+/// Returns whether the range `first <= row < end` can contain a bulk row.
 pub(in crate::store) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
     if is_bulk(first) {
         return true;
@@ -27,17 +29,17 @@ pub(in crate::store) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
     let mut space = [0; TAG_AT];
     space[..kept].copy_from_slice(&first[..kept]);
     let space = u32::from_be_bytes(space);
-    let behind = first.get(TAG_AT).is_some_and(|tag| *tag > UNSCANNED_TAG);
-    let Some(space) = space.checked_add(u32::from(behind)) else { return false };
+    let is_past_bulk = first.get(TAG_AT).is_some_and(|tag| *tag > UNSCANNED_TAG);
+    let Some(space) = space.checked_add(u32::from(is_past_bulk)) else { return false };
     let [a, b, c, d] = space.to_be_bytes();
     end.is_none_or(|end| [a, b, c, d, BULK_TAG][..] < *end)
 }
 
 #[test]
-fn ranges_without_rows_that_are_many_are_known() {
+fn ranges_without_bulk_rows_are_detected() {
     let is = |first: &[u8], end: &[u8]| may_be_bulk(first, Some(end));
     assert!(!is(b"\0\0\0\x01D", b"\0\0\0\x01E") && !is(b"\0\0\0\x01D123", b"\0\0\0\x01D124"));
-    assert!(!is(b"\0\0\0\x01D", b"\0\0\0\x01K"), "before the first of them");
+    assert!(!is(b"\0\0\0\x01D", b"\0\0\0\x01K"), "the range ends before the bulk rows");
     assert!(is(b"\0\0\0\x01D", b"\0\0\0\x01K\0") && is(b"\0\0\0\x01", b"\0\0\0\x02"));
     assert!(is(b"\0\0\0\x01K", b"\0\0\0\x01L") && is(b"\0\0\0\x01Kx", b"\0\0\0\x01Kx\0"));
     assert!(!is(b"\0\0\0\0R", b"\0\0\0\0S") && !is(b"\0\0\0\0R", b"\0\0\0\x01K"));

@@ -1,14 +1,14 @@
-//! A sorted map of changes that is mostly written and read by key.
+//! The map behind one memtable, optimized for point reads and writes.
 //!
-//! Keys are in a hash table for points and, once somebody has asked for their order, in a sorted set
-//! for scans: to put each new row where it belongs costs as much as all else that is done for it, and
-//! a layer that is never scanned while it grows is put in order at once when it is drained. Changing a
-//! row that is there touches only the table. Invariant: table and set hold the same keys, once there is
-//! a set. Those that are not many ([`super::bulk`]) are always in a set of their own.
+//! Rows are stored in a hash table. A sorted set of their keys is built only when a scan first
+//! needs it, because a sorted insertion doubles the cost of adding a row. A memtable that is never
+//! scanned is sorted once, when it is flushed. Overwriting a row touches only the hash table. Once
+//! the set exists, it holds the same keys as the table. Keys of non-bulk rows (see [`super::bulk`])
+//! are always kept in a separate sorted set.
 //!
-//! The table is many small ones. Rows are added while all readers wait, and a table that grows moves
-//! all that it holds: as one, a layer's quarter of a million rows held everyone up for a tenth of a
-//! second. A row's hash is computed once for all that look for it, and kept beside it.
+//! The hash table is sharded. Rows are added under the write lock, and resizing a single table of
+//! 250,000 rows would block all readers for about 100 ms. A key's hash is computed once per lookup
+//! and is stored with the row.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -22,85 +22,85 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 
 use super::bulk::{is_bulk, may_be_bulk};
-use super::inline_key::Row;
-use crate::store::engine::Change;
+use super::inline_key::InlineKey;
+use crate::store::change::Change;
 
-/// Values up to this size are copied to where the old one was; the processor's caches get all of them.
+/// Values up to this size are copied rather than shared, and are prefetched in full.
 pub const COPIED_BYTES_MAX: usize = 512;
-/// So many rows are brought into the processor's caches beside each other.
-pub(in crate::store) const FETCHED_AT_ONCE: usize = 32;
-/// What the processor's caches take at once.
-const LINE_BYTES: usize = 64;
+/// The number of rows that are prefetched into the CPU cache together.
+pub(in crate::store) const PREFETCH_ROWS: usize = 32;
+/// The size of a CPU cache line.
+const CACHE_LINE_BYTES: usize = 64;
 
-/// How many tables a layer's rows are spread over.
-const PARTS: usize = 256;
+/// The number of shards in a memtable's hash table.
+const SHARDS: usize = 256;
 
-/// Random, so that nobody can choose keys beforehand that meet; the same for all tables of this process. Whoever
-/// can time answers may find some all the same: SipHash, which withstands that, costs a twentieth of a SET more.
+/// The hasher for all tables of this process. It is seeded randomly, so clients cannot precompute
+/// colliding keys. A client that measures response times could still find collisions; SipHash would
+/// prevent that, but makes a SET about 5% slower.
 static HASHER: LazyLock<foldhash::fast::RandomState> = LazyLock::new(Default::default);
 
-/// A row to look for, with its hash.
+/// A row key with its precomputed hash.
 #[derive(Clone, Copy)]
-pub(in crate::store) struct Sought<'a> {
+pub(in crate::store) struct HashedKey<'a> {
     row: &'a [u8],
     hash: u64,
 }
 
-impl<'a> Sought<'a> {
-    pub fn new(row: &'a [u8]) -> Sought<'a> {
-        Sought { row, hash: HASHER.hash_one(row) }
+impl<'a> HashedKey<'a> {
+    pub fn new(row: &'a [u8]) -> HashedKey<'a> {
+        HashedKey { row, hash: HASHER.hash_one(row) }
     }
 
-    /// Its hash.
+    /// Returns the precomputed hash.
     pub fn known_hash(self) -> u64 {
         self.hash
     }
 
-    /// The row itself.
+    /// Returns the row key.
     pub fn row(self) -> &'a [u8] {
         self.row
     }
 
-    /// Whether this is that row.
-    pub fn is(&self, changed: &Changed) -> bool {
-        // The hash first: a long row is elsewhere in memory.
+    /// Returns whether `changed` has this key.
+    pub fn is(&self, changed: &OwnedChange) -> bool {
+        // Compare the hashes first, because reading a long key may cause a cache miss.
         changed.hash == self.hash && *changed.row == *self.row
     }
 }
 
-/// A row's hash alone: enough to find where it is in memory.
+/// Returns the hash of a row key, which is sufficient for prefetching.
 pub(in crate::store) fn hash_of(row: &[u8]) -> u64 {
-    Sought::new(row).hash
+    HashedKey::new(row).hash
 }
 
-/// Touches a value, or its beginning.
-pub(in crate::store) fn touch_value(value: &[u8]) {
+/// Prefetches up to [`COPIED_BYTES_MAX`] bytes of a value into the CPU cache.
+pub(in crate::store) fn prefetch_value(value: &[u8]) {
     let value = &value[..value.len().min(COPIED_BYTES_MAX)];
-    let lines = value.iter().step_by(LINE_BYTES).chain(value.last());
+    let lines = value.iter().step_by(CACHE_LINE_BYTES).chain(value.last());
     std::hint::black_box(lines.fold(0, |all, byte| all ^ byte));
 }
 
-/// A row and what became of it; `None` means removed.
-pub(in crate::store) struct Changed {
+/// A row key and its new value.
+pub(in crate::store) struct OwnedChange {
     hash: u64,
-    /// The row.
-    pub row: Row,
-    /// What became of it.
+    pub row: InlineKey,
+    /// `None` is a tombstone.
     pub value: Option<Bytes>,
 }
 
-impl Changed {
-    pub fn new(row: &[u8], value: Option<Bytes>) -> Changed {
-        Changed { hash: hash_of(row), row: Row::new(row), value }
+impl OwnedChange {
+    pub fn new(row: &[u8], value: Option<Bytes>) -> OwnedChange {
+        OwnedChange { hash: hash_of(row), row: InlineKey::new(row), value }
     }
 
-    /// Touches the row and its value, as whoever looks for the row does.
+    /// Prefetches the key and the value.
     pub fn touch(&self) {
         self.place().touch();
     }
 
-    pub fn sought(&self) -> Sought<'_> {
-        Sought { row: &self.row, hash: self.hash }
+    pub fn key(&self) -> HashedKey<'_> {
+        HashedKey { row: &self.row, hash: self.hash }
     }
 
     fn place(&self) -> ChangeRef<'_> {
@@ -108,220 +108,220 @@ impl Changed {
     }
 }
 
-/// A row and what became of it, where they are. Compared by the row.
+/// A borrowed row key and its new value.
 #[derive(Clone, Copy)]
 pub(in crate::store) struct ChangeRef<'a> {
     hash: u64,
-    /// The row.
     pub row: &'a [u8],
-    /// What became of it.
+    /// `None` is a tombstone.
     pub value: Option<&'a Bytes>,
 }
 
 impl<'a> ChangeRef<'a> {
-    /// Of a row whose hash is not known.
+    /// Creates a reference, computing the key's hash.
     pub fn new(row: &'a [u8], value: Option<&'a Bytes>) -> ChangeRef<'a> {
         ChangeRef { hash: hash_of(row), row, value }
     }
 
-    /// Its row, to look for.
-    pub fn sought(&self) -> Sought<'a> {
-        Sought { row: self.row, hash: self.hash }
+    /// Returns the key with its hash.
+    pub fn key(&self) -> HashedKey<'a> {
+        HashedKey { row: self.row, hash: self.hash }
     }
 
-    /// A copy of the row, with its value.
+    /// Returns an owned change. The key is copied and the value is shared.
     pub fn copy(&self) -> Change {
         (Bytes::copy_from_slice(self.row), self.value.cloned())
     }
 
-    /// What they take without anything beside.
+    /// Returns the size of the key and the value, without overhead.
     pub fn bytes(&self) -> usize {
         self.row.len() + self.value.map_or(0, Bytes::len)
     }
 
-    /// Touches the row and its value.
+    /// Prefetches the key and the value.
     pub fn touch(&self) {
-        touch_value(self.row);
-        touch_value(self.value.map(|value| &value[..]).unwrap_or_default());
+        prefetch_value(self.row);
+        prefetch_value(self.value.map(|value| &value[..]).unwrap_or_default());
     }
 }
 
-/// How much of a row [`InOrder`] keeps: prefix and a common length of keys.
-const HEAD_BYTES: usize = 24;
+/// The length of the key prefix in [`SortKey`]. It covers the row's header and a typical user key.
+const PREFIX_BYTES: usize = 24;
 
-/// A row's beginning, big-endian, with zeros where the row is shorter; so of two that differ, the lesser
-/// belongs to the lesser row.
-type Head = [u64; HEAD_BYTES / 8];
+/// The first bytes of a key as big-endian words, padded with zeros. If two prefixes differ, they
+/// compare in the same order as their keys.
+type Prefix = [u64; PREFIX_BYTES / 8];
 
-fn head_of(row: &[u8]) -> Head {
-    let mut bytes = [0; HEAD_BYTES];
-    let kept = row.len().min(HEAD_BYTES);
+fn prefix_of(row: &[u8]) -> Prefix {
+    let mut bytes = [0; PREFIX_BYTES];
+    let kept = row.len().min(PREFIX_BYTES);
     bytes[..kept].copy_from_slice(&row[..kept]);
     let (words, _) = bytes.as_chunks::<8>();
     std::array::from_fn(|at| u64::from_be_bytes(words[at]))
 }
 
-/// A row among others in order, which is that of its bytes. Its beginning is kept where it is
-/// compared, and most rows differ there: the rows themselves are all over the memory.
-pub(in crate::store) struct InOrder {
-    head: Head,
-    row: Row,
+/// A row key in a sorted set, ordered by its bytes. The inline prefix decides most comparisons,
+/// which avoids the cache miss of reading the full key.
+pub(in crate::store) struct SortKey {
+    prefix: Prefix,
+    row: InlineKey,
 }
 
-impl InOrder {
-    pub fn new(row: &Row) -> InOrder {
-        InOrder { head: head_of(row), row: row.clone() }
+impl SortKey {
+    pub fn new(row: &InlineKey) -> SortKey {
+        SortKey { prefix: prefix_of(row), row: row.clone() }
     }
 }
 
-impl Ord for InOrder {
-    fn cmp(&self, other: &InOrder) -> Ordering {
-        self.head.cmp(&other.head).then_with(|| self.row.cmp(&other.row))
+impl Ord for SortKey {
+    fn cmp(&self, other: &SortKey) -> Ordering {
+        self.prefix.cmp(&other.prefix).then_with(|| self.row.cmp(&other.row))
     }
 }
 
-impl PartialOrd for InOrder {
-    fn partial_cmp(&self, other: &InOrder) -> Option<Ordering> {
+impl PartialOrd for SortKey {
+    fn partial_cmp(&self, other: &SortKey) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Eq for InOrder {}
+impl Eq for SortKey {}
 
-impl PartialEq for InOrder {
-    fn eq(&self, other: &InOrder) -> bool {
+impl PartialEq for SortKey {
+    fn eq(&self, other: &SortKey) -> bool {
         *self.row == *other.row
     }
 }
 
-impl Borrow<[u8]> for InOrder {
+impl Borrow<[u8]> for SortKey {
     fn borrow(&self) -> &[u8] {
         &self.row
     }
 }
 
-/// Rows in no order.
-type Unordered = HashTable<Changed>;
+/// One shard of a [`Table`].
+type Shard = HashTable<OwnedChange>;
 
-fn rehash(changed: &Changed) -> u64 {
+fn rehash(changed: &OwnedChange) -> u64 {
     changed.hash
 }
 
-/// Rows in parts that grow one by one.
+/// A sharded hash table whose shards are resized independently.
 #[derive(Default)]
 struct Table {
-    /// None until there is a row.
-    parts: Vec<Unordered>,
+    /// Empty until the first row is added.
+    shards: Vec<Shard>,
     len: usize,
 }
 
 impl Table {
-    /// Which part a row is in: by bits that the parts themselves do not look at.
-    fn part_of(hash: u64) -> usize {
-        (hash >> 40) as usize % PARTS
+    /// Returns the shard for a hash. It uses bits that the shard's own table ignores.
+    fn shard_of(hash: u64) -> usize {
+        (hash >> 40) as usize % SHARDS
     }
 
-    fn get(&self, sought: Sought) -> Option<&Changed> {
-        let part = self.parts.get(Table::part_of(sought.hash))?;
-        part.find(sought.hash, |changed| sought.is(changed))
+    fn get(&self, key: HashedKey) -> Option<&OwnedChange> {
+        let shard = self.shards.get(Table::shard_of(key.hash))?;
+        shard.find(key.hash, |changed| key.is(changed))
     }
 
-    fn get_mut(&mut self, sought: Sought) -> Option<&mut Changed> {
-        let part = self.parts.get_mut(Table::part_of(sought.hash))?;
-        part.find_mut(sought.hash, |changed| sought.is(changed))
+    fn get_mut(&mut self, key: HashedKey) -> Option<&mut OwnedChange> {
+        let shard = self.shards.get_mut(Table::shard_of(key.hash))?;
+        shard.find_mut(key.hash, |changed| key.is(changed))
     }
 
-    /// Adds a row that is not there.
-    fn add(&mut self, changed: Changed) {
-        if self.parts.is_empty() {
-            self.parts.resize_with(PARTS, Unordered::default);
+    /// Adds a row that must not be in the table yet.
+    fn add(&mut self, changed: OwnedChange) {
+        if self.shards.is_empty() {
+            self.shards.resize_with(SHARDS, Shard::default);
         }
-        let part = &mut self.parts[Table::part_of(changed.hash)];
-        part.insert_unique(changed.hash, changed, rehash);
+        let shard = &mut self.shards[Table::shard_of(changed.hash)];
+        shard.insert_unique(changed.hash, changed, rehash);
         self.len += 1;
     }
 }
 
-/// Rows and what became of them; `None` means removed.
+/// The rows of one memtable. A value of `None` is a tombstone.
 #[derive(Default)]
 pub(in crate::store) struct Changes {
     table: Table,
-    /// All rows, once somebody has asked.
-    order: OnceLock<BTreeSet<InOrder>>,
-    /// Somebody has asked for the order.
-    asked: AtomicBool,
-    /// Rows that are not many.
-    few: BTreeSet<InOrder>,
+    /// All keys in sorted order. Built on first use.
+    order: OnceLock<BTreeSet<SortKey>>,
+    /// Whether a scan has requested the sorted order.
+    sort_requested: AtomicBool,
+    /// The keys of non-bulk rows, always sorted.
+    non_bulk: BTreeSet<SortKey>,
 }
 
 impl Changes {
-    /// None, and each that comes is put where it belongs.
-    pub fn in_order() -> Changes {
+    /// Creates an empty map that sorts keys as they are inserted.
+    pub fn presorted() -> Changes {
         Changes { order: OnceLock::from(BTreeSet::new()), ..Changes::default() }
     }
 
-    /// Puts the rows in order, if they are not; they stay so.
-    pub fn put_in_order(&self) {
+    /// Sorts the keys if necessary. Later insertions maintain the order.
+    pub fn sort(&self) {
         self.order();
     }
 
-    /// Whether the rows are in order.
-    pub fn is_in_order(&self) -> bool {
+    /// Returns whether the sorted set exists.
+    pub fn is_sorted(&self) -> bool {
         self.order.get().is_some()
     }
 
-    /// How many rows had to be put in order for a scan. That is to come, so what comes after them had
-    /// better be in order from the start.
+    /// Records that a scan is coming, so that the next memtables are sorted on insertion. Returns
+    /// the number of rows that the scan would have to sort.
     pub fn ask_for_order(&self) -> usize {
-        self.asked.store(true, atomic::Ordering::Relaxed);
-        if self.is_in_order() { 0 } else { self.len() }
+        self.sort_requested.store(true, atomic::Ordering::Relaxed);
+        if self.is_sorted() { 0 } else { self.len() }
     }
 
-    /// Whether somebody has asked for the order.
-    pub fn was_asked_for_order(&self) -> bool {
-        self.asked.load(atomic::Ordering::Relaxed)
+    /// Returns whether a scan has requested the sorted order.
+    pub fn was_sort_requested(&self) -> bool {
+        self.sort_requested.load(atomic::Ordering::Relaxed)
     }
 
-    fn order(&self) -> &BTreeSet<InOrder> {
-        self.asked.store(true, atomic::Ordering::Relaxed);
+    fn order(&self) -> &BTreeSet<SortKey> {
+        self.sort_requested.store(true, atomic::Ordering::Relaxed);
         self.order.get_or_init(|| {
-            let rows = self.table.parts.iter().flatten();
-            let mut rows: Vec<_> = rows.map(|changed| InOrder::new(&changed.row)).collect();
+            let rows = self.table.shards.iter().flatten();
+            let mut rows: Vec<_> = rows.map(|changed| SortKey::new(&changed.row)).collect();
             rows.sort_unstable();
             rows.into_iter().collect()
         })
     }
 
-    /// Sets a row; returns how long the value was if the row was there. Long values own their memory.
-    pub fn insert(&mut self, changed: Changed) -> Option<usize> {
-        if let Some(old) = self.table.get_mut(changed.sought()) {
+    /// Sets a row and returns the length of the previous value, if the row was present. A long
+    /// value must own its allocation; a short one is copied.
+    pub fn insert(&mut self, changed: OwnedChange) -> Option<usize> {
+        if let Some(old) = self.table.get_mut(changed.key()) {
             return Some(overwrite(&mut old.value, changed.value));
         }
-        let changed = Changed { value: changed.value.map(own), ..changed };
+        let changed = OwnedChange { value: changed.value.map(detach), ..changed };
         if let Some(order) = self.order.get_mut() {
-            order.insert(InOrder::new(&changed.row));
+            order.insert(SortKey::new(&changed.row));
         }
         if !is_bulk(&changed.row) {
-            self.few.insert(InOrder::new(&changed.row));
+            self.non_bulk.insert(SortKey::new(&changed.row));
         }
         self.table.add(changed);
         None
     }
 
-    pub fn get(&self, sought: Sought) -> Option<&Option<Bytes>> {
-        self.table.get(sought).map(|changed| &changed.value)
+    pub fn get(&self, key: HashedKey) -> Option<&Option<Bytes>> {
+        self.table.get(key).map(|changed| &changed.value)
     }
 
-    /// The first row with this hash, which most likely is the only one. Looks at the table alone.
-    pub fn with_hash(&self, hash: u64) -> Option<&Changed> {
-        let part = self.table.parts.get(Table::part_of(hash))?;
-        part.find(hash, |changed| changed.hash == hash)
+    /// Returns the first row with this hash, without comparing keys. Used for prefetching.
+    pub fn with_hash(&self, hash: u64) -> Option<&OwnedChange> {
+        let shard = self.table.shards.get(Table::shard_of(hash))?;
+        shard.find(hash, |changed| changed.hash == hash)
     }
 
-    /// Brings what these are about to replace into the processor's caches: first all places, then all values.
-    pub fn touch(&self, next: &[Changed; FETCHED_AT_ONCE]) {
+    /// Prefetches the rows that `next` will overwrite: first all table slots, then all values.
+    pub fn touch(&self, next: &[OwnedChange; PREFETCH_ROWS]) {
         let found = next.each_ref().map(|changed| self.with_hash(changed.hash));
-        found.into_iter().flatten().for_each(Changed::touch);
+        found.into_iter().flatten().for_each(OwnedChange::touch);
     }
 
     pub fn is_empty(&self) -> bool {
@@ -336,75 +336,75 @@ impl Changes {
         *self = Changes::default();
     }
 
-    /// Rows with `first <= row < end`, ascending.
+    /// Returns the rows with `first <= row < end` in ascending order.
     pub fn range<'a>(
         &'a self,
         first: &[u8],
         end: Option<&[u8]>,
     ) -> impl DoubleEndedIterator<Item = (&'a [u8], &'a Option<Bytes>)> + 'a {
-        let order = if may_be_bulk(first, end) { self.order() } else { &self.few };
-        range_of(|sought| self.get(sought), order, first, end)
+        let order = if may_be_bulk(first, end) { self.order() } else { &self.non_bulk };
+        range_of(|key| self.get(key), order, first, end)
     }
 
-    /// All rows, ascending, without an order for who comes after.
+    /// Returns all rows in ascending order without building the sorted set.
     pub fn sorted(&self) -> Vec<ChangeRef<'_>> {
-        let all = self.table.parts.iter().flatten();
-        let mut all: Vec<_> = all.map(|changed| (head_of(&changed.row), changed)).collect();
-        all.sort_unstable_by(|(head, one), (other_head, other)| {
-            head.cmp(other_head).then_with(|| one.row.cmp(&other.row))
+        let all = self.table.shards.iter().flatten();
+        let mut all: Vec<_> = all.map(|changed| (prefix_of(&changed.row), changed)).collect();
+        all.sort_unstable_by(|(prefix, one), (other_prefix, other)| {
+            prefix.cmp(other_prefix).then_with(|| one.row.cmp(&other.row))
         });
         all.into_iter().map(|(_, changed)| changed.place()).collect()
     }
 
-    /// All rows, ascending.
+    /// Returns all rows in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&[u8], &Option<Bytes>)> {
         self.range(&[], None)
     }
 
-    /// All keys, ascending.
+    /// Returns all keys in ascending order.
     pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.order().iter().map(|place| &*place.row)
     }
 }
 
-/// Sets a value; returns how long it was.
+/// Replaces a value and returns the length of the previous one.
 fn overwrite(place: &mut Option<Bytes>, value: Option<Bytes>) -> usize {
     let old = place.take();
     let old_bytes = old.as_ref().map_or(0, Bytes::len);
-    *place = in_place_of(old, value.as_ref()).or_else(|| value.map(own));
+    *place = reuse_buffer(old, value.as_ref()).or_else(|| value.map(detach));
     old_bytes
 }
 
-/// The value in memory of its own, if it is short: whoever brings it may have put it beside others.
-fn own(value: Bytes) -> Bytes {
+/// Copies a short value, because it may be a slice that keeps a larger buffer alive.
+fn detach(value: Bytes) -> Bytes {
     if value.len() <= COPIED_BYTES_MAX { Bytes::copy_from_slice(&value) } else { value }
 }
 
-/// A short value in the memory of the old one, which was just looked at, if that is just as long and
-/// nobody else reads it: new places are far away ones.
-fn in_place_of(old: Option<Bytes>, new: Option<&Bytes>) -> Option<Bytes> {
+/// Writes a short value into the old value's buffer, if that has the same length and no other
+/// reader. The old buffer is already in the CPU cache, unlike a new allocation.
+fn reuse_buffer(old: Option<Bytes>, new: Option<&Bytes>) -> Option<Bytes> {
     let (old, new) = old.zip(new)?;
     if old.len() != new.len() || new.len() > COPIED_BYTES_MAX {
         return None;
     }
-    let mut room = old.try_into_mut().ok()?;
-    room.copy_from_slice(new);
-    Some(room.freeze())
+    let mut buffer = old.try_into_mut().ok()?;
+    buffer.copy_from_slice(new);
+    Some(buffer.freeze())
 }
 
 pub(in crate::store) fn range_of<'a, G>(
     get: G,
-    order: &'a BTreeSet<InOrder>,
+    order: &'a BTreeSet<SortKey>,
     first: &[u8],
     end: Option<&[u8]>,
 ) -> impl DoubleEndedIterator<Item = (&'a [u8], &'a Option<Bytes>)> + use<'a, G>
 where
-    G: Fn(Sought<'a>) -> Option<&'a Option<Bytes>>,
+    G: Fn(HashedKey<'a>) -> Option<&'a Option<Bytes>>,
 {
     let high = end.map_or(Bound::Unbounded, Bound::Excluded);
     let rows = order.range::<[u8], _>((Bound::Included(first), high));
-    rows.map(move |InOrder { row, .. }| {
-        (&**row, get(Sought::new(row)).expect("the table holds what the order holds"))
+    rows.map(move |SortKey { row, .. }| {
+        (&**row, get(HashedKey::new(row)).expect("every sorted key is in the hash table"))
     })
 }
 
@@ -413,42 +413,42 @@ impl FromIterator<(Bytes, Option<Bytes>)> for Changes {
     fn from_iter<I: IntoIterator<Item = (Bytes, Option<Bytes>)>>(changes: I) -> Self {
         let mut all = Changes::default();
         for (row, value) in changes {
-            all.insert(Changed::new(&row, value));
+            all.insert(OwnedChange::new(&row, value));
         }
         all
     }
 }
 
 #[test]
-fn no_part_of_the_table_holds_much_more_than_its_share() {
+fn rows_are_spread_evenly_over_shards() {
     let name = |n: usize| Bytes::from(n.to_string());
     let mut all = Changes::default();
-    assert!(all.is_empty() && all.get(Sought::new(b"0")).is_none());
+    assert!(all.is_empty() && all.get(HashedKey::new(b"0")).is_none());
     for n in 0..100_000 {
-        assert_eq!(all.insert(Changed::new(&name(n), Some(name(n)))), None);
+        assert_eq!(all.insert(OwnedChange::new(&name(n), Some(name(n)))), None);
     }
-    assert_eq!(all.insert(Changed::new(&name(7), None)), Some(1));
-    let get = |row: &'static [u8]| all.get(Sought::new(row));
+    assert_eq!(all.insert(OwnedChange::new(&name(7), None)), Some(1));
+    let get = |row: &'static [u8]| all.get(HashedKey::new(row));
     assert_eq!((all.len(), get(b"7"), get(b"x")), (100_000, Some(&None), None));
     assert_eq!(get(b"99999"), Some(&Some(name(99_999))));
-    // What one addition may move.
-    let largest = all.table.parts.iter().map(HashTable::len).max();
-    assert!(largest < Some(3 * 100_000 / PARTS), "{largest:?}");
+    // The size of a shard bounds the work of one resize.
+    let largest = all.table.shards.iter().map(HashTable::len).max();
+    assert!(largest < Some(3 * 100_000 / SHARDS), "{largest:?}");
 }
 
 #[test]
-fn a_value_takes_the_place_of_one_that_nobody_reads() {
+fn an_overwrite_reuses_a_buffer_that_has_no_readers() {
     let at = |all: &Changes| {
-        let found = all.get(Sought::new(b"row")).expect("is there");
+        let found = all.get(HashedKey::new(b"row")).expect("exists");
         found.as_ref().map(|value| (value.as_ptr(), value.clone()))
     };
     let set = |all: &mut Changes, value: &'static str| {
-        all.insert(Changed::new(b"row", Some(Bytes::from(value.to_owned()))))
+        all.insert(OwnedChange::new(b"row", Some(Bytes::from(value.to_owned()))))
     };
     let mut all = Changes::default();
     assert_eq!(set(&mut all, "one"), None);
     let (first_at, read) = at(&all).expect("a value");
-    // Whoever reads a value goes on reading it, and what replaces it is somewhere else.
+    // An existing reader keeps the old value, so the new one needs another buffer.
     assert_eq!(set(&mut all, "two"), Some(3));
     let (second_at, two) = at(&all).expect("a value");
     assert_eq!((&read[..], &two[..], first_at == second_at), (&b"one"[..], &b"two"[..], false));
@@ -458,19 +458,19 @@ fn a_value_takes_the_place_of_one_that_nobody_reads() {
     assert_eq!((&six[..], second_at == third_at), (&b"six"[..], true));
     drop(six);
     assert_eq!(set(&mut all, "seven"), Some(3));
-    assert_eq!(all.insert(Changed::new(b"row", None)), Some(5));
+    assert_eq!(all.insert(OwnedChange::new(b"row", None)), Some(5));
     assert_eq!(at(&all), None);
     assert_eq!(set(&mut all, "back"), Some(0));
 }
 
 #[test]
 fn rows_are_in_the_order_of_their_bytes() {
-    let long = [b'x'; HEAD_BYTES + 2];
+    let long = [b'x'; PREFIX_BYTES + 2];
     let mut rows: Vec<&[u8]> = vec![b"", b"\0", b"\0\0", b"a", b"a\0", b"a\0\0", b"a\0b", b"b"];
-    rows.extend((HEAD_BYTES - 2..long.len()).map(|length| &long[..length]));
-    let zeros = [0; HEAD_BYTES + 2];
-    rows.extend((HEAD_BYTES - 2..zeros.len()).map(|length| &zeros[..length]));
-    let place = |row: &[u8]| InOrder::new(&Row::new(row));
+    rows.extend((PREFIX_BYTES - 2..long.len()).map(|length| &long[..length]));
+    let zeros = [0; PREFIX_BYTES + 2];
+    rows.extend((PREFIX_BYTES - 2..zeros.len()).map(|length| &zeros[..length]));
+    let place = |row: &[u8]| SortKey::new(&InlineKey::new(row));
     for one in &rows {
         for other in &rows {
             assert_eq!(place(one).cmp(&place(other)), one.cmp(other), "{one:?} {other:?}");
@@ -479,18 +479,18 @@ fn rows_are_in_the_order_of_their_bytes() {
 }
 
 #[test]
-fn rows_are_put_in_order_when_somebody_asks() {
+fn rows_are_sorted_on_request() {
     let name = |n: usize| Bytes::from(format!("{:04}", n * 7 % 5000));
     for ask_at in [0, 1, 4_999] {
         let mut all = Changes::default();
         for n in 0..5000 {
             if n == ask_at {
-                all.put_in_order();
+                all.sort();
             }
-            assert_eq!(all.insert(Changed::new(&name(n), Some(name(n)))), None);
+            assert_eq!(all.insert(OwnedChange::new(&name(n), Some(name(n)))), None);
         }
-        // Once there, it is kept.
-        assert!(all.is_in_order() && all.was_asked_for_order());
+        // Insertions maintain the sorted set once it exists.
+        assert!(all.is_sorted() && all.was_sort_requested());
         assert!(all.keys().is_sorted() && all.keys().count() == 5000, "asked at {ask_at}");
         let sorted = all.sorted().into_iter().map(|change| (change.row, change.value));
         assert!(sorted.eq(all.iter().map(|(row, value)| (row, value.as_ref()))));

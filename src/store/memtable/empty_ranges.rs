@@ -1,47 +1,51 @@
-//! Ranges of rows that are empty for good, so that scans need not step over what was removed from
-//! them.
+//! Tracks row ranges that are permanently empty, so that scans can skip their tombstones.
 
 use bytes::Bytes;
 
-/// At most one range for each space.
+/// The permanently empty ranges, at most one per space.
 #[derive(Default)]
 pub(in crate::store) struct EmptyRanges {
-    /// From the first row to the last one, both included.
+    /// Inclusive bounds of each range.
     ranges: Vec<(Bytes, Bytes)>,
 }
 
 impl EmptyRanges {
-    /// There is no row in `first..=last` and never will be, as long as the space is not retired.
-    /// Takes the place of what was said of this space before.
+    /// Records that `first..=last` stays empty until its space is retired. Replaces the space's
+    /// previous range.
     pub fn note(&mut self, first: Bytes, last: Bytes) {
-        assert!(first <= last, "from {} to {}", first.escape_ascii(), last.escape_ascii());
+        assert!(
+            first <= last,
+            "inverted range: {} to {}",
+            first.escape_ascii(),
+            last.escape_ascii()
+        );
         self.forget(space_of(&first));
         self.ranges.push((first, last));
     }
 
-    /// Where a scan that is to begin at `first` may begin.
+    /// Returns the start key for a scan from `first`, skipping an empty range that contains it.
     pub fn first<'a>(&'a self, first: &'a [u8]) -> &'a [u8] {
         let range = self.ranges.iter().find(|(from, to)| *from <= *first && *first < *to);
         range.map_or(first, |(_, to)| to)
     }
 
-    /// A row is put.
+    /// Asserts that a row being written is outside every empty range.
     pub fn check(&self, row: &[u8]) {
         let within = self.ranges.iter().any(|(from, to)| *from <= *row && *row <= *to);
-        assert!(!within, "row {} comes again", row.escape_ascii());
+        assert!(!within, "row {} was written into a range declared empty", row.escape_ascii());
     }
 
-    /// Forgets what was said of a space.
+    /// Removes the range of a space.
     pub fn forget(&mut self, space: [u8; 4]) {
         self.ranges.retain(|(from, _)| space_of(from) != space);
     }
 
-    /// Forgets everything.
+    /// Removes all ranges.
     pub fn clear(&mut self) {
         self.ranges.clear();
     }
 
-    /// Takes over what an entry said.
+    /// Adds the ranges that an entry recorded.
     pub fn extend(&mut self, of_entry: EmptyRanges) {
         of_entry.ranges.into_iter().for_each(|(first, last)| self.note(first, last));
     }
@@ -52,7 +56,7 @@ fn space_of(row: &[u8]) -> [u8; 4] {
 }
 
 #[test]
-fn a_scan_begins_behind_what_is_gone() {
+fn a_scan_starts_after_an_empty_range() {
     let mut empty = EmptyRanges::default();
     assert_eq!(empty.first(b"0001Da"), b"0001Da");
     empty.note(Bytes::from_static(b"0001D"), Bytes::from_static(b"0001Dk"));
@@ -74,8 +78,8 @@ fn a_scan_begins_behind_what_is_gone() {
 }
 
 #[test]
-#[should_panic(expected = "comes again")]
-fn a_row_that_comes_again_is_a_bug() {
+#[should_panic(expected = "declared empty")]
+fn writing_into_an_empty_range_panics() {
     let mut empty = EmptyRanges::default();
     empty.note(Bytes::from_static(b"0001D"), Bytes::from_static(b"0001Dk"));
     empty.check(b"0001Dl");

@@ -1,4 +1,4 @@
-//! What one entry changed, by key.
+//! The uncommitted changes of one log entry, indexed by row key.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -7,80 +7,83 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-use super::changes::{Changed, InOrder, Sought, range_of};
+use super::changes::{HashedKey, OwnedChange, SortKey, range_of};
 
-/// What became of a row.
+/// The latest write to a row.
 pub(in crate::store) struct Written {
-    /// `None`: it was removed.
+    /// `None` is a tombstone.
     pub value: Option<Bytes>,
-    /// In which part of the entry.
-    pub part: u32,
+    /// The number of the savepoint that made the write, or 0 outside of any savepoint.
+    pub savepoint: u32,
 }
 
-/// The changes of one entry. Hardly any is scanned; one that is gets its order then, and keeps it.
+/// The changes of one entry. Few entries scan, so the keys are sorted on the first scan and kept
+/// sorted afterwards.
 #[derive(Default)]
 pub(in crate::store) struct EntryChanges {
-    /// As they came, so that a large entry passes through memory in order.
-    rows: Vec<Changed>,
-    /// Small, so that it stays in the processor's caches.
+    /// In insertion order, so that committing a large entry reads memory sequentially.
+    rows: Vec<OwnedChange>,
+    /// Kept small so that it stays in the CPU cache.
     index: HashTable<Indexed>,
-    order: OnceCell<BTreeSet<InOrder>>,
+    order: OnceCell<BTreeSet<SortKey>>,
 }
 
 struct Indexed {
     /// Offset in `rows`.
     at: u32,
-    /// See [`Written::part`].
-    part: u32,
+    /// See [`Written::savepoint`].
+    savepoint: u32,
 }
 
 impl Indexed {
-    fn of<'a>(&self, rows: &'a [Changed]) -> &'a Changed {
+    fn of<'a>(&self, rows: &'a [OwnedChange]) -> &'a OwnedChange {
         &rows[self.at as usize]
     }
 }
 
 impl EntryChanges {
-    /// Makes room for so many more rows.
+    /// Reserves capacity for `rows` additional rows.
     pub fn reserve(&mut self, rows: usize) {
         self.rows.reserve(rows);
-        self.index.reserve(rows, |it| it.of(&self.rows).sought().known_hash());
+        self.index.reserve(rows, |it| it.of(&self.rows).key().known_hash());
     }
 
-    /// Sets a row; returns what was there.
+    /// Sets a row and returns the previous write to it.
     pub fn insert(&mut self, row: &[u8], written: Written) -> Option<Written> {
-        let (changed, part) = (Changed::new(row, written.value), written.part);
-        let sought = changed.sought();
-        let rehash = |it: &Indexed| it.of(&self.rows).sought().known_hash();
-        match self.index.entry(sought.known_hash(), |it| sought.is(it.of(&self.rows)), rehash) {
+        let (changed, savepoint) = (OwnedChange::new(row, written.value), written.savepoint);
+        let key = changed.key();
+        let rehash = |it: &Indexed| it.of(&self.rows).key().known_hash();
+        match self.index.entry(key.known_hash(), |it| key.is(it.of(&self.rows)), rehash) {
             Entry::Occupied(mut occupied) => {
-                let there = occupied.get_mut();
+                let existing = occupied.get_mut();
                 Some(Written {
                     value: std::mem::replace(
-                        &mut self.rows[there.at as usize].value,
+                        &mut self.rows[existing.at as usize].value,
                         changed.value,
                     ),
-                    part: std::mem::replace(&mut there.part, part),
+                    savepoint: std::mem::replace(&mut existing.savepoint, savepoint),
                 })
             }
             Entry::Vacant(vacant) => {
                 if let Some(order) = self.order.get_mut() {
-                    order.insert(InOrder::new(&changed.row));
+                    order.insert(SortKey::new(&changed.row));
                 }
                 let at = u32::try_from(self.rows.len()).expect("an entry's changes are bounded");
-                vacant.insert(Indexed { at, part });
+                vacant.insert(Indexed { at, savepoint });
                 self.rows.push(changed);
                 None
             }
         }
     }
 
-    /// Forgets the row that was added last: parts are undone backwards.
+    /// Removes the most recently added row. Savepoints are rolled back in reverse order.
     pub fn remove_last(&mut self, row: &[u8]) {
-        let sought = Sought::new(row);
-        assert!(self.rows.pop().is_some_and(|last| sought.is(&last)), "undone out of order");
-        let found =
-            self.index.find_entry(sought.known_hash(), |it| it.at as usize == self.rows.len());
+        let key = HashedKey::new(row);
+        assert!(
+            self.rows.pop().is_some_and(|last| key.is(&last)),
+            "rows must be rolled back in reverse order"
+        );
+        let found = self.index.find_entry(key.known_hash(), |it| it.at as usize == self.rows.len());
         let Ok(found) = found else { panic!("a changed row is not in the index") };
         found.remove();
         if let Some(order) = self.order.get_mut() {
@@ -88,22 +91,22 @@ impl EntryChanges {
         }
     }
 
-    pub fn get(&self, sought: Sought) -> Option<&Option<Bytes>> {
-        let found = self.index.find(sought.known_hash(), |it| sought.is(it.of(&self.rows)));
+    pub fn get(&self, key: HashedKey) -> Option<&Option<Bytes>> {
+        let found = self.index.find(key.known_hash(), |it| key.is(it.of(&self.rows)));
         found.map(|it| &it.of(&self.rows).value)
     }
 
-    /// Rows with `first <= row < end`, ascending.
+    /// Returns the rows with `first <= row < end` in ascending order.
     pub fn range<'a>(
         &'a self,
         first: &[u8],
         end: Option<&[u8]>,
     ) -> impl DoubleEndedIterator<Item = (&'a [u8], &'a Option<Bytes>)> + 'a {
-        let all = || self.rows.iter().map(|changed| InOrder::new(&changed.row)).collect();
-        range_of(|sought| self.get(sought), self.order.get_or_init(all), first, end)
+        let all = || self.rows.iter().map(|changed| SortKey::new(&changed.row)).collect();
+        range_of(|key| self.get(key), self.order.get_or_init(all), first, end)
     }
 
-    pub fn into_rows(self) -> Vec<Changed> {
+    pub fn into_rows(self) -> Vec<OwnedChange> {
         self.rows
     }
 }

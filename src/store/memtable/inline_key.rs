@@ -1,44 +1,44 @@
-//! A row's bytes where they are compared: short ones in place, long ones elsewhere in memory.
+//! A row key that is stored inline if it is short.
 //!
-//! Each place in memory that is in no near cache costs as much as all else that is done with a row.
+//! This avoids a CPU cache miss, which costs as much as all other work on a row.
 
 use std::sync::Arc;
 
-/// Rows up to this length are in place.
-const SHORT_BYTES: usize = 30;
+/// The longest key that is stored inline.
+const INLINE_BYTES: usize = 30;
 
-/// A row.
+/// An owned row key.
 #[derive(Clone)]
-pub(in crate::store) enum Row {
+pub(in crate::store) enum InlineKey {
     Short {
         length: u8,
-        bytes: [u8; SHORT_BYTES],
+        bytes: [u8; INLINE_BYTES],
     },
-    /// Shared with who keeps the row in order.
+    /// Shared between the hash table and the sorted set.
     Long(Arc<[u8]>),
 }
 
-impl Row {
-    /// Copies it.
-    pub fn new(row: &[u8]) -> Row {
+impl InlineKey {
+    /// Copies a row key.
+    pub fn new(row: &[u8]) -> InlineKey {
         match row.len() {
-            ..=SHORT_BYTES => {
-                let mut bytes = [0; SHORT_BYTES];
+            ..=INLINE_BYTES => {
+                let mut bytes = [0; INLINE_BYTES];
                 bytes[..row.len()].copy_from_slice(row);
-                Row::Short { length: row.len() as u8, bytes }
+                InlineKey::Short { length: row.len() as u8, bytes }
             }
-            _ => Row::Long(row.into()),
+            _ => InlineKey::Long(row.into()),
         }
     }
 }
 
-impl std::ops::Deref for Row {
+impl std::ops::Deref for InlineKey {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
         match self {
-            Row::Short { length, bytes } => &bytes[..usize::from(*length)],
-            Row::Long(row) => row,
+            InlineKey::Short { length, bytes } => &bytes[..usize::from(*length)],
+            InlineKey::Long(row) => row,
         }
     }
 }

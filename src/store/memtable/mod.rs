@@ -1,4 +1,8 @@
-//! Layers: sorted maps of changes that lie over the engine.
+//! Memtables: the in-memory maps of changes that overlay the engine.
+//!
+//! Entries commit into the active memtable. When it is large enough, it is frozen and queued for
+//! flushing. A frozen memtable that cannot be flushed because of a frozen view may be spilled to a
+//! file.
 
 pub(super) mod bulk;
 pub(super) mod changes;
@@ -15,45 +19,46 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 
 use self::bulk::{is_bulk, may_be_bulk};
-use self::changes::{ChangeRef, Changed, Changes, FETCHED_AT_ONCE, Sought};
+use self::changes::{ChangeRef, Changes, HashedKey, OwnedChange, PREFETCH_ROWS};
 use self::empty_ranges::EmptyRanges;
 use self::entry_changes::EntryChanges;
 use self::spill::SpilledLayer;
-use self::usage::UndrainedBytes;
-use crate::store::engine::Change;
+use self::usage::UsageCounters;
+use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// So many rows,
-const ORDERED_ROWS: usize = 4096;
-/// of so many bytes, are put in order in about a millisecond.
-const ORDERED_BYTES: usize = 4 << 20;
-/// For so many layers rows are in order from the start after somebody has asked for it.
-const ORDERED_LAYERS: usize = 64;
+/// The number of rows that can be sorted in about a millisecond.
+const QUICK_SORT_ROWS_MAX: usize = 4096;
+/// The size of the rows that can be sorted in about a millisecond.
+const QUICK_SORT_BYTES_MAX: usize = 4 << 20;
+/// After a scan requests sorting, this many following memtables are sorted on insertion.
+const PRESORTED_LAYERS: usize = 64;
 
-/// Of an entry with more rows, the processor's caches no longer hold the first ones when it is committed.
+/// If an entry has more rows than this, its first rows have left the CPU cache by the time it
+/// commits.
 const CACHED_ROWS_MAX: usize = 1024;
 
-/// What a row costs in memory beside its bytes, about.
+/// The approximate memory overhead per row.
 const ROW_OVERHEAD_BYTES: usize = 200;
-/// And what one costs that is in order from the start.
-const ORDERED_OVERHEAD_BYTES: usize = 100;
+/// The additional overhead of a row that is sorted on insertion.
+const SORTED_OVERHEAD_BYTES: usize = 100;
 
 fn overhead_bytes(row: &[u8]) -> usize {
-    ROW_OVERHEAD_BYTES + if is_bulk(row) { 0 } else { ORDERED_OVERHEAD_BYTES }
+    ROW_OVERHEAD_BYTES + if is_bulk(row) { 0 } else { SORTED_OVERHEAD_BYTES }
 }
 
 fn value_bytes(value: &Option<Bytes>) -> usize {
     value.as_ref().map_or(0, Bytes::len)
 }
 
-/// Where a frozen layer's changes are.
+/// The storage of a frozen memtable: in memory or spilled to a file.
 pub(in crate::store) enum FrozenChanges {
     Memory(Changes),
     Spilled(SpilledLayer),
 }
 
 impl FrozenChanges {
-    /// Unless they are in a file.
+    /// Returns the changes, unless they were spilled.
     pub fn in_memory(&self) -> Option<&Changes> {
         match self {
             FrozenChanges::Memory(changes) => Some(changes),
@@ -62,29 +67,29 @@ impl FrozenChanges {
     }
 }
 
-/// A layer that no longer changes.
+/// An immutable memtable that is waiting to be flushed.
 pub(in crate::store) struct FrozenLayer {
     pub changes: FrozenChanges,
-    /// The index whose state the engine holds once this layer is drained.
+    /// The index of the last entry in this memtable.
     pub end: u64,
-    /// Memory taken.
+    /// Current memory use, in bytes.
     pub bytes: usize,
-    /// Memory that its changes take when they are not in a file.
+    /// The memory that the changes use when they are not spilled, in bytes.
     pub changes_bytes: usize,
 }
 
 impl FrozenLayer {
-    /// Whether it can be scanned as it is.
-    pub fn is_in_order(&self) -> bool {
-        self.changes.in_memory().is_none_or(Changes::is_in_order)
+    /// Returns whether the memtable can be scanned without sorting it first.
+    pub fn is_sorted(&self) -> bool {
+        self.changes.in_memory().is_none_or(Changes::is_sorted)
     }
 
-    /// Puts it in order. Takes a tenth of a second for 64 MiB; nobody waits meanwhile but who needs it as well.
-    pub fn put_in_order(&self) {
-        self.changes.in_memory().into_iter().for_each(Changes::put_in_order);
+    /// Sorts the memtable. This takes about 100 ms for 64 MiB, and blocks only other scans of it.
+    pub fn sort(&self) {
+        self.changes.in_memory().into_iter().for_each(Changes::sort);
     }
 
-    /// All changes, if they are in a file.
+    /// Reads all changes from the spill file. Returns `None` if the memtable is in memory.
     pub fn read_spilled(&self) -> Result<Option<Vec<Change>>, StoreError> {
         match &self.changes {
             FrozenChanges::Memory(_) => Ok(None),
@@ -102,36 +107,36 @@ impl FrozenLayer {
     }
 }
 
-/// A layer to read from.
+/// A readable reference to any kind of memtable.
 #[derive(Clone, Copy)]
 pub(in crate::store) enum LayerRef<'a> {
     Memory(&'a Changes),
-    /// Ascending, for who reads it once from end to end.
+    /// A sorted slice, for a reader that makes a single pass.
     Sorted(&'a [ChangeRef<'a>]),
-    /// Of one entry.
+    /// The uncommitted changes of one entry.
     Entry(&'a EntryChanges),
     Spilled(&'a SpilledLayer),
 }
 
-/// Changes in order.
+/// An iterator over changes in scan order.
 pub(in crate::store) type ChangeIterator<'a> =
     Box<dyn Iterator<Item = Result<Change, StoreError>> + 'a>;
 
 impl<'a> LayerRef<'a> {
-    /// What this layer says about a row: nothing, removed, or its value.
-    pub fn get(self, sought: Sought) -> Result<Option<Option<Bytes>>, StoreError> {
+    /// Looks up a row. Returns `None` if the memtable lacks it, and `Some(None)` for a tombstone.
+    pub fn get(self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
         match self {
-            LayerRef::Memory(changes) => Ok(changes.get(sought).cloned()),
+            LayerRef::Memory(changes) => Ok(changes.get(key).cloned()),
             LayerRef::Sorted(changes) => {
-                let found = changes.binary_search_by(|change| change.row.cmp(sought.row()));
+                let found = changes.binary_search_by(|change| change.row.cmp(key.row()));
                 Ok(found.ok().map(|at| changes[at].value.cloned()))
             }
-            LayerRef::Entry(changes) => Ok(changes.get(sought).cloned()),
-            LayerRef::Spilled(spilled) => spilled.get(sought.row()),
+            LayerRef::Entry(changes) => Ok(changes.get(key).cloned()),
+            LayerRef::Spilled(spilled) => spilled.get(key.row()),
         }
     }
 
-    /// The changes with `first <= row < end`; the caller has checked that the range is not empty.
+    /// Returns the changes with `first <= row < end`. The caller must ensure that `first < end`.
     pub fn scan(self, first: &[u8], end: Option<&[u8]>, reverse: bool) -> ChangeIterator<'a> {
         let copy = |(row, value): (&[u8], &Option<Bytes>)| {
             Ok((Bytes::copy_from_slice(row), value.clone()))
@@ -148,7 +153,7 @@ impl<'a> LayerRef<'a> {
                 if reverse {
                     return Box::new(changes.iter().rev().map(copy));
                 }
-                Box::new(changes.chunks(FETCHED_AT_ONCE).flat_map(move |changes| {
+                Box::new(changes.chunks(PREFETCH_ROWS).flat_map(move |changes| {
                     changes.iter().for_each(ChangeRef::touch);
                     changes.iter().map(copy)
                 }))
@@ -162,39 +167,39 @@ impl<'a> LayerRef<'a> {
     }
 }
 
-/// All that lies over the engine. `frozen` is ordered, oldest first, with growing `end`.
+/// All memtables of a store. `frozen` is ordered oldest first, with increasing `end`.
 pub(in crate::store) struct Layers {
-    /// The index whose state these layers and the engine show.
+    /// The index of the last applied entry.
     pub applied: u64,
-    /// The engine's marker: the index whose state it holds once the oldest layers are laid over it.
+    /// The engine's marker: the index of the last completed flush.
     pub drained: u64,
     active: Changes,
     active_bytes: usize,
-    /// So many of the next layers have their order from the start.
-    ordered_layers: usize,
+    /// The number of upcoming memtables that will be sorted on insertion.
+    presorted_layers: usize,
     pub frozen: VecDeque<Arc<FrozenLayer>>,
     frozen_bytes: usize,
-    /// The same, as if none were in a file.
+    /// Like `frozen_bytes`, but counting spilled memtables at their in-memory size.
     frozen_changes_bytes: usize,
-    undrained: Arc<UndrainedBytes>,
-    /// What is empty for good at `applied`, but not for older views.
+    undrained: Arc<UsageCounters>,
+    /// Ranges that are permanently empty as of `applied`. Older views must not use them.
     pub empty: EmptyRanges,
-    /// How many living views there are at each index.
+    /// The number of live frozen views at each index.
     pub pins: BTreeMap<u64, usize>,
-    /// Grows whenever the whole state is replaced; views of an older one are stale.
+    /// Incremented whenever the state is replaced. Views of an older generation are stale.
     pub generation: u64,
-    /// False while the whole state is being replaced.
+    /// False while the state is being rebuilt.
     pub ready: bool,
 }
 
 impl Layers {
-    pub fn new(applied: u64, undrained: Arc<UndrainedBytes>) -> Self {
+    pub fn new(applied: u64, undrained: Arc<UsageCounters>) -> Self {
         Layers {
             applied,
             drained: applied,
             active: Changes::default(),
             active_bytes: 0,
-            ordered_layers: 0,
+            presorted_layers: 0,
             frozen: VecDeque::new(),
             frozen_bytes: 0,
             frozen_changes_bytes: 0,
@@ -206,7 +211,7 @@ impl Layers {
         }
     }
 
-    fn count_bytes(&self) {
+    fn publish_usage(&self) {
         self.undrained.memory.store(self.active_bytes + self.frozen_bytes, Relaxed);
         self.undrained.changes.store(self.active_bytes + self.frozen_changes_bytes, Relaxed);
     }
@@ -216,12 +221,17 @@ impl Layers {
     }
 
     /// Makes the changes of the entry at `index` visible.
-    pub fn commit(&mut self, index: u64, changes: Vec<Changed>) {
-        assert_eq!(index, self.applied + 1, "entry {index} applied over {}", self.applied);
+    pub fn commit(&mut self, index: u64, changes: Vec<OwnedChange>) {
+        assert_eq!(
+            index,
+            self.applied + 1,
+            "entry {index} does not follow applied index {}",
+            self.applied
+        );
         let is_large = changes.len() > CACHED_ROWS_MAX;
         let mut changes = changes.into_iter();
         while let Some(changed) = changes.next() {
-            if is_large && changes.len().is_multiple_of(FETCHED_AT_ONCE) {
+            if is_large && changes.len().is_multiple_of(PREFETCH_ROWS) {
                 changes
                     .as_slice()
                     .first_chunk()
@@ -238,23 +248,27 @@ impl Layers {
             }
         }
         self.applied = index;
-        self.count_bytes();
+        self.publish_usage();
     }
 
-    /// Freezes the active layer. Does nothing when draining it would not bring the engine forward.
+    /// Freezes the active memtable. Does nothing if no entry was applied since the last freeze.
     pub fn freeze(&mut self) {
         let end = self.frozen.back().map_or(self.drained, |layer| layer.end);
-        assert!(end <= self.applied, "layers end at {end}, past applied {}", self.applied);
+        assert!(
+            end <= self.applied,
+            "memtables end at {end}, after applied index {}",
+            self.applied
+        );
         if end == self.applied {
-            assert!(self.active.is_empty(), "{} rows at no index", self.active.len());
+            assert!(self.active.is_empty(), "{} rows belong to no entry", self.active.len());
             return;
         }
-        // Who scans one layer scans another one, too.
-        let asked = self.active.was_asked_for_order();
-        self.ordered_layers =
-            if asked { ORDERED_LAYERS } else { self.ordered_layers.saturating_sub(1) };
-        let next = match self.ordered_layers > 0 {
-            true => Changes::in_order(),
+        // If this memtable was scanned, the next ones probably will be too.
+        let asked = self.active.was_sort_requested();
+        self.presorted_layers =
+            if asked { PRESORTED_LAYERS } else { self.presorted_layers.saturating_sub(1) };
+        let next = match self.presorted_layers > 0 {
+            true => Changes::presorted(),
             false => Changes::default(),
         };
         let changes = std::mem::replace(&mut self.active, next);
@@ -266,17 +280,17 @@ impl Layers {
         self.frozen.push_back(Arc::new(layer));
     }
 
-    /// Takes the oldest frozen layer away; the engine has it.
+    /// Removes the oldest frozen memtable after it has been flushed.
     pub fn pop_oldest(&mut self) -> Option<Arc<FrozenLayer>> {
         let layer = self.frozen.pop_front()?;
         self.frozen_bytes -= layer.bytes;
         self.frozen_changes_bytes -= layer.changes_bytes;
         self.drained = layer.end;
-        self.count_bytes();
+        self.publish_usage();
         Some(layer)
     }
 
-    /// Drops everything: the state is being replaced.
+    /// Drops all memtables before a rebuild.
     pub fn clear(&mut self) {
         self.active.clear();
         self.active_bytes = 0;
@@ -287,45 +301,47 @@ impl Layers {
         self.applied = 0;
         self.drained = 0;
         self.generation += 1;
-        self.count_bytes();
+        self.publish_usage();
     }
 
-    /// Puts a spilled layer in the place of the one with the same `end`, if that is still there.
+    /// Replaces the frozen memtable that has the same `end` with its spilled form, if it still
+    /// exists.
     pub fn replace(&mut self, layer: FrozenLayer) {
         if let Some(old) = self.frozen.iter_mut().find(|old| old.end == layer.end) {
             self.frozen_bytes = self.frozen_bytes - old.bytes + layer.bytes;
             *old = Arc::new(layer);
-            self.count_bytes();
+            self.publish_usage();
         }
     }
 
-    /// What the layers say about a row: nothing, removed, or its value.
-    pub fn get(&self, sought: Sought) -> Result<Option<Option<Bytes>>, StoreError> {
-        self.peek(sought, |value| value.cloned())
+    /// Looks up a row. Returns `None` if no memtable has it, and `Some(None)` for a tombstone.
+    pub fn get(&self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
+        self.peek(key, |value| value.cloned())
     }
 
-    /// The same, looked at where it is: to take a value costs more than to read its first bytes.
+    /// Like `get`, but passes the value by reference, which is cheaper than cloning it.
     pub fn peek<R>(
         &self,
-        sought: Sought,
+        key: HashedKey,
         look: impl FnOnce(Option<&Bytes>) -> R,
     ) -> Result<Option<R>, StoreError> {
-        if let Some(value) = self.active.get(sought) {
+        if let Some(value) = self.active.get(key) {
             return Ok(Some(look(value.as_ref())));
         }
         for layer in self.frozen.iter().rev() {
             if let FrozenChanges::Memory(changes) = &layer.changes {
-                if let Some(value) = changes.get(sought) {
+                if let Some(value) = changes.get(key) {
                     return Ok(Some(look(value.as_ref())));
                 }
-            } else if let Some(value) = layer.layer().get(sought)? {
+            } else if let Some(value) = layer.layer().get(key)? {
                 return Ok(Some(look(value.as_ref())));
             }
         }
         Ok(None)
     }
 
-    /// Asks for the order of rows with `first <= row < end`; whether it is there, or soon will be.
+    /// Requests sorted order for a scan of `first <= row < end`. Returns whether the rows are
+    /// already sorted or can be sorted quickly.
     pub fn ask_for_order(&self, first: &[u8], end: Option<&[u8]>) -> bool {
         if !may_be_bulk(first, end) {
             return true;
@@ -337,20 +353,20 @@ impl Layers {
             rows += unordered;
             bytes += if unordered > 0 { layer_bytes } else { 0 };
         }
-        rows <= ORDERED_ROWS && bytes <= ORDERED_BYTES
+        rows <= QUICK_SORT_ROWS_MAX && bytes <= QUICK_SORT_BYTES_MAX
     }
 
-    /// Freezes the active layer if that is not in order. The frozen ones that are not.
-    pub fn freeze_out_of_order(&mut self) -> Vec<Arc<FrozenLayer>> {
+    /// Freezes the active memtable if it is unsorted, and returns all unsorted frozen memtables.
+    pub fn freeze_unsorted(&mut self) -> Vec<Arc<FrozenLayer>> {
         if self.active.ask_for_order() > 0 {
             self.freeze();
         }
-        self.frozen.iter().filter(|layer| !layer.is_in_order()).cloned().collect()
+        self.frozen.iter().filter(|layer| !layer.is_sorted()).cloned().collect()
     }
 
-    /// Brings the rows with these hashes into the processor's caches, as far as layers in memory have
-    /// them. The processor waits for many places at once when no step needs what another one found:
-    /// so first all tables, then all rows. Returns those that no layer has.
+    /// Prefetches the rows with these hashes from the in-memory memtables, and returns the hashes
+    /// that were not found. It reads all table slots first and then all rows, because the CPU
+    /// overlaps cache misses only if the loads are independent.
     pub fn touch(&self, hashes: &[u64]) -> Vec<u64> {
         let frozen = self.frozen.iter().rev().filter_map(|layer| layer.changes.in_memory());
         let mut left = hashes.to_vec();
@@ -361,7 +377,7 @@ impl Layers {
                 found.extend(changed);
                 changed.is_none()
             });
-            found.into_iter().for_each(Changed::touch);
+            found.into_iter().for_each(OwnedChange::touch);
             if left.is_empty() {
                 break;
             }
@@ -369,7 +385,7 @@ impl Layers {
         left
     }
 
-    /// The layers, newest first.
+    /// Returns the memtables, newest first.
     pub fn newest_first(&self) -> impl Iterator<Item = LayerRef<'_>> {
         let frozen = self.frozen.iter().rev().map(|layer| layer.layer());
         std::iter::once(LayerRef::Memory(&self.active)).chain(frozen)

@@ -1,9 +1,9 @@
-//! A frozen layer in a file: what waits for a long-lived view must not fill the memory.
+//! Spills a frozen memtable to a file, so that a long-lived view cannot exhaust memory.
 //!
-//! The file has no name once it is written to, so that nothing is left of it after a kill; what it
-//! holds is also in the transaction log. It is blocks of changes, encoded as in the drain journal;
-//! in memory stay each block's place and checksum, and a short hash of each row, so that looking up
-//! a row that is not here reads nothing.
+//! The file is unlinked before it is written, so a kill leaves nothing behind; the transaction log
+//! has the same data. It consists of blocks of changes, encoded as in the flush journal. Memory
+//! holds each block's offset and checksum, and a 32-bit hash of each key, so that looking up an
+//! absent row rarely reads the file.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -13,8 +13,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::changes::Changes;
-use crate::store::engine::Change;
-use crate::store::flush::journal::{decode_changes, encode_change};
+use crate::store::change::{Change, decode_changes, encode_change};
 use crate::store::rows::StoreError;
 
 const BLOCK_BYTES: usize = 32 << 10;
@@ -26,16 +25,16 @@ struct Block {
     checksum: u32,
 }
 
-/// A layer's changes in a file.
+/// A memtable that was spilled to a file.
 pub(in crate::store) struct SpilledLayer {
     file: fs::File,
     blocks: Vec<Block>,
-    /// Sorted.
+    /// The hashes of all keys, sorted.
     row_hashes: Vec<u32>,
 }
 
 impl SpilledLayer {
-    /// Writes changes to a nameless file in `directory`.
+    /// Writes the changes to an unlinked file in `directory`.
     pub fn write(directory: &Path, changes: &Changes) -> Result<Self, StoreError> {
         fs::create_dir_all(directory)?;
         let path = directory.join("spilled-layer");
@@ -68,7 +67,7 @@ impl SpilledLayer {
         Ok(SpilledLayer { file, blocks, row_hashes })
     }
 
-    /// Memory still taken, about.
+    /// Returns the approximate memory that the block index and the hashes use.
     pub fn memory_bytes(&self) -> usize {
         self.row_hashes.len() * 4
             + self.blocks.iter().map(|block| block.first.len() + 64).sum::<usize>()
@@ -80,15 +79,15 @@ impl SpilledLayer {
         (crc32c::crc32c(&bytes) == block.checksum)
             .then(|| decode_changes(bytes.into()))
             .flatten()
-            .ok_or_else(|| StoreError::Damaged("a spilled layer fails its checksum".into()))
+            .ok_or_else(|| StoreError::Damaged("a spilled memtable fails its checksum".into()))
     }
 
-    /// The number of blocks that begin at or before `row`.
+    /// Returns the number of blocks that start at or before `row`.
     fn blocks_to(&self, row: &[u8]) -> usize {
         self.blocks.partition_point(|block| block.first[..] <= *row)
     }
 
-    /// What this layer says about a row.
+    /// Looks up a row. Returns `None` if the memtable lacks it, and `Some(None)` for a tombstone.
     pub fn get(&self, row: &[u8]) -> Result<Option<Option<Bytes>>, StoreError> {
         if self.row_hashes.binary_search(&crc32c::crc32c(row)).is_err() {
             return Ok(None);
@@ -96,10 +95,10 @@ impl SpilledLayer {
         let Some(block) = self.blocks[..self.blocks_to(row)].last() else { return Ok(None) };
         let mut changes = self.read(block)?;
         let found = changes.binary_search_by(|(other, _)| other[..].cmp(row));
-        Ok(found.ok().map(|place| changes.swap_remove(place).1))
+        Ok(found.ok().map(|position| changes.swap_remove(position).1))
     }
 
-    /// The changes with `first <= row < end`, ascending or descending.
+    /// Returns the changes with `first <= row < end`, in ascending or descending order.
     pub fn scan<'a>(
         &'a self,
         first: &[u8],
@@ -112,7 +111,7 @@ impl SpilledLayer {
         let end = end.map(Bytes::copy_from_slice);
         let count = high - low;
         (0..count).map(move |step| if reverse { high - 1 - step } else { low + step }).flat_map(
-            move |place| match self.read(&self.blocks[place]) {
+            move |position| match self.read(&self.blocks[position]) {
                 Ok(mut changes) => {
                     changes.retain(|(row, _)| {
                         *row >= first && end.as_ref().is_none_or(|end| row < end)

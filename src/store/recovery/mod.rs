@@ -1,4 +1,171 @@
-//! Opens a store, and rebuilds an engine that cannot be reused.
+//! Opens a store, and decides whether its engine is reused or rebuilt.
+//!
+//! The control file is checked first. Then [`validate`] opens the engine and completes an
+//! interrupted flush. If either finds a problem, the engine is wiped, and the caller reloads it from
+//! a snapshot through [`rebuild`].
 
 pub(super) mod rebuild;
-pub(super) mod validate;
+mod validate;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+
+use parking_lot::{Mutex, RwLock};
+
+use super::control_file::{ControlRead, ControlState, Distrust};
+use super::engine::choice::EngineChoice;
+use super::engine::watchdog::WatchedEngine;
+use super::flush::state::Flusher;
+use super::health::watch_threads;
+use super::memtable::Layers;
+use super::memtable::usage::UsageCounters;
+use super::options::StoreOptions;
+use super::row_cache::RowCache;
+use super::rows::StoreError;
+use super::shared::{Shared, Store};
+use super::small_file::SmallFile;
+
+/// The files of a store, and the identity of the machine's current boot.
+pub struct StorePlace {
+    /// The engine and its directory.
+    pub engine: EngineChoice,
+    /// The flush journal. It must be outside of the engine's directory.
+    pub journal: Box<dyn SmallFile>,
+    /// The control file, `store.control_file`, in the directory of the transaction log.
+    pub control_file: Box<dyn SmallFile>,
+    /// The machine's boot id. See [`crate::store::boot_id`].
+    pub boot_id: String,
+    /// Returns the time since boot. If it goes backwards, the machine has rebooted, even if the
+    /// boot id is unchanged.
+    pub boot_clock_ms: fn() -> u64,
+}
+
+#[cfg(test)]
+impl StorePlace {
+    /// Returns an empty in-memory location.
+    pub fn in_memory() -> StorePlace {
+        let file = || Box::new(super::MemoryFile::new());
+        StorePlace {
+            engine: EngineChoice::Memory(super::MemoryEngine::new()),
+            journal: file(),
+            control_file: file(),
+            boot_id: "boot".to_owned(),
+            boot_clock_ms: || 0,
+        }
+    }
+}
+
+/// The result of opening a store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Opened {
+    /// The last index in the store. Log replay starts with the next entry.
+    pub applied: u64,
+    /// The reason why the engine was discarded, if it was. In that case `applied` is 0, and the
+    /// caller must first load the newest snapshot, if any, with [`Store::rebuild`]. If a rebuild
+    /// was stopped gracefully, the store is unreadable until then; otherwise it is empty.
+    pub rebuild_reason: Option<Distrust>,
+}
+
+impl Store {
+    /// Opens or creates the store. An engine that fails validation is wiped, and
+    /// [`Opened::rebuild_reason`] gives the reason. An error means a problem that a rebuild would not
+    /// fix, such as a file system failure or another process that has the engine open.
+    pub fn open(options: StoreOptions, place: StorePlace) -> Result<(Store, Opened), StoreError> {
+        assert!(options.drain_batch_rows > 0, "the batch size must be positive");
+        let StorePlace { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
+        let now_ms = boot_clock_ms();
+        let (found, mut reason_to_rebuild, missing) = match ControlState::read(&*control_file)? {
+            ControlRead::Missing => (ControlState::default(), None, true),
+            ControlRead::Damaged => {
+                (ControlState::default(), Some(Distrust::BadControlFile("damaged")), false)
+            }
+            ControlRead::Found(state) => {
+                let reason_to_rebuild = state.rebuild_reason(choice.name(), &boot_id, now_ms);
+                (state, reason_to_rebuild, false)
+            }
+        };
+        let running = ControlState {
+            synced_index: found.synced_index,
+            clean_stop: false,
+            engine: choice.name().to_owned(),
+            boot_id,
+            mark: String::new(),
+            boot_clock_ms: now_ms,
+            rebuild_progress: None,
+        };
+        if reason_to_rebuild.is_none() && choice.was_open_interrupted()? {
+            reason_to_rebuild = Some(Distrust::OpenInterrupted);
+        }
+        let mut opened = None;
+        if reason_to_rebuild.is_none() {
+            // Update the control file before touching the engine, so that only `close` records a
+            // clean stop. A missing file stays missing until the engine is found to be empty, so
+            // that a kill here loses no evidence. The file is marked during the open, because a
+            // corrupt length can make the engine abort on allocation, which would recur at every
+            // start.
+            if !missing {
+                let mark = Distrust::OpenInterrupted.to_string();
+                ControlState { mark, ..running.clone() }.write(&*control_file)?;
+            }
+            match validate::open_and_validate(&choice, &*journal, running.synced_index, missing) {
+                Ok(Ok(validated)) => {
+                    running.write(&*control_file)?;
+                    opened = Some(validated);
+                }
+                Ok(Err(rebuild_reason)) => reason_to_rebuild = Some(rebuild_reason),
+                Err(error) => {
+                    if !missing {
+                        running.write(&*control_file)?;
+                    }
+                    return Err(error);
+                }
+            }
+        }
+        let half = rebuild::reopen(&choice, &*control_file, &found, &running)?;
+        let (half, rebuild_progress) = half.unzip();
+        let (control, engine, flusher, applied) = match (opened, half, &reason_to_rebuild) {
+            (Some((engine, flusher, applied)), ..) => (running, engine, flusher, applied),
+            (None, Some((engine, control)), _) => (control, engine, Flusher::default(), 0),
+            (None, None, rebuild_reason) => {
+                let reason = rebuild_reason.as_ref().map(Distrust::to_string).unwrap_or_default();
+                let marked = ControlState { mark: reason, ..running.clone() };
+                marked.write(&*control_file)?;
+                choice.delete_files()?;
+                journal.remove()?;
+                let engine = choice.open()?;
+                // An empty engine is the valid state at index 0, so the synced index restarts
+                // there.
+                let empty = ControlState { synced_index: 0, ..running };
+                empty.write(&*control_file)?;
+                (empty, engine, Flusher::default(), 0)
+            }
+        };
+        let cache = (options.cache_bytes > 0).then(|| RowCache::new(options.cache_bytes));
+        let batch_rows = AtomicUsize::new(options.drain_batch_rows);
+        let undrained = Arc::<UsageCounters>::default();
+        let mut layers = Layers::new(applied, undrained.clone());
+        layers.ready = rebuild_progress.is_none();
+        let (engine, engine_calls) = WatchedEngine::new(engine);
+        let shared = Arc::new(Shared {
+            options,
+            engine: Box::new(engine),
+            engine_calls,
+            journal,
+            control_file,
+            control: Mutex::new(control),
+            boot_clock_ms,
+            rebuild_progress: Mutex::new(rebuild_progress),
+            cache,
+            layers: RwLock::new(layers),
+            undrained,
+            flusher: Mutex::new(flusher),
+            flush_waiters: AtomicUsize::new(0),
+            entry_open: AtomicBool::new(false),
+            batch_rows,
+        });
+        if choice.has_threads() {
+            watch_threads(&shared);
+        }
+        Ok((Store { shared }, Opened { applied, rebuild_reason: reason_to_rebuild }))
+    }
+}

@@ -1,88 +1,93 @@
-//! Replacing the whole state by the rows of a head, piece by piece.
+//! Rebuilds the store incrementally from the rows of a snapshot.
 //!
-//! The trust file is marked first and cleared last, so that a kill in between leads to an empty
-//! engine and another rebuild, never to half a state. Stopped in order, a rebuild writes down how far it
-//! is, and the next one from the same rows goes on from there.
+//! The control file is marked first and cleared last. A kill in between therefore leads to an empty
+//! engine and a new rebuild, never to a partial state. A rebuild that is stopped gracefully saves
+//! its progress, and the next rebuild from the same snapshot resumes there.
 
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::store::control_file::{HalfRebuilt, REBUILDS, TrustState};
-use crate::store::engine::checksum::{seal, unseal};
-use crate::store::engine::{Change, Engine, EngineChoice};
+use crate::store::change::Change;
+use crate::store::control_file::{ControlState, REBUILD_MARK, RebuildProgress};
+use crate::store::engine::Engine;
+use crate::store::engine::checksum::{add_checksum, verify_checksum};
+use crate::store::engine::choice::EngineChoice;
 use crate::store::flush::index_changes;
 use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
 use crate::store::small_file::SmallFile;
 
-/// Bytes of rows that an engine gets as a batch,
+/// The size limit of a batch.
 const BATCH_BYTES: usize = 1 << 20;
-/// and that one which ingests gets at once.
+/// The size limit of an ingestion, for engines that support it.
 const INGESTED_BYTES: usize = 32 << 20;
-/// What a row takes in memory beside its bytes, about.
+/// The approximate memory overhead per row.
 const ROW_OVERHEAD_BYTES: usize = 100;
 
-/// Opens the engine that a rebuild was stopped with, if the trust file tells of one. Until the rebuild
-/// is finished or stopped again the file is marked as during any other.
+/// Reopens the engine of a gracefully stopped rebuild, if the control file records one. The saved
+/// progress is cleared from the file, so that a kill before the next stop starts the rebuild over.
 #[allow(clippy::type_complexity)]
-pub(in crate::store) fn reopen(
+pub(super) fn reopen(
     choice: &EngineChoice,
-    trust_file: &dyn SmallFile,
-    found: &TrustState,
-    running: &TrustState,
-) -> Result<Option<((Box<dyn Engine>, TrustState), HalfRebuilt)>, StoreError> {
-    let stopped = found.clean_stop && found.mark == REBUILDS && found.engine == running.engine;
-    let Some(half) = found.half_rebuilt.clone().filter(|_| stopped) else { return Ok(None) };
-    if choice.has_leftovers()? {
+    control_file: &dyn SmallFile,
+    found: &ControlState,
+    running: &ControlState,
+) -> Result<Option<((Box<dyn Engine>, ControlState), RebuildProgress)>, StoreError> {
+    let stopped = found.clean_stop && found.mark == REBUILD_MARK && found.engine == running.engine;
+    let Some(partial) = found.rebuild_progress.clone().filter(|_| stopped) else { return Ok(None) };
+    if choice.was_open_interrupted()? {
         return Ok(None);
     }
-    let trust = TrustState { mark: REBUILDS.to_owned(), floor: 0, ..running.clone() };
-    trust.write(trust_file)?;
-    // Whatever is wrong with it, an empty one is as good.
+    let control =
+        ControlState { mark: REBUILD_MARK.to_owned(), synced_index: 0, ..running.clone() };
+    control.write(control_file)?;
+    // Ignore the error: the caller falls back to an empty engine.
     let Ok(engine) = choice.open() else { return Ok(None) };
-    let last = engine.get(&half.last).ok().flatten();
-    let is_there = last.is_some_and(|sealed| unseal(&half.last, &sealed).is_ok());
-    Ok(is_there.then_some(((engine, trust), half)))
+    let last = engine.get(&partial.last).ok().flatten();
+    let is_intact =
+        last.is_some_and(|checksummed| verify_checksum(&partial.last, &checksummed).is_ok());
+    Ok(is_intact.then_some(((engine, control), partial)))
 }
 
-/// A replacement under way. Reads fail with [`StoreError::Replaced`] until it is finished; dropped
-/// before, the store stays unreadable until another one is finished or the store is opened again.
+/// A rebuild in progress. Reads fail with [`StoreError::Replaced`] until it finishes. If it is
+/// dropped early, the store stays unreadable until another rebuild finishes or the store is
+/// reopened.
 pub struct Rebuild {
     store: Store,
     batch: Vec<Change>,
     batch_bytes: usize,
     rows: u64,
     last: Option<Bytes>,
-    /// Names what the rows come from; empty: nothing that will be there again.
+    /// Identifies the source of the rows. Empty if the rebuild cannot be resumed.
     source: Vec<u8>,
 }
 
 impl Store {
-    /// Drops the whole state and starts to replace it. Frozen views become stale.
+    /// Drops the whole state and starts a rebuild. Existing frozen views become stale.
     pub fn rebuild(&self) -> Result<Rebuild, StoreError> {
         let shared: &Shared = &self.shared;
-        shared.half_rebuilt.lock().take();
+        shared.rebuild_progress.lock().take();
         let open = shared.entry_open.load(Ordering::Acquire);
-        assert!(!open, "the state is replaced while an entry is applied");
-        shared.drain_awaited.fetch_add(1, Ordering::Relaxed);
-        let mut drainer = shared.drainer.lock();
-        shared.drain_awaited.fetch_sub(1, Ordering::Relaxed);
-        shared.change_trust(|trust| {
-            trust.mark = REBUILDS.into();
-            trust.floor = 0;
+        assert!(!open, "a rebuild started while an entry is being applied");
+        shared.flush_waiters.fetch_add(1, Ordering::Relaxed);
+        let mut flusher = shared.flusher.lock();
+        shared.flush_waiters.fetch_sub(1, Ordering::Relaxed);
+        shared.update_control_file(|control| {
+            control.mark = REBUILD_MARK.into();
+            control.synced_index = 0;
         })?;
         {
             let mut layers = shared.layers.write();
             layers.ready = false;
             layers.clear();
-            shared.undrained.handed.store(0, Ordering::Relaxed);
+            shared.undrained.written.store(0, Ordering::Relaxed);
             shared.clear_cache();
         }
-        drainer.reset();
+        flusher.reset();
         shared.journal.remove()?;
         shared.engine.wipe()?;
-        drop(drainer);
+        drop(flusher);
         let store = self.clone();
         Ok(Rebuild {
             store,
@@ -94,13 +99,15 @@ impl Store {
         })
     }
 
-    /// The same from rows that `source` names, which are the same whenever it is. If a rebuild from them
-    /// was stopped, this one goes on with it: the next row is the one after [`Rebuild::last`].
+    /// Like [`Store::rebuild`], but resumable. The same `source` must always identify the same
+    /// rows. If a rebuild from it was stopped, this one continues with the row after
+    /// [`Rebuild::last`].
     pub fn rebuild_from(&self, source: &[u8]) -> Result<Rebuild, StoreError> {
-        let half = self.shared.half_rebuilt.lock().take().filter(|half| half.source == source);
+        let partial =
+            self.shared.rebuild_progress.lock().take().filter(|partial| partial.source == source);
         let (source, store) = (source.to_vec(), self.clone());
-        match half {
-            Some(HalfRebuilt { last, .. }) => {
+        match partial {
+            Some(RebuildProgress { last, .. }) => {
                 let last = Some(last.into());
                 Ok(Rebuild { store, batch: Vec::new(), batch_bytes: 0, rows: 0, last, source })
             }
@@ -108,7 +115,7 @@ impl Store {
         }
     }
 
-    /// Replaces the whole state by that at index `applied`, whose rows come ascending.
+    /// Replaces the whole state with `rows`, the state at index `applied`, in ascending order.
     pub fn reset_to_rows(
         &self,
         applied: u64,
@@ -124,19 +131,19 @@ impl Store {
 }
 
 impl Rebuild {
-    /// Adds the next row; rows ascend. A row that does not, or of the local space, is damage in the
-    /// source.
+    /// Adds the next row. A row that is out of order or in the local space means that the source is
+    /// corrupt.
     pub fn push(&mut self, row: Bytes, value: &[u8]) -> Result<(), StoreError> {
         if self.last.as_ref().is_some_and(|last| *last >= row) {
-            return Err(StoreError::Damaged("rows to rebuild from do not ascend".into()));
+            return Err(StoreError::Damaged("the snapshot's rows are not sorted".into()));
         }
         if row[..] >= crate::store::local_rows::LOCAL_FIRST[..] {
-            return Err(StoreError::Damaged("rows to rebuild from hold a local one".into()));
+            return Err(StoreError::Damaged("the snapshot contains an internal row".into()));
         }
         self.last = Some(row.clone());
         self.batch_bytes += row.len() + value.len() + ROW_OVERHEAD_BYTES;
-        let sealed = seal(&row, value);
-        self.batch.push((row, Some(sealed)));
+        let checksummed = add_checksum(&row, value);
+        self.batch.push((row, Some(checksummed)));
         self.rows += 1;
         let shared = &self.store.shared;
         let (rows_max, bytes_max) = match shared.engine.ingest() {
@@ -144,36 +151,36 @@ impl Rebuild {
             None => (shared.options.drain_batch_rows, BATCH_BYTES),
         };
         if self.batch.len() >= rows_max || self.batch_bytes >= bytes_max {
-            self.hand_over()?;
+            self.write_buffered()?;
         }
         Ok(())
     }
 
-    /// The last row that was added, by this rebuild or the one that it goes on with.
+    /// Returns the last row key added by this rebuild or by the one that it resumes.
     pub fn last(&self) -> Option<&Bytes> {
         self.last.as_ref()
     }
 
-    /// Stops in order before the end. The store must not be used afterwards.
+    /// Stops gracefully and saves the progress. The store must not be used afterwards.
     pub fn stop(mut self) -> Result<(), StoreError> {
-        self.hand_over()?;
+        self.write_buffered()?;
         let shared = &*self.store.shared;
         shared.engine.close()?;
-        let half = self.last.take().filter(|_| !self.source.is_empty());
-        shared.change_trust(|trust| {
-            trust.clean_stop = true;
-            trust.half_rebuilt =
-                half.map(|last| HalfRebuilt { source: self.source, last: last.to_vec() });
+        let partial = self.last.take().filter(|_| !self.source.is_empty());
+        shared.update_control_file(|control| {
+            control.clean_stop = true;
+            control.rebuild_progress =
+                partial.map(|last| RebuildProgress { source: self.source, last: last.to_vec() });
         })
     }
 
-    /// Rows added so far.
+    /// Returns the number of rows added since this rebuild was started or resumed.
     pub fn rows(&self) -> u64 {
         self.rows
     }
 
-    /// Gives the engine what has gathered.
-    fn hand_over(&mut self) -> Result<(), StoreError> {
+    /// Writes the buffered rows to the engine.
+    fn write_buffered(&mut self) -> Result<(), StoreError> {
         let engine = &*self.store.shared.engine;
         let mut batch = std::mem::take(&mut self.batch);
         self.batch_bytes = 0;
@@ -202,17 +209,17 @@ impl Rebuild {
         Ok(())
     }
 
-    /// Makes the rows the store's state, at index `applied`, durably.
+    /// Completes the rebuild and makes the rows durable as the state at index `applied`.
     pub fn finish(mut self, applied: u64) -> Result<(), StoreError> {
-        self.hand_over()?;
-        // The last of all: whoever finds the marker finds all rows.
+        self.write_buffered()?;
+        // The marker is written last, so its presence implies that all rows are present.
         self.batch.extend(index_changes(applied));
-        self.hand_over()?;
+        self.write_buffered()?;
         let shared = &*self.store.shared;
         shared.engine.sync()?;
-        shared.change_trust(|trust| {
-            trust.mark.clear();
-            trust.floor = applied;
+        shared.update_control_file(|control| {
+            control.mark.clear();
+            control.synced_index = applied;
         })?;
         let mut layers = shared.layers.write();
         layers.applied = applied;

@@ -1,47 +1,51 @@
-//! Whether an engine that is opened can be believed, and bringing it to the end of an entry.
+//! Validates an engine at startup and completes an interrupted flush from its journal.
 
 use crate::store::control_file::Distrust;
-use crate::store::engine::checksum::unseal;
-use crate::store::engine::{Engine, EngineChoice};
-use crate::store::flush::Drainer;
+use crate::store::engine::Engine;
+use crate::store::engine::checksum::verify_checksum;
+use crate::store::engine::choice::EngineChoice;
+use crate::store::flush::state::Flusher;
 use crate::store::flush::{self, journal};
 use crate::store::local_rows::{DRAINING, MARKER, index_of};
 use crate::store::rows::StoreError;
 use crate::store::small_file::SmallFile;
 
-type Believed = Result<(Box<dyn Engine>, Drainer, u64), Distrust>;
+type Validated = Result<(Box<dyn Engine>, Flusher, u64), Distrust>;
 
-/// Opens the engine and brings it to an entry boundary, or says why it cannot be believed.
-pub(in crate::store) fn believe(
+/// Opens the engine and brings it to an entry boundary. Returns the engine, the flush state and the
+/// applied index, or the reason why the engine must be rebuilt.
+pub(super) fn open_and_validate(
     choice: &EngineChoice,
     journal: &dyn SmallFile,
-    floor: u64,
-    trust_missing: bool,
-) -> Result<Believed, StoreError> {
+    synced_index: u64,
+    control_file_missing: bool,
+) -> Result<Validated, StoreError> {
     let result = choice.open().and_then(|engine| {
         let mut empty = true;
         engine.scan(&[], None, false, &mut |_, _| {
             empty = false;
             false
         })?;
-        if empty && floor > 0 {
-            return Ok(Err(Distrust::Emptied { floor }));
+        if empty && synced_index > 0 {
+            return Ok(Err(Distrust::Emptied { synced_index }));
         }
-        if !empty && trust_missing {
-            return Ok(Err(Distrust::NoTrustFile("missing")));
+        if !empty && control_file_missing {
+            return Ok(Err(Distrust::BadControlFile("missing")));
         }
         match finish_draining(&*engine, journal, empty)? {
-            Ok(applied) if applied < floor => Ok(Err(Distrust::BelowFloor { applied, floor })),
-            Ok(applied) => {
-                let drainer = Drainer::new(&*engine)?;
-                Ok(Ok((engine, drainer, applied)))
+            Ok(applied) if applied < synced_index => {
+                Ok(Err(Distrust::LostSyncedData { applied, synced_index }))
             }
-            Err(distrust) => Ok(Err(distrust)),
+            Ok(applied) => {
+                let flusher = Flusher::new(&*engine)?;
+                Ok(Ok((engine, flusher, applied)))
+            }
+            Err(rebuild_reason) => Ok(Err(rebuild_reason)),
         }
     });
     match result {
-        // A machine's trouble, like a full disk or a lock held by another process, says nothing
-        // against the engine.
+        // A problem of the environment, such as a full disk or a lock held by another process, does
+        // not mean that the engine is corrupt.
         Err(StoreError::Io(error))
             if !matches!(
                 error.kind(),
@@ -51,40 +55,50 @@ pub(in crate::store) fn believe(
             Err(StoreError::Io(error))
         }
         Err(error) => Ok(Err(Distrust::OpenFailed(error.to_string()))),
-        Ok(believed) => Ok(believed),
+        Ok(validated) => Ok(validated),
     }
 }
 
-/// Finishes an interrupted draining from its journal; the marker, or why there cannot be one.
+/// Completes an interrupted flush from its journal. Returns the marker, or the reason why the
+/// engine cannot be brought to an entry boundary.
 fn finish_draining(
     engine: &dyn Engine,
     journal_file: &dyn SmallFile,
     empty: bool,
 ) -> Result<Result<u64, Distrust>, StoreError> {
     let index_at = |row: &[u8]| -> Result<Option<u64>, StoreError> {
-        let Some(sealed) = engine.get(row)? else { return Ok(None) };
-        let index = index_of(&unseal(row, &sealed)?);
-        index.map(Some).ok_or_else(|| StoreError::Damaged("a local row is no index".into()))
+        let Some(checksummed) = engine.get(row)? else { return Ok(None) };
+        let index = index_of(&verify_checksum(row, &checksummed)?);
+        index.map(Some).ok_or_else(|| {
+            StoreError::Damaged("an internal row does not hold a valid index".into())
+        })
     };
     let draining = index_at(DRAINING)?;
     let marker = index_at(MARKER)?;
     if marker.is_none() && draining.is_none() && !empty {
-        return Ok(Err(Distrust::HalfDrained("rows without a marker".into())));
+        return Ok(Err(Distrust::FlushInterrupted(
+            "the engine has rows but no applied index".into(),
+        )));
     }
     let mut marker = marker.unwrap_or(0);
     match journal_file.read()?.and_then(journal::decode) {
         Some(journal) if journal.end > marker => {
             if journal.from != marker {
-                let what = format!("it leads from {} on, not {marker}", journal.from);
-                return Ok(Err(Distrust::HalfDrained(what)));
+                let what = format!(
+                    "the journal starts at index {}, but the engine is at {marker}",
+                    journal.from
+                );
+                return Ok(Err(Distrust::FlushInterrupted(what)));
             }
             flush::apply_journal(engine, &journal)?;
             marker = journal.end;
         }
         _ if draining.is_some() => {
-            return Ok(Err(Distrust::HalfDrained("it is not complete".into())));
+            return Ok(Err(Distrust::FlushInterrupted(
+                "the journal is missing or incomplete".into(),
+            )));
         }
-        // Complete and done, or cut short before the first row went to the engine.
+        // The journal was either fully applied, or torn before any row reached the engine.
         _ => {}
     }
     journal_file.remove()?;

@@ -1,4 +1,4 @@
-//! A disk that takes a write and refuses it later, when the system writes back what it kept in memory.
+//! Tests a disk that accepts a write and fails later, during writeback of the page cache.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -12,34 +12,34 @@ use crate::store::StoreError;
 use crate::store::engine::Engine;
 use crate::store::engine::sled::SledEngine;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A file system of 200 MiB on a file that has room for 16.
-struct LyingDisk {
+/// A 200 MiB file system in a sparse file that can hold only 16 MiB.
+struct OvercommittedDisk {
     directory: TempDir,
     mounted: Vec<PathBuf>,
 }
 
-impl LyingDisk {
-    /// None, which is said, where that cannot be mounted.
-    fn mount() -> Option<LyingDisk> {
+impl OvercommittedDisk {
+    /// Mounts the disk. If that is impossible, reports the test as skipped and returns `None`.
+    fn mount() -> Option<OvercommittedDisk> {
         let directory = TempDir::new().expect("a directory to mount on");
         let [small, large] = ["small", "large"].map(|name| directory.path().join(name));
         let image = small.join("image");
-        let mut disk = LyingDisk { directory, mounted: Vec::new() };
+        let mut disk = OvercommittedDisk { directory, mounted: Vec::new() };
         let ran = |program: &str, options: &[&str], last: &PathBuf| {
             let output = Command::new(program).args(options).arg(last).output();
             output.is_ok_and(|output| output.status.success())
         };
-        for place in [&small, &large] {
-            std::fs::create_dir(place).expect("there is room");
+        for mount_point in [&small, &large] {
+            std::fs::create_dir(mount_point).expect("creates");
         }
         if ran("mount", &["-t", "tmpfs", "-o", "size=16m", "tmpfs"], &small) {
             disk.mounted.push(small);
-            let file = File::create(&image).expect("there is room");
-            file.set_len(200 << 20).expect("it has holes");
+            let file = File::create(&image).expect("creates");
+            file.set_len(200 << 20).expect("creates a sparse file");
             let image_text = image.to_str().expect("a plain path");
-            // Without a journal, whose errors would end the file system.
+            // Disable the ext4 journal, because an error in it would shut down the file system.
             if ran("mkfs.ext4", &["-q", "-O", "^has_journal"], &image)
                 && ran("mount", &["-o", "loop", image_text], &large)
             {
@@ -56,37 +56,37 @@ impl LyingDisk {
     }
 }
 
-impl Drop for LyingDisk {
+impl Drop for OvercommittedDisk {
     fn drop(&mut self) {
-        for place in self.mounted.iter().rev() {
-            let unmounted = Command::new("umount").arg("--lazy").arg(place).status();
+        for mount_point in self.mounted.iter().rev() {
+            let unmounted = Command::new("umount").arg("--lazy").arg(mount_point).status();
             assert!(unmounted.is_ok_and(|it| it.success()) || std::thread::panicking());
         }
     }
 }
 
 #[test]
-fn sled_does_not_keep_a_failed_write_back_to_itself() {
-    let Some(disk) = LyingDisk::mount() else { return };
+fn sled_reports_a_failed_write_back() {
+    let Some(disk) = OvercommittedDisk::mount() else { return };
     let directory = disk.path().join("sled");
     let engine = SledEngine::open(directory.clone(), 1 << 20, 10).expect("opens");
-    // As sled's own thread, which syncs as well, has it.
-    let other = File::open(directory.join("db")).expect("it is there");
+    // This descriptor stands in for sled's background thread, which also syncs the file.
+    let other = File::open(directory.join("db")).expect("the data file exists");
     let mut random = fastrand::Rng::with_seed(1);
     let change = |number: u32| {
         let value: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(2000).collect();
         (Bytes::copy_from_slice(&number.to_be_bytes()), Some(Bytes::from(value)))
     };
     let changes: Vec<_> = (0..20_000).map(change).collect();
-    // Whether sled meets the error here depends on when the system writes.
+    // Whether sled sees the error here depends on the timing of the writeback.
     let _ = changes.chunks(1000).try_for_each(|changes| engine.apply(changes));
     let _ = engine.flush();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while other.sync_all().is_ok() {
-        assert!(Instant::now() < deadline, "the disk takes everything");
+        assert!(Instant::now() < deadline, "no writeback failed");
     }
     while other.sync_all().is_err() {
-        assert!(Instant::now() < deadline, "it is told to this one again and again");
+        assert!(Instant::now() < deadline, "the error is reported repeatedly");
     }
     let synced = engine.sync();
     assert!(matches!(synced, Err(StoreError::Damaged(_))), "{synced:?}");

@@ -1,4 +1,4 @@
-//! The store on real files, with sled and with fjall.
+//! Tests of the store on real files, with sled and with fjall.
 
 use std::fs;
 
@@ -24,17 +24,17 @@ fn place(engine: Choice, directory: &Path, boot_id: &str) -> StorePlace {
     StorePlace {
         engine: engine(directory),
         journal: Box::new(RealFile::new(directory.join("drain.journal"))),
-        trust: Box::new(RealFile::new(directory.join("store.trust"))),
+        control_file: Box::new(RealFile::new(directory.join("store.trust"))),
         boot_id: boot_id.to_owned(),
         boot_clock_ms: || 0,
     }
 }
 
-/// A directory with a store that synced 3 entries.
+/// Returns a directory with a store that has synced 3 entries.
 fn synced(engine: Choice) -> tempfile::TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     let (store, opened) = open(engine, directory.path());
-    assert_eq!(opened, Opened { applied: 0, distrust: None });
+    assert_eq!(opened, Opened { applied: 0, rebuild_reason: None });
     for _ in 0..3 {
         apply(&store, &["a", "b", "c"]);
     }
@@ -52,20 +52,20 @@ fn rows_stay_across_reopening_are_scanned_both_ways_and_wiped() {
     for engine in BOTH {
         let directory = synced(engine);
         let (store, opened) = open(engine, directory.path());
-        assert_eq!(opened, Opened { applied: 3, distrust: None });
+        assert_eq!(opened, Opened { applied: 3, rebuild_reason: None });
         let mut random = fastrand::Rng::with_seed(1);
         let state = all(&store.read());
         assert_eq!(state.len(), 3);
         for _ in 0..100 {
             compare(&store.read(), &state, &mut random, 1);
         }
-        store.reset_to_rows(9, [Ok((row(1, "z"), "head".into()))]).expect("resets");
+        store.reset_to_rows(9, [Ok((row(1, "z"), "snapshot".into()))]).expect("resets");
         store.close(9).expect("closes");
         drop(store);
         let (store, opened) =
             Store::open(options(), place(engine, directory.path(), "boot 2")).expect("opens");
-        assert_eq!(opened, Opened { applied: 9, distrust: None });
-        assert_eq!(all(&store.read()), Model::from([(row(1, "z"), "head".into())]));
+        assert_eq!(opened, Opened { applied: 9, rebuild_reason: None });
+        assert_eq!(all(&store.read()), Model::from([(row(1, "z"), "snapshot".into())]));
     }
 }
 
@@ -75,7 +75,8 @@ fn a_rebuild_takes_rows_of_all_sizes() {
         let directory = synced(engine);
         let (store, _) = open(engine, directory.path());
         let mut state = Model::new();
-        // More than goes to an engine at once, then few, and rows longer than fjall takes at once.
+        // Cover more data than one ingestion holds, a small remainder, and keys too long for fjall
+        // to ingest.
         for number in 0..40_u8 {
             state.insert(row(1, &format!("large {number}")), vec![number; 1 << 20].into());
             state.insert(row(2, &format!("small {number}")), vec![number].into());
@@ -92,13 +93,13 @@ fn a_rebuild_takes_rows_of_all_sizes() {
         drain(&store);
         drop(store);
         let (store, opened) = open(engine, directory.path());
-        assert_eq!(opened, Opened { applied: 10, distrust: None });
+        assert_eq!(opened, Opened { applied: 10, rebuild_reason: None });
         assert_eq!(all(&store.read()), state);
     }
 }
 
 #[test]
-fn a_rebuild_goes_on_after_each_stop() {
+fn a_rebuild_resumes_after_each_stop() {
     for engine in BOTH {
         let directory = synced(engine);
         let state: Model = (0..40_u8)
@@ -107,7 +108,7 @@ fn a_rebuild_goes_on_after_each_stop() {
         let mut left = state.iter();
         for rows in [35, 1, 0] {
             let (store, _) = open(engine, directory.path());
-            let mut rebuild = store.rebuild_from(b"head 9").expect("starts or goes on");
+            let mut rebuild = store.rebuild_from(b"snapshot 9").expect("starts or resumes");
             let after = rebuild.last().cloned();
             assert_eq!(after.as_ref(), state.keys().take(40 - left.len()).last());
             for (row, value) in left.by_ref().take(rows) {
@@ -116,57 +117,60 @@ fn a_rebuild_goes_on_after_each_stop() {
             rebuild.stop().expect("stops");
         }
         let (store, _) = open(engine, directory.path());
-        let mut rebuild = store.rebuild_from(b"head 9").expect("goes on");
+        let mut rebuild = store.rebuild_from(b"snapshot 9").expect("resumes");
         left.for_each(|(row, value)| rebuild.push(row.clone(), value).expect("takes a row"));
         rebuild.finish(9).expect("finishes");
         assert_eq!(all(&store.read()), state);
         drop(store);
         let (store, opened) = open(engine, directory.path());
-        assert_eq!(opened, Opened { applied: 9, distrust: None });
+        assert_eq!(opened, Opened { applied: 9, rebuild_reason: None });
         assert_eq!(all(&store.read()), state);
     }
 }
 
 #[test]
-fn an_engine_in_the_place_of_the_other_is_distrusted_and_emptied() {
+fn switching_engines_forces_a_rebuild() {
     for (before, after) in [(sled as Choice, fjall as Choice), (fjall, sled)] {
         let directory = synced(before);
         let name = before(directory.path()).name();
         let (store, opened) = open(after, directory.path());
-        let distrust = Some(Distrust::OtherEngine { before: name.into() });
-        assert_eq!(opened, Opened { applied: 0, distrust });
+        let rebuild_reason = Some(Distrust::OtherEngine { before: name.into() });
+        assert_eq!(opened, Opened { applied: 0, rebuild_reason });
         assert_eq!(apply(&store, &["a"]), 1);
     }
 }
 
 #[test]
-fn sled_with_a_leftover_of_opening_is_distrusted() {
+fn an_interrupted_open_of_sled_forces_a_rebuild() {
     let directory = synced(sled);
     let leftover = directory.path().join("engine/snap.0000000000000000.generating");
     fs::write(&leftover, b"torn").expect("writes");
     let (_, opened) = open(sled, directory.path());
-    assert_eq!(opened, Opened { applied: 0, distrust: Some(Distrust::Leftover) });
+    assert_eq!(opened, Opened { applied: 0, rebuild_reason: Some(Distrust::OpenInterrupted) });
     assert!(!leftover.exists());
 }
 
 #[test]
-fn a_missing_directory_is_distrusted() {
+fn a_missing_directory_forces_a_rebuild() {
     for engine in BOTH {
         let directory = synced(engine);
         fs::remove_dir_all(directory.path().join("engine")).expect("removes");
         let (_, opened) = open(engine, directory.path());
-        assert_eq!(opened, Opened { applied: 0, distrust: Some(Distrust::Emptied { floor: 3 }) });
+        assert_eq!(
+            opened,
+            Opened { applied: 0, rebuild_reason: Some(Distrust::Emptied { synced_index: 3 }) }
+        );
     }
 }
 
 #[test]
-fn sled_that_fails_or_panics_at_open_is_distrusted() {
-    // Each of these files is read at open; overwritten with noise, some make sled panic and others
-    // return an error or come up empty. None may pass, and none may end the process.
+fn a_failure_or_panic_while_opening_sled_forces_a_rebuild() {
+    // sled reads each of these files when it opens. With random contents it panics, returns an
+    // error or starts empty. Each case must lead to a rebuild, and none may abort the process.
     for name in ["conf", "db"] {
         let directory = synced(sled);
         let path = directory.path().join("engine").join(name);
-        let length = fs::metadata(&path).expect("is there").len() as usize;
+        let length = fs::metadata(&path).expect("exists").len() as usize;
         let mut random = fastrand::Rng::with_seed(7);
         let noise: Vec<u8> = (0..length).map(|_| random.u8(..)).collect();
         fs::write(&path, noise).expect("writes");
@@ -177,7 +181,7 @@ fn sled_that_fails_or_panics_at_open_is_distrusted() {
             }
         }
         let (store, opened) = open(sled, directory.path());
-        assert!(opened.distrust.is_some(), "{name}");
+        assert!(opened.rebuild_reason.is_some(), "{name}");
         assert_eq!(apply(&store, &["a"]), 1);
     }
 }
@@ -195,7 +199,7 @@ fn sled_with_flipped_bits_never_answers_wrongly() {
         }
         fs::write(&path, bytes).expect("writes");
         let (store, opened) = open(sled, directory.path());
-        if opened.distrust.is_some() {
+        if opened.rebuild_reason.is_some() {
             continue;
         }
         assert_eq!(opened.applied, 3);
@@ -208,17 +212,17 @@ fn sled_with_flipped_bits_never_answers_wrongly() {
     }
 }
 
-/// All files under a directory.
+/// Returns all files below a directory.
 fn files(directory: &Path) -> Vec<std::path::PathBuf> {
     let entries = fs::read_dir(directory).expect("lists").map(|entry| entry.expect("lists").path());
     entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
-/// The directory of the process that opens a damaged store, if this is one.
+/// The environment variable that passes the corrupt store's directory to the child process.
 const DAMAGED: &str = "ARAKOON_TEST_DAMAGED_STORE";
 
-/// Flips bits in fjall's files and opens the store in a process of its own: a damaged length may
-/// make fjall ask for more memory than there is, which ends that process; the next one rebuilds.
+/// Flips bits in fjall's files and opens the store in a child process. A corrupt length may make
+/// fjall abort on allocation; the next process must then rebuild.
 #[test]
 fn fjall_with_flipped_bits_never_answers_wrongly() {
     if let Some(directory) = std::env::var_os(DAMAGED) {
@@ -229,11 +233,11 @@ fn fjall_with_flipped_bits_never_answers_wrongly() {
         let directory = synced(fjall);
         let mut random = fastrand::Rng::with_seed(seed);
         let mut files = files(&directory.path().join("engine"));
-        files.retain(|file| fs::metadata(file).expect("is there").len() > 0);
+        files.retain(|file| fs::metadata(file).expect("exists").len() > 0);
         files.sort();
         let path = &files[random.usize(..files.len())];
         let mut bytes = fs::read(path).expect("reads");
-        // Preallocated zeros are not read.
+        // fjall does not read the preallocated zeros.
         let used = bytes.iter().rposition(|byte| *byte != 0).expect("is not empty");
         for _ in 0..3 {
             bytes[random.usize(0..=used)] ^= 1 << random.u8(0..8);
@@ -258,7 +262,7 @@ fn fjall_with_flipped_bits_never_answers_wrongly() {
 
 fn open_damaged(directory: &Path) {
     let (store, opened) = open(fjall, directory);
-    if opened.distrust.is_some() {
+    if opened.rebuild_reason.is_some() {
         assert_eq!(apply(&store, &["a"]), 1);
         return;
     }
@@ -272,7 +276,7 @@ fn open_damaged(directory: &Path) {
 }
 
 #[test]
-fn readers_see_whole_entries_while_entries_and_draining_go_on() {
+fn readers_see_whole_entries_during_writes_and_flushes() {
     for engine in BOTH {
         readers_see_whole_entries(engine);
     }
@@ -289,7 +293,7 @@ fn readers_see_whole_entries(engine: Choice) {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             while store.drained() < last {
-                store.drain_step(&|| u64::MAX).expect("drains");
+                store.drain_step(&|| u64::MAX).expect("flushes");
             }
         });
         for short in [true, false] {

@@ -1,4 +1,4 @@
-//! Draining, views and retired spaces, also when killed in between.
+//! Tests of flushing, frozen views and retired spaces, including kills between steps.
 
 use std::fs;
 
@@ -6,35 +6,35 @@ use super::*;
 
 #[test]
 fn a_torn_journal_means_that_draining_had_not_begun() {
-    let remains = synced_remains();
-    let (store, _) = remains.open();
+    let persistent = synced_state();
+    let (store, _) = persistent.open();
     apply(&store, &["a", "b", "c"]);
     store.freeze_for_drain();
-    store.drain_step(&|| 6).expect("drains");
-    let bytes = remains.journal.bytes().expect("is there");
+    store.drain_step(&|| 6).expect("flushes");
+    let bytes = persistent.journal.bytes().expect("exists");
     drop(store);
     for length in 0..bytes.len() {
-        let remains = remains.fork();
-        remains.journal.set(Some(bytes[..length].to_vec()));
-        assert_eq!(remains.open().1, Opened { applied: 5, distrust: None });
-        assert_eq!(remains.journal.bytes(), None);
+        let persistent = persistent.fork();
+        persistent.journal.set(Some(bytes[..length].to_vec()));
+        assert_eq!(persistent.open().1, Opened { applied: 5, rebuild_reason: None });
+        assert_eq!(persistent.journal.bytes(), None);
     }
 }
 
 #[test]
-fn a_view_of_a_replaced_state_fails_instead_of_answering() {
-    let (store, _) = synced_remains().open();
+fn a_view_fails_after_a_rebuild() {
+    let (store, _) = synced_state().open();
     let view = store.freeze();
-    store.reset_to_rows(9, [Ok((row(1, "z"), "head".into()))]).expect("resets");
+    store.reset_to_rows(9, [Ok((row(1, "z"), "snapshot".into()))]).expect("resets");
     assert!(matches!(view.get(&row(1, "a")), Err(StoreError::Replaced)));
     let exported = view.export_rows(&[], &mut |_, _| true);
     assert!(matches!(exported, Err(StoreError::Replaced)));
-    assert_eq!(all(&store.read()), Model::from([(row(1, "z"), "head".into())]));
+    assert_eq!(all(&store.read()), Model::from([(row(1, "z"), "snapshot".into())]));
 }
 
 #[test]
-fn draining_passes_neither_the_synced_log_nor_a_living_view() {
-    let (store, _) = Remains::default().open();
+fn a_flush_passes_neither_the_durable_log_nor_a_frozen_view() {
+    let (store, _) = Persistent::default().open();
     apply(&store, &["a"]);
     store.freeze_for_drain();
     assert_eq!(store.drain_step(&|| 0).expect("waits"), DrainProgress::Idle);
@@ -50,10 +50,10 @@ fn draining_passes_neither_the_synced_log_nor_a_living_view() {
 
 #[test]
 fn a_kill_at_any_step_of_draining_leaves_an_entry_boundary() {
-    // Entry n writes the row "all" and one of its own, so a state shows which entries it holds.
-    // Its layers are drained one by one, or all together.
-    let run = |remains: Remains, together: bool, kill_after: Option<usize>| {
-        let (store, _) = remains.open();
+    // Each entry writes the row "all" and one row of its own, so a state reveals which entries it
+    // contains. The memtables are flushed either one by one or all together.
+    let run = |persistent: Persistent, together: bool, kill_after: Option<usize>| {
+        let (store, _) = persistent.open();
         let mut states = vec![Model::new()];
         let mut steps = 0;
         for number in 0..12 {
@@ -70,7 +70,7 @@ fn a_kill_at_any_step_of_draining_leaves_an_entry_boundary() {
             let drains = !together || number == 11;
             while drains
                 && kill_after != Some(steps)
-                && store.drain_step(&|| u64::MAX).expect("drains").worked()
+                && store.drain_step(&|| u64::MAX).expect("flushes").worked()
             {
                 steps += 1;
             }
@@ -78,27 +78,28 @@ fn a_kill_at_any_step_of_draining_leaves_an_entry_boundary() {
                 break;
             }
         }
-        (remains, states, steps)
+        (persistent, states, steps)
     };
-    let steps = |remains: fn() -> Remains, together| run(remains(), together, None).2;
-    let batches: fn() -> Remains = Remains::default;
+    let steps = |persistent: fn() -> Persistent, together| run(persistent(), together, None).2;
+    let batches: fn() -> Persistent = Persistent::default;
     let (one_by_one, together) = (steps(batches, false), steps(batches, true));
     assert!(together >= 7 && one_by_one >= 12, "only {together} and {one_by_one} steps");
-    // At once: a step for each time, those that free the retired spaces' rows, none for batches.
-    let at_once = (steps(Remains::ingesting, false), steps(Remains::ingesting, true));
-    assert!(at_once.0 < one_by_one && at_once.1 < together, "{at_once:?} steps");
-    let kills = |remains, together, steps| (0..=steps).map(move |kill| (remains, together, kill));
+    // With ingestion there is one step per flush plus the purge steps, and none for batches.
+    let ingested = (steps(Persistent::ingesting, false), steps(Persistent::ingesting, true));
+    assert!(ingested.0 < one_by_one && ingested.1 < together, "{ingested:?} steps");
+    let kills =
+        |persistent, together, steps| (0..=steps).map(move |kill| (persistent, together, kill));
     let runs = kills(batches, false, one_by_one)
         .chain(kills(batches, true, together))
-        .chain(kills(Remains::ingesting, false, at_once.0))
-        .chain(kills(Remains::ingesting, true, at_once.1));
-    for (remains, all_together, kill_after) in runs {
-        let (remains, states, _) = run(remains(), all_together, Some(kill_after));
-        for kept in 0..=remains.engine.unflushed() {
-            let remains = remains.fork();
-            remains.engine.lose_unflushed(kept);
-            let (store, opened) = remains.open();
-            assert_eq!(opened.distrust, None, "killed after {kill_after}, kept {kept}");
+        .chain(kills(Persistent::ingesting, false, ingested.0))
+        .chain(kills(Persistent::ingesting, true, ingested.1));
+    for (persistent, all_together, kill_after) in runs {
+        let (persistent, states, _) = run(persistent(), all_together, Some(kill_after));
+        for kept in 0..=persistent.engine.unflushed() {
+            let persistent = persistent.fork();
+            persistent.engine.lose_unflushed(kept);
+            let (store, opened) = persistent.open();
+            assert_eq!(opened.rebuild_reason, None, "killed after {kill_after}, kept {kept}");
             assert_eq!(
                 all(&store.read()),
                 states[opened.applied as usize],
@@ -110,9 +111,9 @@ fn a_kill_at_any_step_of_draining_leaves_an_entry_boundary() {
 }
 
 #[test]
-fn a_retired_space_leaves_exports_at_once_and_the_engine_in_time_also_across_kills() {
-    let remains = Remains::default();
-    let (store, _) = remains.open();
+fn a_retired_space_is_never_exported_and_is_purged_despite_kills() {
+    let persistent = Persistent::default();
+    let (store, _) = persistent.open();
     let mut entry = store.entry();
     for number in 0..20 {
         entry.put(&row(5, &number.to_string()), "old".into());
@@ -133,17 +134,18 @@ fn a_retired_space_leaves_exports_at_once_and_the_engine_in_time_also_across_kil
     assert_eq!(exported(&before).len(), 22);
     drop(before);
     store.freeze_for_drain();
-    // Killed and opened again after every step, now and then before the step was flushed.
+    // Kill and reopen the store after every step, sometimes before the engine has written its
+    // buffers.
     let mut random = fastrand::Rng::with_seed(3);
     let mut store = store;
     loop {
         store.freeze_for_drain();
-        let worked = store.drain_step(&|| 2).expect("drains").worked();
+        let worked = store.drain_step(&|| 2).expect("flushes").worked();
         let applied = store.applied();
         drop(store);
-        remains.engine.lose_unflushed(random.usize(0..2));
+        persistent.engine.lose_unflushed(random.usize(0..2));
         let opened;
-        (store, opened) = remains.open();
+        (store, opened) = persistent.open();
         if opened.applied < applied {
             let mut entry = store.entry();
             entry.retire_space(5);
@@ -158,12 +160,12 @@ fn a_retired_space_leaves_exports_at_once_and_the_engine_in_time_also_across_kil
 }
 
 #[test]
-fn what_waits_for_a_view_is_spilled_instead_of_filling_the_memory() {
+fn memtables_blocked_by_a_view_are_spilled() {
     let directory = tempfile::tempdir().expect("a directory");
-    let remains = Remains::default();
+    let persistent = Persistent::default();
     let spill_directory = Some(directory.path().to_owned());
     let options = StoreOptions { spill_directory, layers_bytes_max: 20_000, ..options() };
-    let (store, _) = remains.open_with(options, "boot 1");
+    let (store, _) = persistent.open_with(options, "boot 1");
     apply(&store, &["a"]);
     let view = store.freeze();
     let mut expected = all(&view);
@@ -179,8 +181,8 @@ fn what_waits_for_a_view_is_spilled_instead_of_filling_the_memory() {
     for (row, value) in &expected {
         assert_eq!(store.freeze().get(row).expect("reads").as_ref(), Some(value));
     }
-    // Without room it waits in memory.
-    let (mut number, mut lacked_room) = (0, false);
+    // Without disk space, the memtable stays in memory.
+    let (mut number, mut was_disk_full) = (0, false);
     while !store.undrained().is_full() {
         number += 1;
         expected.insert(
@@ -191,35 +193,39 @@ fn what_waits_for_a_view_is_spilled_instead_of_filling_the_memory() {
         let limits = DrainLimits { log_durable: &|| u64::MAX, bytes_max: 100, rest: &|_| () };
         let progress = store.drain_step_within(&limits).expect("waits");
         assert!(matches!(progress, DrainProgress::NoRoom | DrainProgress::Idle), "{progress:?}");
-        lacked_room |= progress == DrainProgress::NoRoom;
+        was_disk_full |= progress == DrainProgress::NoRoom;
     }
-    assert!(lacked_room);
+    assert!(was_disk_full);
     while store.drain_step(&|| u64::MAX).expect("spills").worked() {}
     assert!(!store.undrained().is_full());
-    assert_eq!(fs::read_dir(directory.path()).expect("lists").count(), 0, "files with a name");
+    assert_eq!(
+        fs::read_dir(directory.path()).expect("lists").count(),
+        0,
+        "spill files must be unlinked"
+    );
     drop(view);
     drain(&store);
     assert_eq!(store.drained(), store.applied());
     drop(store);
-    assert_eq!(all(&remains.open().0.read()), expected);
+    assert_eq!(all(&persistent.open().0.read()), expected);
 }
 
 #[test]
 fn batches_shrink_while_the_engine_is_slow_and_grow_again() {
     let options = StoreOptions { drain_batch_rows: 256, ..options() };
-    let (store, _) = Remains::default().open_with(options, "boot 1");
+    let (store, _) = Persistent::default().open_with(options, "boot 1");
     let names: Vec<String> = (0..400).map(|n| format!("{n:03}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let steps_for_a_layer = || {
         apply(&store, &names);
         store.freeze_for_drain();
         let mut steps = 0;
-        while store.drain_step(&|| u64::MAX).expect("drains").worked() {
+        while store.drain_step(&|| u64::MAX).expect("flushes").worked() {
             steps += 1;
         }
         steps
     };
-    // The journal, then the batches.
+    // One step writes the journal, and the others write batches.
     assert_eq!(steps_for_a_layer(), 1 + 2);
     store.note_step(5_000);
     assert_eq!(steps_for_a_layer(), 1 + 2);
@@ -233,59 +239,59 @@ fn batches_shrink_while_the_engine_is_slow_and_grow_again() {
     assert_eq!(steps_for_a_layer(), 1 + 2);
 }
 
-/// What the log says of an index may change until it is on disk, and a layer may be added at any time:
-/// so whoever drains asks the log while no layer can be added.
+/// A log entry can be replaced until it is durable, and a memtable can be added at any time. The
+/// durable index must therefore be read under the memtable lock.
 #[test]
-fn the_log_is_asked_while_no_layer_can_be_added() {
-    let (store, _) = Remains::default().open();
+fn the_durable_index_is_read_under_the_memtable_lock() {
+    let (store, _) = Persistent::default().open();
     apply(&store, &["a"]);
     store.freeze_for_drain();
     let asked = std::cell::Cell::new(0);
     let durable = || {
-        assert!(store.shared.layers.try_write().is_none(), "a layer could be added now");
+        assert!(store.shared.layers.try_write().is_none(), "the memtable lock is not held");
         asked.set(asked.get() + 1);
         1
     };
-    while store.drain_step(&durable).expect("drains").worked() {}
+    while store.drain_step(&durable).expect("flushes").worked() {}
     assert!(asked.get() > 0);
     assert_eq!(store.drained(), 1);
 }
 
 #[test]
-fn many_short_rows_go_at_once_and_others_in_batches() {
-    let remains = Remains::ingesting();
-    let (store, _) = remains.open();
+fn many_short_rows_are_ingested_and_others_are_batched() {
+    let persistent = Persistent::ingesting();
+    let (store, _) = persistent.open();
     let names = |count: usize| (0..count).map(|name| format!("row {name}")).collect::<Vec<_>>();
     let put = |names: &[String]| {
         apply(&store, &names.iter().map(String::as_str).collect::<Vec<_>>());
         store.freeze_for_drain();
     };
-    let step = |store: &Store| store.drain_step(&|| u64::MAX).expect("drains");
+    let step = |store: &Store| store.drain_step(&|| u64::MAX).expect("flushes");
     put(&names(4));
     assert_eq!(step(&store), DrainProgress::Drained(1));
-    // Few.
+    // Too few rows for ingestion.
     put(&names(3));
     assert_eq!(step(&store), DrainProgress::Worked);
-    assert!(remains.journal.bytes().is_some());
+    assert!(persistent.journal.bytes().is_some());
     assert_eq!(step(&store), DrainProgress::Drained(2));
-    // One is too long by a byte, with its space in front of it.
+    // One key is a byte too long for ingestion, counting its space prefix.
     let long = |bytes: usize| "x".repeat(bytes - 4);
     put(&[names(4), vec![long(INGESTED_ROW_BYTES_MAX + 1)]].concat());
     assert_eq!(step(&store), DrainProgress::Worked);
     while step(&store) != DrainProgress::Drained(3) {}
     put(&[names(4), vec![long(INGESTED_ROW_BYTES_MAX)]].concat());
     assert_eq!(step(&store), DrainProgress::Drained(4));
-    assert_eq!(remains.journal.bytes(), None);
+    assert_eq!(persistent.journal.bytes(), None);
     let before = all(&store.read());
     drop(store);
-    assert_eq!(all(&remains.open().0.read()), before);
+    assert_eq!(all(&persistent.open().0.read()), before);
 }
 
 #[test]
-fn who_drains_many_rows_at_once_rests_between() {
-    let remains = Remains::ingesting();
+fn a_large_ingestion_pauses_between_chunks() {
+    let persistent = Persistent::ingesting();
     let options = StoreOptions { layer_bytes: 64 << 20, ..options() };
-    let (store, _) = remains.open_with(options, "boot 1");
+    let (store, _) = persistent.open_with(options, "boot 1");
     let mut entry = store.entry();
     for name in 0..10_000 {
         entry.put(&row(1, &format!("{name:05}")), Bytes::from("v"));
@@ -294,18 +300,18 @@ fn who_drains_many_rows_at_once_rests_between() {
     store.freeze_for_drain();
     let rests = std::cell::Cell::new(0);
     let rest = |_| {
-        // Others go on meanwhile, and see all of it.
+        // Reads and writes continue during the pause and see all rows.
         assert_eq!(store.read().get(&row(1, "00007")).expect("reads"), Some("v".into()));
         apply(&store, &["meanwhile"]);
         rests.set(rests.get() + 1);
     };
     let limits = DrainLimits { log_durable: &|| 1, bytes_max: 0, rest: &rest };
-    let progress = store.drain_step_within(&limits).expect("drains");
+    let progress = store.drain_step_within(&limits).expect("flushes");
     assert_eq!((progress, rests.get()), (DrainProgress::Drained(1), 20));
     assert_eq!(all(&store.read()).len(), 10_001);
 }
 
-/// A file on a disk that is full now and then; what fits of a journal is written.
+/// A file on a disk that can be made full. A write to the full disk stores half of the data.
 #[derive(Clone, Default)]
 struct FullDisk {
     file: MemoryFile,
@@ -338,7 +344,7 @@ impl SmallFile for FullDisk {
 }
 
 #[test]
-fn a_journal_that_finds_no_room_is_tried_again() {
+fn a_journal_write_is_retried_after_a_full_disk() {
     let journal = FullDisk::default();
     let place = StorePlace { journal: Box::new(journal.clone()), ..StorePlace::in_memory() };
     let (store, _) = Store::open(options(), place).expect("opens");
@@ -358,46 +364,51 @@ fn a_journal_that_finds_no_room_is_tried_again() {
 }
 
 #[test]
-fn a_floor_that_finds_no_room_is_raised_later() {
-    let trust = FullDisk::default();
-    let place = StorePlace { trust: Box::new(trust.clone()), ..StorePlace::in_memory() };
+fn the_synced_index_is_recorded_later_after_a_full_disk() {
+    let control_file = FullDisk::default();
+    let place =
+        StorePlace { control_file: Box::new(control_file.clone()), ..StorePlace::in_memory() };
     let (store, _) = Store::open(options(), place).expect("opens");
     apply(&store, &["a", "b", "c"]);
     store.freeze_for_drain();
     drain(&store);
-    trust.full.store(true, std::sync::atomic::Ordering::Relaxed);
-    let before = trust.file.bytes();
+    control_file.full.store(true, std::sync::atomic::Ordering::Relaxed);
+    let before = control_file.file.bytes();
     for _ in 0..2 {
         assert_eq!(store.sync().expect("nothing has failed"), 0);
         assert_eq!((store.synced(), store.drained()), (0, 1));
-        assert_eq!(trust.file.bytes(), before);
+        assert_eq!(control_file.file.bytes(), before);
     }
-    trust.full.store(false, std::sync::atomic::Ordering::Relaxed);
+    control_file.full.store(false, std::sync::atomic::Ordering::Relaxed);
     assert_eq!((store.sync().expect("syncs"), store.synced()), (1, 1));
-    assert_ne!(trust.file.bytes(), before);
+    assert_ne!(control_file.file.bytes(), before);
 }
 
 #[test]
-fn what_the_engine_has_of_a_layer_counts_before_the_layer_is_gone() {
-    let (store, _) = Remains::default().open();
+fn progress_is_reported_during_a_flush() {
+    let (store, _) = Persistent::default().open();
     let names: Vec<String> = (0..100).map(|number| number.to_string()).collect();
     apply(&store, &names.iter().map(String::as_str).collect::<Vec<_>>());
     let before = store.undrained();
     assert_eq!((before.changes_bytes, before.handed_bytes), (before.memory_bytes, 0));
     store.freeze_for_drain();
     let (mut handed_bytes, mut steps) = (0, 0);
-    while store.drain_step(&|| u64::MAX).expect("drains") == DrainProgress::Worked {
+    while store.drain_step(&|| u64::MAX).expect("flushes") == DrainProgress::Worked {
         let undrained = store.undrained();
-        assert_eq!(Undrained { handed_bytes: 0, ..undrained }, before, "the layer is still there");
+        assert_eq!(
+            Undrained { handed_bytes: 0, ..undrained },
+            before,
+            "the memtable is not freed yet"
+        );
         assert!(undrained.handed_bytes >= handed_bytes);
         (handed_bytes, steps) = (undrained.handed_bytes, steps + 1);
     }
     assert!(handed_bytes > before.changes_bytes / 2 && steps > 2);
     let nothing = Undrained { memory_bytes_max: before.memory_bytes_max, ..Undrained::default() };
     assert_eq!(store.undrained(), nothing);
-    // Another state has nothing that the engine lacks.
+    // After a rebuild, nothing is left to flush.
     apply(&store, &["z"]);
-    store.reset_to_rows(9, [Ok((row(1, "z"), "head".into()))]).expect("resets");
+    store.reset_to_rows(9, [Ok((row(1, "z"), "snapshot".into()))]).expect("resets");
     assert_eq!(store.undrained(), nothing);
 }
 

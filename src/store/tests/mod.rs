@@ -1,5 +1,5 @@
-//! What the store as a whole promises: entry boundaries after every kill, one state per view, and
-//! an engine that is believed only when it may be.
+//! Tests of the store's guarantees: recovery ends at an entry boundary after any kill, each view
+//! shows one state, and an engine is reused only if it is valid.
 
 mod failed_write_back;
 mod files;
@@ -17,30 +17,30 @@ use super::*;
 
 type Model = BTreeMap<Bytes, Bytes>;
 
-/// The longest row that goes to the engine at once in these tests, where any does.
+/// The longest key that the test engine ingests, if ingestion is enabled.
 const INGESTED_ROW_BYTES_MAX: usize = 40;
 
-/// What outlives the process of a simulated node.
+/// The state that survives when a simulated process is killed.
 #[derive(Clone, Default)]
-struct Remains {
+struct Persistent {
     engine: MemoryEngine,
     journal: MemoryFile,
-    trust: MemoryFile,
+    control_file: MemoryFile,
 }
 
-impl Remains {
-    /// With an engine that takes many rows at once.
+impl Persistent {
+    /// Returns an empty state whose engine supports ingestion.
     fn ingesting() -> Self {
-        let remains = Remains::default();
-        remains.engine.set_ingests(Some(INGESTED_ROW_BYTES_MAX));
-        remains
+        let persistent = Persistent::default();
+        persistent.engine.set_ingests(Some(INGESTED_ROW_BYTES_MAX));
+        persistent
     }
 
     fn place(&self, boot_id: &str) -> StorePlace {
         StorePlace {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
-            trust: Box::new(self.trust.clone()),
+            control_file: Box::new(self.control_file.clone()),
             boot_id: boot_id.to_owned(),
             boot_clock_ms: || 0,
         }
@@ -54,7 +54,7 @@ impl Remains {
         self.open_with(options(), boot_id)
     }
 
-    /// Spills every layer that waits for a view.
+    /// Opens a store that spills every memtable blocked by a view.
     fn open_spilling(&self, directory: &Path) -> (Store, Opened) {
         let spill_directory = Some(directory.to_owned());
         let options = StoreOptions { spill_directory, layers_bytes_max: 0, ..options() };
@@ -65,22 +65,22 @@ impl Remains {
         self.open_on("boot 1")
     }
 
-    /// Another disk with the same bytes.
+    /// Returns an independent copy.
     fn fork(&self) -> Self {
         let copy = |file: &MemoryFile| {
             let copy = MemoryFile::new();
             copy.set(file.bytes());
             copy
         };
-        Remains {
+        Persistent {
             engine: self.engine.fork(),
             journal: copy(&self.journal),
-            trust: copy(&self.trust),
+            control_file: copy(&self.control_file),
         }
     }
 }
 
-/// Small, so that a few rows make a layer of several batches.
+/// Returns small limits, so that a few rows fill a memtable and need several batches.
 fn options() -> StoreOptions {
     StoreOptions {
         layer_bytes: 2_000,
@@ -115,7 +115,7 @@ fn exported(view: &FrozenView) -> Model {
     found
 }
 
-/// Applies an entry that sets each named row of space 1 to the entry's index.
+/// Applies an entry that sets each named row in space 1 to the entry's index.
 fn apply(store: &Store, names: &[&str]) -> u64 {
     let index = store.applied() + 1;
     let mut entry = store.entry();
@@ -128,31 +128,31 @@ fn apply(store: &Store, names: &[&str]) -> u64 {
 
 fn drain(store: &Store) {
     store.freeze_for_drain();
-    while store.drain_step(&|| u64::MAX).expect("drains").worked() {}
+    while store.drain_step(&|| u64::MAX).expect("flushes").worked() {}
 }
 
-/// A store that drained and synced 5 entries of two rows each.
-fn synced_remains() -> Remains {
-    let remains = Remains::default();
-    let (store, opened) = remains.open();
-    assert_eq!(opened, Opened { applied: 0, distrust: None });
+/// Returns the state of a store that flushed and synced 5 entries of two rows each.
+fn synced_state() -> Persistent {
+    let persistent = Persistent::default();
+    let (store, opened) = persistent.open();
+    assert_eq!(opened, Opened { applied: 0, rebuild_reason: None });
     for _ in 0..5 {
         apply(&store, &["a", "b"]);
     }
     drain(&store);
     assert_eq!(store.sync().expect("syncs"), 5);
-    remains
+    persistent
 }
 
-fn assert_wiped(remains: &Remains, boot_id: &str, expected: &Distrust) {
-    let (store, opened) = remains.open_on(boot_id);
-    assert_eq!(opened.distrust.as_ref(), Some(expected));
+fn assert_wiped(persistent: &Persistent, boot_id: &str, expected: &Distrust) {
+    let (store, opened) = persistent.open_on(boot_id);
+    assert_eq!(opened.rebuild_reason.as_ref(), Some(expected));
     assert_eq!((opened.applied, all(&store.read())), (0, Model::new()));
-    // And the wiped engine is a good one from here on.
+    // The wiped engine must be valid from now on.
     apply(&store, &["x"]);
     drain(&store);
     drop(store);
-    assert_eq!(remains.open_on(boot_id).1, Opened { applied: 1, distrust: None });
+    assert_eq!(persistent.open_on(boot_id).1, Opened { applied: 1, rebuild_reason: None });
 }
 
 fn random_row(random: &mut fastrand::Rng) -> Bytes {
@@ -160,14 +160,14 @@ fn random_row(random: &mut fastrand::Rng) -> Bytes {
     row(random.u32(1..3), &format!("{tag}{}", random.u8(b'a'..b'f').escape_ascii()))
 }
 
-/// Where a range may begin or end: a row, or some of its first bytes.
+/// Returns a random range bound: a row key or a prefix of one.
 fn random_bound(random: &mut fastrand::Rng) -> Bytes {
     let row = random_row(random);
     let kept = if random.u8(..4) == 0 { random.usize(..row.len()) } else { row.len() };
     row.slice(..kept)
 }
 
-/// Compares a point and a range, in both directions and cut short.
+/// Compares a point read and a limited range scan in both directions with the model.
 fn compare(rows: &dyn Rows, state: &Model, random: &mut fastrand::Rng, seed: u64) {
     let point = random_row(random);
     assert_eq!(rows.get(&point).expect("reads").as_ref(), state.get(&point), "seed {seed}");
@@ -196,8 +196,8 @@ fn compare(rows: &dyn Rows, state: &Model, random: &mut fastrand::Rng, seed: u64
 }
 
 #[test]
-fn an_entry_scans_its_own_changes_as_they_come_and_go() {
-    let (store, _) = Remains::default().open();
+fn an_entry_scans_its_own_changes_and_rollbacks() {
+    let (store, _) = Persistent::default().open();
     apply(&store, &["a", "d"]);
     let mut entry = store.entry();
     let shown = |entry: &EntryRows, reverse| {
@@ -226,8 +226,8 @@ fn an_entry_scans_its_own_changes_as_they_come_and_go() {
 }
 
 #[test]
-fn a_reader_is_told_of_removed_rows_that_it_steps_over() {
-    let (store, _) = Remains::default().open();
+fn a_scan_can_report_tombstones() {
+    let (store, _) = Persistent::default().open();
     apply(&store, &["a", "b", "c", "d"]);
     drain(&store);
     let mut entry = store.entry();
@@ -236,26 +236,26 @@ fn a_reader_is_told_of_removed_rows_that_it_steps_over() {
     entry.put(&row(1, "x"), Bytes::new());
     entry.commit(store.applied() + 1);
     for reverse in [false, true] {
-        let (mut there, mut removed) = (String::new(), String::new());
+        let (mut present, mut removed) = (String::new(), String::new());
         let (first, end) = (row(1, ""), row(2, ""));
         store
             .read()
             .scan_with_removed(&first, Some(&end), reverse, &mut |row, value| {
-                let names = if value.is_some() { &mut there } else { &mut removed };
+                let names = if value.is_some() { &mut present } else { &mut removed };
                 names.push_str(&String::from_utf8_lossy(&row[4..]));
                 true
             })
             .unwrap();
         let expected = if reverse { ("xda", "cb") } else { ("adx", "bc") };
-        assert_eq!((&there[..], &removed[..]), expected);
+        assert_eq!((&present[..], &removed[..]), expected);
     }
 }
 
-/// Expecting rows is a hint: those of layers, of the engine and of none.
+/// Prefetching has no effect on rows in memtables, rows in the engine, or absent rows.
 #[test]
-fn expecting_rows_changes_nothing() {
-    let remains = Remains::default();
-    let (store, _) = remains.open();
+fn prefetching_rows_changes_nothing() {
+    let persistent = Persistent::default();
+    let (store, _) = persistent.open();
     apply(&store, &["engine", "both"]);
     drain(&store);
     apply(&store, &["frozen", "both"]);
@@ -280,8 +280,8 @@ fn expecting_rows_changes_nothing() {
 }
 
 #[test]
-fn entries_scan_from_behind_what_is_gone_for_good_and_views_do_not() {
-    let (store, _) = Remains::default().open();
+fn entries_skip_empty_ranges_and_views_do_not() {
+    let (store, _) = Persistent::default().open();
     apply(&store, &["a", "b", "c", "d"]);
     let from = |rows: &dyn Rows, name: &str| -> usize {
         let mut found = 0;
@@ -292,7 +292,7 @@ fn entries_scan_from_behind_what_is_gone_for_good_and_views_do_not() {
         rows.scan(&row(1, name), None, false, count).expect("scans");
         found
     };
-    // Rows that are there show that they are not looked at.
+    // The range still has rows, which makes it observable that the scan skips it.
     let mut entry = store.entry();
     entry.stays_empty(row(1, ""), row(1, "c"));
     assert_eq!(from(&entry, "a"), 2);

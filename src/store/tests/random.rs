@@ -1,16 +1,17 @@
-//! The store beside a plain map, under random use.
+//! Compares the store with a plain map under random operations.
 
 use super::*;
 
-/// A store under random use, beside plain maps.
 #[test]
 fn random_use_matches_a_plain_map() {
     let spilled = tempfile::tempdir().expect("a directory");
     for seed in 0..90 {
         let mut random = fastrand::Rng::with_seed(seed);
-        let remains = if seed % 3 == 0 { Remains::ingesting() } else { Remains::default() };
-        let (mut store, _) = remains.open_spilling(spilled.path());
-        // The state at each index, and views with the state they must keep showing.
+        let persistent =
+            if seed % 3 == 0 { Persistent::ingesting() } else { Persistent::default() };
+        let (mut store, _) = persistent.open_spilling(spilled.path());
+        // The expected state at each index, and each open view with the state that it must keep
+        // showing.
         let mut states = vec![Model::new()];
         let mut views: Vec<(FrozenView, Model)> = Vec::new();
         for _ in 0..150 {
@@ -18,7 +19,7 @@ fn random_use_matches_a_plain_map() {
                 0..12 => random_entry(&store, &mut states, &mut random),
                 12..15 => {
                     let durable = random.u64(0..=store.applied());
-                    store.drain_step(&|| durable).expect("drains");
+                    store.drain_step(&|| durable).expect("flushes");
                 }
                 15 => store.freeze_for_drain(),
                 16 => views.push((store.freeze(), states[states.len() - 1].clone())),
@@ -31,10 +32,10 @@ fn random_use_matches_a_plain_map() {
                 19 => {
                     views.clear();
                     drop(store);
-                    remains.engine.lose_unflushed(random.usize(0..5));
+                    persistent.engine.lose_unflushed(random.usize(0..5));
                     let opened;
-                    (store, opened) = remains.open_spilling(spilled.path());
-                    assert_eq!(opened.distrust, None, "seed {seed}");
+                    (store, opened) = persistent.open_spilling(spilled.path());
+                    assert_eq!(opened.rebuild_reason, None, "seed {seed}");
                     states.truncate(opened.applied as usize + 1);
                 }
                 _ => {}

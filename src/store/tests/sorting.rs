@@ -1,8 +1,8 @@
-//! Rows of layers are put in order when somebody asks for it, and not while all others wait.
+//! Tests that memtables are sorted on demand, and never slowly under the store's lock.
 
 use super::*;
 use crate::store::memtable::LayerRef;
-use crate::store::memtable::changes::{Changes, Sought};
+use crate::store::memtable::changes::{Changes, HashedKey};
 
 fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
     let mut found = Vec::new();
@@ -13,8 +13,8 @@ fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
     Ok(found)
 }
 
-/// What a brief read finds, which holds up everyone.
-fn brief(store: &Store) -> Result<Vec<Bytes>, StoreError> {
+/// Scans with a short-lived view, which must not sort many rows.
+fn scan_under_lock(store: &Store) -> Result<Vec<Bytes>, StoreError> {
     let view = store.read();
     view.refuse_to_put_in_order();
     scan(&view)
@@ -29,15 +29,15 @@ fn put(store: &Store, index: u64, names: std::ops::Range<usize>) {
 }
 
 #[test]
-fn a_brief_scan_of_many_rows_without_order_is_refused_and_the_next_layer_has_it() {
+fn a_locked_scan_refuses_a_large_sort_and_the_next_memtable_is_presorted() {
     let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
-    let (store, _) = Remains::default().open_with(options, "boot 1");
+    let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..100);
-    assert_eq!(brief(&store).expect("few rows").len(), 100);
-    // It was asked for, so the next ones are put where they belong.
+    assert_eq!(scan_under_lock(&store).expect("few rows").len(), 100);
+    // The scan requested sorting, so the following rows are sorted on insertion.
     put(&store, 2, 100..10_000);
-    assert_eq!(brief(&store).expect("in order").len(), 10_000);
-    // So it is for a while; then come layers that nobody scans.
+    assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 10_000);
+    // After enough memtables without a scan, sorting on insertion stops.
     let mut index = 3;
     for _ in 0..70 {
         store.freeze_for_drain();
@@ -45,23 +45,26 @@ fn a_brief_scan_of_many_rows_without_order_is_refused_and_the_next_layer_has_it(
         index += 1;
     }
     put(&store, index, 10_000..30_000);
-    assert!(matches!(brief(&store), Err(StoreError::WouldWait)));
-    assert!(matches!(brief(&store), Err(StoreError::WouldWait)), "it was only asked for");
+    assert!(matches!(scan_under_lock(&store), Err(StoreError::WouldWait)));
+    assert!(
+        matches!(scan_under_lock(&store), Err(StoreError::WouldWait)),
+        "a request alone does not sort"
+    );
     let frozen = store.frozen_layers();
     for _ in 0..3 {
         store.put_in_order();
-        assert_eq!(brief(&store).expect("in order").len(), 30_000);
+        assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 30_000);
     }
     assert_eq!(store.frozen_layers(), frozen + 1, "frozen once");
     put(&store, index + 1, 30_000..50_000);
-    let all = brief(&store).expect("in order from the start");
+    let all = scan_under_lock(&store).expect("sorted on insertion");
     assert!(all.len() == 50_000 && all.is_sorted());
 }
 
 #[test]
-fn an_entry_scans_what_was_in_no_order() {
+fn an_entry_scans_unsorted_memtables() {
     let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
-    let (store, _) = Remains::default().open_with(options, "boot 1");
+    let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..10_000);
     store.freeze_for_drain();
     put(&store, 2, 10_000..20_000);
@@ -70,7 +73,7 @@ fn an_entry_scans_what_was_in_no_order() {
     let found = scan(&entry).expect("scans");
     assert!(found.len() == 20_001 && found.is_sorted());
     let found = std::cell::RefCell::new(Vec::new());
-    // A scan within a scan.
+    // Scans can be nested.
     entry
         .scan(&[], None, false, &mut |_, _| {
             *found.borrow_mut() = scan(&entry).expect("scans");
@@ -79,42 +82,46 @@ fn an_entry_scans_what_was_in_no_order() {
         .expect("scans");
     assert_eq!(found.borrow().len(), 20_001);
     entry.commit(3);
-    assert_eq!(brief(&store).expect("in order").len(), 20_001);
+    assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 20_001);
 }
 
 #[test]
-fn frozen_layers_are_put_in_order_beside() {
+fn frozen_memtables_can_be_sorted_in_the_background() {
     let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
-    let (store, _) = Remains::default().open_with(options, "boot 1");
+    let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..10_000);
     store.put_frozen_in_order();
-    assert!(matches!(brief(&store), Err(StoreError::WouldWait)), "it still grows");
+    assert!(
+        matches!(scan_under_lock(&store), Err(StoreError::WouldWait)),
+        "the active memtable was not sorted"
+    );
     store.freeze_for_drain();
-    assert!(matches!(brief(&store), Err(StoreError::WouldWait)));
+    assert!(matches!(scan_under_lock(&store), Err(StoreError::WouldWait)));
     store.put_frozen_in_order();
-    assert_eq!(brief(&store).expect("in order").len(), 10_000);
+    assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 10_000);
 }
 
 #[test]
-fn few_rows_of_many_bytes_are_many() {
+fn a_few_long_keys_count_as_a_large_sort() {
     let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
-    let (store, _) = Remains::default().open_with(options, "boot 1");
+    let (store, _) = Persistent::default().open_with(options, "boot 1");
     let mut entry = store.entry();
     for name in 0..100 {
         entry.put(&row(1, &format!("{name:060000}")), Bytes::new());
     }
     entry.commit(1);
-    assert!(matches!(brief(&store), Err(StoreError::WouldWait)));
+    assert!(matches!(scan_under_lock(&store), Err(StoreError::WouldWait)));
 }
 
 #[test]
-fn a_layer_that_was_sorted_says_what_it_says_anyway() {
+fn a_sorted_slice_matches_its_memtable() {
     let name = |n: usize| Bytes::from(format!("{n:04}"));
     let changes: Changes = (0..500).map(|n| (name(n * 2), (n % 3 > 0).then(|| name(n)))).collect();
     let sorted = changes.sorted();
     let layers = [LayerRef::Memory(&changes), LayerRef::Sorted(&sorted)];
     for n in [0, 1, 2, 499, 998, 999, 1000] {
-        let [one, other] = layers.map(|layer| layer.get(Sought::new(&name(n))).expect("in memory"));
+        let [one, other] =
+            layers.map(|layer| layer.get(HashedKey::new(&name(n))).expect("in memory"));
         assert_eq!((&one, one.is_some()), (&other, n % 2 == 0 && n < 1000), "{n}");
     }
     for (first, end) in [("", None), ("0100", Some("0167")), ("0101", Some("0102")), ("0998", None)]
@@ -131,16 +138,16 @@ fn a_layer_that_was_sorted_says_what_it_says_anyway() {
 }
 
 #[test]
-fn an_entry_that_scans_few_rows_asks_for_no_order_of_the_many() {
+fn scanning_non_bulk_rows_does_not_sort_bulk_rows() {
     let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
-    let (store, _) = Remains::default().open_with(options, "boot 1");
+    let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..10_000);
     let mut entry = store.entry();
     [3, 1, 2].iter().for_each(|n| entry.put(&row(1, &format!("D{n}")), Bytes::new()));
     entry.commit(2);
     store.freeze_for_drain();
     put(&store, 3, 10_000..20_000);
-    let few = |rows: &dyn Rows| {
+    let non_bulk = |rows: &dyn Rows| {
         let mut found = Vec::new();
         let visit = &mut |row: &[u8], _: &Bytes| {
             found.push(Bytes::copy_from_slice(row));
@@ -151,14 +158,17 @@ fn an_entry_that_scans_few_rows_asks_for_no_order_of_the_many() {
     };
     let mut entry = store.entry();
     entry.delete(&row(1, "D2"));
-    assert_eq!(few(&entry), [row(1, "D1"), row(1, "D3")]);
+    assert_eq!(non_bulk(&entry), [row(1, "D1"), row(1, "D3")]);
     entry.commit(4);
     let view = store.read();
     view.refuse_to_put_in_order();
-    assert_eq!(few(&view), [row(1, "D1"), row(1, "D3")]);
+    assert_eq!(non_bulk(&view), [row(1, "D1"), row(1, "D3")]);
     drop(view);
-    assert_eq!(store.frozen_layers(), 1, "nothing was frozen for it");
-    assert!(matches!(brief(&store), Err(StoreError::WouldWait)), "the many are in no order");
+    assert_eq!(store.frozen_layers(), 1, "the scan froze no memtable");
+    assert!(
+        matches!(scan_under_lock(&store), Err(StoreError::WouldWait)),
+        "the bulk rows are still unsorted"
+    );
     store.put_in_order();
-    assert_eq!(brief(&store).expect("in order").len(), 20_002);
+    assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 20_002);
 }

@@ -1,9 +1,9 @@
-//! fjall beside rows in memory, across reopening, and what it leaves on disk.
+//! Compares fjall with the in-memory engine, also across reopening, and checks its disk usage.
 
 use super::*;
 use crate::store::engine::memory::MemoryEngine;
 
-/// Rows around the length from which they are kept under a hash, with common beginnings.
+/// Returns a random key, often with a shared prefix and a length near the limit for unhashed keys.
 fn random_row(random: &mut fastrand::Rng) -> Bytes {
     let length = match random.u8(..4) {
         0 => random.usize(1..4),
@@ -12,8 +12,8 @@ fn random_row(random: &mut fastrand::Rng) -> Bytes {
     };
     let mut row = vec![b'a'; length];
     row[0] = b'a' + random.u8(..2);
-    for place in [PLAIN_BYTES - 2, PLAIN_BYTES - 1, PLAIN_BYTES, PLAIN_BYTES + 1] {
-        if let Some(byte) = row.get_mut(place) {
+    for offset in [PLAIN_BYTES - 2, PLAIN_BYTES - 1, PLAIN_BYTES, PLAIN_BYTES + 1] {
+        if let Some(byte) = row.get_mut(offset) {
             *byte = [0, b'a', 255][random.usize(..3)];
         }
     }
@@ -36,7 +36,7 @@ fn rows(
 }
 
 #[test]
-fn rows_of_any_length_are_as_in_memory() {
+fn rows_of_any_length_match_the_memory_engine() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("fjall");
     let mut fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
@@ -71,10 +71,10 @@ fn rows_of_any_length_are_as_in_memory() {
     assert_eq!(rows(&fjall, (b"", None), false, 10), []);
 }
 
-/// Ingested changes lie over what was there and under what comes after, also once files were merged
-/// and it was opened again.
+/// Ingested changes shadow older ones and are shadowed by newer ones, also after compaction and
+/// reopening.
 #[test]
-fn what_is_ingested_replaces_what_was_there() {
+fn ingested_rows_replace_older_ones() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("fjall");
     let mut fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
@@ -96,7 +96,7 @@ fn what_is_ingested_replaces_what_was_there() {
             match step % 3 {
                 0 => engine.apply(&changes).expect("applies"),
                 _ => {
-                    let ingest = engine.ingest().expect("it knows how to");
+                    let ingest = engine.ingest().expect("supports ingestion");
                     ingest.ingest(&mut changes.iter().cloned()).expect("ingests");
                 }
             }
@@ -116,9 +116,9 @@ fn what_is_ingested_replaces_what_was_there() {
     }
 }
 
-/// Batches and ingestions in turns; the journal and the tables that were merged do not stay.
+/// With alternating batches and ingestions, old journals and compacted tables are still deleted.
 #[test]
-fn what_is_ingested_lets_old_files_go() {
+fn obsolete_files_are_deleted_after_ingestion() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("fjall");
     let fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
@@ -136,8 +136,8 @@ fn what_is_ingested_lets_old_files_go() {
         most_tables = most_tables.max(rows.l0_table_count());
     }
     let Files { database, rows: _open } = fjall.files().expect("is open");
-    let journal_bytes = || database.journal_disk_space().expect("is there");
-    assert!(most_tables <= OVERLAPPING_MAX + 4, "{most_tables} tables overlap");
+    let journal_bytes = || database.journal_disk_space().expect("exists");
+    assert!(most_tables <= L0_STALL_TRIGGER + 4, "{most_tables} tables overlap");
     let deadline = std::time::Instant::now() + Duration::from_secs(60);
     let until = |what: &str, done: &dyn Fn() -> bool| {
         while !done() {
@@ -149,22 +149,24 @@ fn what_is_ingested_lets_old_files_go() {
             thread::sleep(Duration::from_millis(20));
         }
     };
-    until("old journals go", &|| journal_bytes() <= JOURNAL_BYTES_MAX + (64 << 20));
-    // Later than what is under way ends.
+    until("old journals are deleted", &|| journal_bytes() <= JOURNAL_BYTES_MAX + (64 << 20));
+    // Reclaim only after the running flushes and compactions have ended.
     let ends = || database.outstanding_flushes() == 0 && database.active_compactions() == 0;
-    for _ in 0..GIVEN_BACK_TIMES {
-        until("they end", &ends);
+    for _ in 0..RECLAIM_ROUNDS {
+        until("background work ends", &ends);
         let before = database.compactions_completed();
-        assert!(fjall.give_back().expect("is asked"));
-        until("they are looked for", &|| database.compactions_completed() >= before + WORKERS - 1);
+        assert!(fjall.give_back().expect("starts reclaiming"));
+        until("compactions are scheduled", &|| {
+            database.compactions_completed() >= before + WORKERS - 1
+        });
     }
-    until("old tables go", &|| {
-        let bytes = database.disk_space().expect("is there") - journal_bytes();
+    until("old tables are deleted", &|| {
+        let bytes = database.disk_space().expect("exists") - journal_bytes();
         bytes < 60_000_000
     });
 }
 
-/// Writes over the middle of every table there is.
+/// Overwrites the middle of every table file.
 fn damage_tables(directory: &Path) {
     for keyspace in fs::read_dir(directory.join("keyspaces")).expect("it has keyspaces") {
         let tables = keyspace.expect("is listed").path().join("tables");
@@ -178,9 +180,9 @@ fn damage_tables(directory: &Path) {
     }
 }
 
-/// No call of ours reads the damaged blocks.
+/// Only a background compaction reads the corrupt blocks.
 #[test]
-fn damage_that_a_compaction_meets_is_heard_of() {
+fn corruption_found_by_a_compaction_is_reported() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("fjall");
     let fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
@@ -190,16 +192,18 @@ fn damage_that_a_compaction_meets_is_heard_of() {
             Ingest::ingest(&fjall, &mut (0..10_000).map(row)).expect("ingests");
         }
     };
-    ingest(OVERLAPPING_MERGED / 2);
-    fjall.check().expect("all is well");
+    ingest(L0_COMPACTION_TRIGGER / 2);
+    fjall.check().expect("no corruption yet");
     damage_tables(&path);
-    // The first one may have gone to the last level.
-    ingest(OVERLAPPING_MERGED / 2 + 1);
+    // The first table may have moved directly to the last level.
+    ingest(L0_COMPACTION_TRIGGER / 2 + 1);
     let deadline = std::time::Instant::now() + Duration::from_secs(60);
     let error = loop {
         match fjall.check() {
             Err(error) => break error,
-            Ok(()) => assert!(std::time::Instant::now() < deadline, "nobody says so"),
+            Ok(()) => {
+                assert!(std::time::Instant::now() < deadline, "the corruption was not reported")
+            }
         }
         thread::sleep(Duration::from_millis(10));
     };

@@ -1,0 +1,115 @@
+//! Selects, opens and deletes the engine that a node is configured with.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::fjall::FjallEngine;
+use super::memory::MemoryEngine;
+use super::sled::SledEngine;
+use super::{Engine, delete_directory};
+use crate::store::rows::StoreError;
+use crate::store::small_file::at;
+
+/// The engine that a node uses, and its location. Nodes may differ, because snapshots do not depend
+/// on the engine.
+#[derive(Clone, Debug)]
+pub enum EngineChoice {
+    /// sled, in a dedicated directory.
+    Sled {
+        /// The engine owns this directory and may delete everything in it.
+        directory: PathBuf,
+        /// The size of sled's page cache. The process may grow by up to four times this amount.
+        cache_capacity_bytes: u64,
+        /// The interval at which sled writes out its buffers in the background.
+        flush_every_ms: u64,
+    },
+    /// fjall, in a dedicated directory.
+    Fjall {
+        /// The engine owns this directory and may delete everything in it.
+        directory: PathBuf,
+        /// The size of fjall's block cache. Its write buffers use additional memory.
+        cache_capacity_bytes: u64,
+    },
+    /// An in-memory engine that outlives the store but not the process. Used by simulation and
+    /// tests.
+    Memory(MemoryEngine),
+}
+
+impl EngineChoice {
+    /// Returns sled with the default settings.
+    pub fn sled(directory: impl Into<PathBuf>) -> Self {
+        EngineChoice::Sled {
+            directory: directory.into(),
+            cache_capacity_bytes: 64 << 20,
+            flush_every_ms: 500,
+        }
+    }
+
+    /// Returns the engine's name, as recorded in the control file.
+    pub fn name(&self) -> &'static str {
+        match self {
+            EngineChoice::Sled { .. } => "sled",
+            EngineChoice::Fjall { .. } => "fjall",
+            EngineChoice::Memory(_) => "memory",
+        }
+    }
+
+    /// Returns whether the engine runs background threads.
+    pub(in crate::store) fn has_threads(&self) -> bool {
+        !matches!(self, EngineChoice::Memory(_))
+    }
+
+    /// Opens or creates the engine. A panic inside the engine is returned as an error.
+    pub(in crate::store) fn open(&self) -> Result<Box<dyn Engine>, StoreError> {
+        Ok(match self {
+            EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms } => {
+                let opened =
+                    SledEngine::open(directory.clone(), *cache_capacity_bytes, *flush_every_ms);
+                Box::new(opened.map_err(in_directory(directory))?)
+            }
+            EngineChoice::Fjall { directory, cache_capacity_bytes } => {
+                let opened = FjallEngine::open(directory.clone(), *cache_capacity_bytes);
+                Box::new(opened.map_err(in_directory(directory))?)
+            }
+            EngineChoice::Memory(engine) => Box::new(engine.clone()),
+        })
+    }
+
+    /// Deletes the engine's files without opening it.
+    pub(in crate::store) fn delete_files(&self) -> Result<(), StoreError> {
+        match self {
+            EngineChoice::Sled { directory, .. } | EngineChoice::Fjall { directory, .. } => {
+                Ok(delete_directory(directory).map_err(at(directory))?)
+            }
+            EngineChoice::Memory(engine) => engine.wipe(),
+        }
+    }
+
+    /// Returns whether a process was killed while opening the engine. sled writes its recovery
+    /// state to `snap.<number>.generating` and would accept a torn file as valid. Such files are
+    /// deleted with the rest of the engine, after the control file records the need to rebuild.
+    pub(in crate::store) fn was_open_interrupted(&self) -> Result<bool, StoreError> {
+        let EngineChoice::Sled { directory, .. } = self else { return Ok(false) };
+        let entries = match fs::read_dir(directory) {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            Err(error) => return Err(at(directory)(error).into()),
+        };
+        for entry in entries {
+            let name = entry?.file_name();
+            let name = name.to_string_lossy();
+            if name.starts_with("snap.") && name.ends_with(".generating") {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Adds the engine's directory to an I/O error, because the engines do not name the file.
+fn in_directory(directory: &Path) -> impl Fn(StoreError) -> StoreError + '_ {
+    |error| match error {
+        StoreError::Io(error) => StoreError::Io(at(directory)(error)),
+        other => other,
+    }
+}

@@ -1,0 +1,46 @@
+//! The state that flushing keeps between steps.
+
+use std::collections::BTreeSet;
+
+use crate::store::change::Change;
+use crate::store::engine::Engine;
+use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
+use crate::store::rows::StoreError;
+
+/// The state of flushing between steps.
+#[derive(Default)]
+pub(in crate::store) struct Flusher {
+    pub(super) current: Option<ActiveFlush>,
+    /// Spaces that the engine records as retired and whose rows it may still hold.
+    pub(super) retired: BTreeSet<u32>,
+}
+
+/// A journaled flush that is being applied batch by batch.
+pub(super) struct ActiveFlush {
+    /// The merged changes of the memtables being flushed, in ascending order.
+    pub(super) changes: Vec<Change>,
+    /// The number of memtables being flushed.
+    pub(super) layers: usize,
+    /// The size of these memtables when held in memory.
+    pub(super) layers_bytes: usize,
+    /// The value of the marker after this flush.
+    pub(super) end: u64,
+    /// The number of changes already applied to the engine.
+    pub(super) done: usize,
+}
+
+impl Flusher {
+    pub fn new(engine: &dyn Engine) -> Result<Self, StoreError> {
+        let mut flusher = Flusher::default();
+        engine.scan(RETIRED_FIRST, Some(RETIRED_END), false, &mut |row, _| {
+            flusher.retired.extend(retired_space(row));
+            true
+        })?;
+        Ok(flusher)
+    }
+
+    /// Discards all state. Called when the engine is wiped.
+    pub fn reset(&mut self) {
+        *self = Flusher::default();
+    }
+}
