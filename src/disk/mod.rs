@@ -1,7 +1,7 @@
-//! The files of one node, behind a trait, so that the simulator can stand in for the disk.
+//! A node's files behind a trait, so that the simulator can replace the disk.
 //!
-//! Paths are absolute or relative to the process; callers join them. Every error of these calls is
-//! a storage error: the node stops, and a failed sync is never retried (design rule 11).
+//! Paths are absolute or relative to the working directory. Any error from these calls is a storage
+//! error: the node stops, and a failed sync is never retried.
 
 use std::io;
 use std::path::Path;
@@ -13,69 +13,70 @@ mod simulated;
 pub use real::RealDisk;
 pub use simulated::SimulatedDisk;
 
-/// How a file is opened.
+/// The mode in which a file is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Open {
-    /// Must exist; for reading only.
+    /// Opens an existing file for reading.
     Read,
-    /// Must exist; for reading and writing.
+    /// Opens an existing file for reading and writing.
     Write,
-    /// Must not exist yet; for reading and writing.
+    /// Creates a file for reading and writing. Fails if it exists.
     CreateNew,
 }
 
-/// What a file system writes at once; files that are filled ahead are used in pieces of it.
+/// The file system's block size. Preallocated files are written in multiples of it.
 pub const BLOCK_BYTES: u64 = 4096;
 
-/// Aligned like a block, which direct writes need.
+/// A block-aligned buffer of zeros, as direct I/O requires.
 #[repr(align(4096))]
 struct Zeros([u8; ZEROS_BYTES]);
 
 const ZEROS_BYTES: usize = 1 << 20;
 static ZEROS: Zeros = Zeros([0; ZEROS_BYTES]);
 
-/// A directory tree on which a power cut forgets what was not synced.
+/// A file system in which a power failure may lose anything that was not synced.
 pub trait Disk: Send + Sync {
     /// Opens a file.
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn DiskFile>>;
-    /// Replaces `to` by `from`. Durable only after [`Disk::sync_directory`].
+    /// Renames `from` to `to`, replacing it. Durable only after [`Disk::sync_directory`].
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file. Durable only after [`Disk::sync_directory`].
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// The names (not paths) of the files in a directory, sorted; empty when it does not exist.
+    /// Returns the sorted names of the files in a directory, or nothing if it does not exist.
     fn list(&self, directory: &Path) -> io::Result<Vec<String>>;
     /// Creates a directory and its parents, durably.
     fn create_directory(&self, directory: &Path) -> io::Result<()>;
     /// Makes creations, renames and removals in a directory durable.
     fn sync_directory(&self, directory: &Path) -> io::Result<()>;
-    /// Bytes that can still be written to the file system that holds `directory`.
+    /// Returns the free space in the file system that holds `directory`.
     fn bytes_free(&self, directory: &Path) -> io::Result<u64>;
 }
 
-/// An open file. Positioned reads and writes, so that readers need no lock.
+/// An open file. Reads and writes take an offset, so readers need no lock.
 pub trait DiskFile: Send + Sync {
-    /// Reads up to `buffer.len()` bytes at `offset`; less only at the end of the file.
+    /// Reads `buffer.len()` bytes at `offset` and returns the count, which is smaller only at the
+    /// end of the file.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
     /// Writes all of `bytes` at `offset`.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Writes whole blocks, from memory that is aligned like a block; past the page cache, if the file
-    /// system can do that. Readers see what was written.
+    /// Writes whole blocks from a block-aligned buffer, with direct I/O if the file system supports
+    /// it. Later reads see the new data.
     fn write_blocks(&self, blocks: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(blocks, offset)
     }
-    /// Writes so many zeros at `offset`, which were never written before. Whole blocks may go past
-    /// the page cache: the first write to a block should then be of all of it, since any other has
-    /// to read it first.
+    /// Fills a range that was never written with zeros. This may bypass the page cache, so the
+    /// first later write to a block should cover the whole block; a partial write would have to
+    /// read it first.
     fn fill_with_zeros(&self, offset: u64, bytes: u64) -> io::Result<()> {
         write_zeros(&|zeros, at| self.write_at(zeros, at), offset, bytes)
     }
-    /// Bytes in the file.
+    /// Returns the file's length in bytes.
     fn length(&self) -> io::Result<u64>;
     /// Makes data and length durable (fdatasync).
     fn sync(&self) -> io::Result<()>;
 }
 
-/// Writes zeros at `offset`, in pieces that are aligned in memory.
+/// Writes `bytes` zeros at `offset` by calling `write` with block-aligned buffers.
 pub fn write_zeros(
     write: &dyn Fn(&[u8], u64) -> io::Result<()>,
     offset: u64,

@@ -1,4 +1,4 @@
-//! The operating system's files.
+//! The [`Disk`] implementation for the operating system's file system.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -11,10 +11,10 @@ use rustix::fs::OFlags;
 
 use super::{BLOCK_BYTES, Disk, DiskFile, Open, write_zeros};
 
-/// btrfs, zfs and bcachefs, as statfs names them.
+/// The `statfs` magic numbers of btrfs, ZFS and bcachefs.
 const COPY_ON_WRITE: [u32; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
 
-/// The machine's own disk.
+/// The machine's real file system.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
 
@@ -68,7 +68,7 @@ impl Disk for RealDisk {
             self.create_directory(parent)?;
         }
         fs::create_dir(directory)?;
-        // A single name is one of where the process is.
+        // A path with a single component is in the working directory.
         self.sync_directory(parent.unwrap_or(Path::new(".")))
     }
 
@@ -82,17 +82,17 @@ impl Disk for RealDisk {
     }
 }
 
-/// A file, and the same for writing past the page cache.
+/// An open file, with a second descriptor for direct I/O.
 struct RealFile {
     file: File,
-    /// Opened when it is needed; `None`: the file system cannot do that.
+    /// Opened on first use. `None` if the file system does not support direct I/O.
     direct: OnceLock<Option<File>>,
 }
 
 impl RealFile {
     fn direct(&self) -> Option<&File> {
         let open = || {
-            // Not by its name, which may have changed.
+            // Reopen through the descriptor, because the file may have been renamed.
             let path = format!("/proc/self/fd/{}", self.file.as_raw_fd());
             let flags = OFlags::DIRECT.bits() as i32;
             OpenOptions::new().write(true).custom_flags(flags).open(path).ok()
@@ -100,14 +100,14 @@ impl RealFile {
         self.direct.get_or_init(open).as_ref()
     }
 
-    /// The file system writes each block to a new place, so that zeros keep no room for it: they would
-    /// only be written in vain. What was never written there reads as zeros anyway.
+    /// Returns whether the file system is copy-on-write. Zero-filling reserves no space there, and
+    /// unwritten ranges read as zeros anyway.
     fn copies_on_write(&self) -> bool {
         let stat = rustix::fs::fstatfs(&self.file);
         stat.is_ok_and(|stat| COPY_ON_WRITE.contains(&(stat.f_type as u32)))
     }
 
-    /// Past the page cache; false: that cannot be done.
+    /// Writes with direct I/O. Returns `false` if that is not possible.
     fn write_directly(&self, bytes: &[u8], offset: u64) -> io::Result<bool> {
         let whole = |number: u64| number.is_multiple_of(BLOCK_BYTES);
         let aligned = whole(bytes.as_ptr().addr() as u64) && whole(bytes.len() as u64);
@@ -116,7 +116,7 @@ impl RealFile {
         }
         let Some(direct) = self.direct() else { return Ok(false) };
         match direct.write_all_at(bytes, offset) {
-            // This file system, or its disk, wants another alignment.
+            // The file system or the device requires a different alignment.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(false),
             done => done.map(|()| true),
         }
@@ -152,7 +152,8 @@ impl DiskFile for RealFile {
         if self.copies_on_write() {
             return self.file.set_len(self.length()?.max(offset + bytes));
         }
-        // Through the page cache the zeros of a segment would be copied, and push out what is used.
+        // Use direct I/O, so that the zeros are not copied and do not evict useful pages from the
+        // page cache.
         write_zeros(&|zeros, at| self.write_blocks(zeros, at), offset, bytes)
     }
 
@@ -169,33 +170,33 @@ impl DiskFile for RealFile {
 mod tests {
     use super::*;
 
-    /// Whether or not the file system of the test can write past its page cache.
+    /// This must hold whether or not the test's file system supports direct I/O.
     #[test]
-    fn what_was_written_in_blocks_is_read() {
+    fn reads_see_block_writes() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("file");
         let file = RealDisk.open(&path, Open::CreateNew).expect("is made");
         let block = BLOCK_BYTES as usize;
-        let room: Vec<u8> = (0..4 * block).map(|n| (n % 251) as u8).collect();
-        let first = room.as_ptr().align_offset(block);
+        let buffer: Vec<u8> = (0..4 * block).map(|n| (n % 251) as u8).collect();
+        let first = buffer.as_ptr().align_offset(block);
         file.fill_with_zeros(0, 3 * BLOCK_BYTES + 7).expect("is filled");
-        file.write_blocks(&room[first..first + 2 * block], BLOCK_BYTES).expect("is written");
-        // Read, so that the page cache has it, then written again.
+        file.write_blocks(&buffer[first..first + 2 * block], BLOCK_BYTES).expect("is written");
+        // Read the block into the page cache, and then overwrite it.
         let mut read = vec![1; 3 * block + 8];
         assert_eq!(file.read_at(&mut read, 0).expect("is read"), 3 * block + 7);
-        file.write_blocks(&room[first..first + block], 2 * BLOCK_BYTES).expect("is written");
+        file.write_blocks(&buffer[first..first + block], 2 * BLOCK_BYTES).expect("is written");
         assert_eq!(file.read_at(&mut read, 0).expect("is read"), 3 * block + 7);
         assert_eq!(read[..block], vec![0; block]);
-        assert_eq!(read[block..2 * block], room[first..first + block]);
-        assert_eq!(read[2 * block..3 * block], room[first..first + block]);
-        // Neither aligned nor whole blocks: written all the same, and under another name.
+        assert_eq!(read[block..2 * block], buffer[first..first + block]);
+        assert_eq!(read[2 * block..3 * block], buffer[first..first + block]);
+        // Writes also work after a rename, and with unaligned partial blocks.
         let renamed = directory.path().join("renamed");
         RealDisk.rename(&path, &renamed).expect("is renamed");
-        file.write_blocks(&room[first + 1..first + 11], 5).expect("is written");
-        file.write_blocks(&room[first..first + block], 0).expect("is written");
+        file.write_blocks(&buffer[first + 1..first + 11], 5).expect("is written");
+        file.write_blocks(&buffer[first..first + block], 0).expect("is written");
         file.sync().expect("is synced");
-        let again = RealDisk.open(&renamed, Open::Read).expect("is there");
+        let again = RealDisk.open(&renamed, Open::Read).expect("opens");
         assert_eq!(again.read_at(&mut read, 0).expect("is read"), 3 * block + 7);
-        assert_eq!(read[..block], room[first..first + block]);
+        assert_eq!(read[..block], buffer[first..first + block]);
     }
 }

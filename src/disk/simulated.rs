@@ -1,9 +1,9 @@
-//! A disk in memory that forgets what was not synced, as hardware may: sectors one by one in any
-//! order, directory changes from the end. Deterministic under a seed.
+//! An in-memory disk that simulates power failures, deterministically for a given seed.
 //!
-//! Of each file the present bytes are kept, and for each sector written since the last sync what a
-//! power cut would leave there instead. Directory changes wait in a list until their directory is
-//! synced; a power cut keeps a random part from its start, as a journal does.
+//! A power failure loses any subset of the unsynced sectors. For that, each file keeps its current
+//! contents and the last durable contents of every sector written since the last sync. Directory
+//! changes are queued until their directory is synced, and a power failure keeps a random prefix of
+//! the queue, as a journaling file system does.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,7 +21,7 @@ const SECTOR_BYTES: usize = 512;
 type Sector = [u8; SECTOR_BYTES];
 static ZERO_SECTOR: Sector = [0; SECTOR_BYTES];
 
-/// A disk to be crashed. A clone is the same disk.
+/// A simulated disk that can crash and fail. Clones share the same disk.
 #[derive(Clone)]
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
@@ -29,14 +29,14 @@ pub struct SimulatedDisk {
 
 struct State {
     rng: fastrand::Rng,
-    /// What a process sees.
+    /// The files that a process sees.
     names: BTreeMap<PathBuf, Arc<Mutex<Content>>>,
-    /// What a power cut leaves, before any of `unsynced`.
+    /// The files that survive a power failure if no change in `unsynced` does.
     durable_names: BTreeMap<PathBuf, Arc<Mutex<Content>>>,
     unsynced: Vec<NameChange>,
-    /// Files opened before a crash are gone with their process.
+    /// Incremented by each crash, which invalidates all open files.
     generation: u64,
-    /// Writes, syncs and directory changes so far.
+    /// The number of writes, syncs and directory changes so far.
     changes: u64,
     capacity_bytes: Option<u64>,
     fail_next_write: bool,
@@ -55,14 +55,15 @@ enum NameChange {
 struct Content {
     bytes: Vec<u8>,
     durable_length: usize,
-    /// By number, the sectors written since the last sync.
+    /// The sectors written since the last sync, by sector number.
     unsynced: BTreeMap<usize, Unsynced>,
 }
 
 struct Unsynced {
-    /// What was last synced there; None: zeros.
+    /// The sector's last synced contents, or `None` for zeros.
     durable: Option<Box<Sector>>,
-    /// A sync that failed dropped it: later syncs do not write it, unless it is written again.
+    /// Whether a failed sync dropped the write. Later syncs skip the sector unless it is written
+    /// again.
     dropped: bool,
 }
 
@@ -74,7 +75,7 @@ struct SimulatedFile {
 }
 
 impl SimulatedDisk {
-    /// An empty disk whose chances come from `seed`.
+    /// Creates an empty disk whose random choices are derived from `seed`.
     pub fn new(seed: u64) -> Self {
         SimulatedDisk {
             state: Arc::new(Mutex::new(State {
@@ -92,8 +93,9 @@ impl SimulatedDisk {
         }
     }
 
-    /// Ends the process that used this disk: files opened so far fail from now on. With `power`
-    /// also the machine: what was not synced may be lost. Ends planned failures, not a capacity.
+    /// Simulates a process crash: all open files fail from now on. With `power`, also simulates a
+    /// power failure, which may lose unsynced data. Clears injected failures but keeps the capacity
+    /// limit.
     pub fn crash(&self, power: bool) {
         let mut state = self.state.lock();
         state.generation += 1;
@@ -115,41 +117,42 @@ impl SimulatedDisk {
         }
     }
 
-    /// The next write fails with EIO; a random part of it is done.
+    /// Makes the next write fail with EIO after writing a random prefix of its data.
     pub fn fail_next_write(&self) {
         self.state.lock().fail_next_write = true;
     }
 
-    /// The next sync fails with EIO; random sectors will not be written by later syncs either,
-    /// though reads show them until the power goes.
+    /// Makes the next sync fail with EIO. Random sectors are then skipped by later syncs too,
+    /// although reads return them until the power fails.
     pub fn fail_next_sync(&self) {
         self.state.lock().fail_next_sync = true;
     }
 
-    /// Writes, syncs and directory changes done since the disk was made.
+    /// Returns the number of writes, syncs and directory changes so far.
     pub fn changes(&self) -> u64 {
         self.state.lock().changes
     }
 
-    /// Every change from number `changes` (counted as [`SimulatedDisk::changes`]) on fails with
-    /// EIO, until [`SimulatedDisk::crash`]: a way to stop a program at each of its steps.
+    /// Makes every change from number `changes` on fail with EIO, until [`SimulatedDisk::crash`].
+    /// Changes are counted as in [`SimulatedDisk::changes`]. Tests use this to stop a program at
+    /// each of its steps.
     pub fn fail_from_change(&self, changes: u64) {
         self.state.lock().fail_from_change = Some(changes);
     }
 
-    /// Limits the bytes of all files together; None: no limit.
+    /// Limits the total size of all files. `None` removes the limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.state.lock().capacity_bytes = bytes;
     }
 
-    /// Flips one bit, durably. False when the file is shorter or absent.
+    /// Flips one bit durably. Returns `false` if the file is missing or too short.
     pub fn flip_bit(&self, path: &Path, offset: u64, bit: u8) -> bool {
         self.alter(path, |bytes| {
             bytes.get_mut(offset as usize).map(|byte| *byte ^= 1 << (bit % 8)).is_some()
         })
     }
 
-    /// Cuts a file to `length` bytes, durably. False when it is absent.
+    /// Truncates a file durably. Returns `false` if it is missing.
     pub fn truncate(&self, path: &Path, length: u64) -> bool {
         self.alter(path, |bytes| {
             bytes.truncate(length as usize);
@@ -157,12 +160,12 @@ impl SimulatedDisk {
         })
     }
 
-    /// A file's bytes; None when it is absent.
+    /// Returns a file's contents, or `None` if it is missing.
     pub fn contents(&self, path: &Path) -> Option<Vec<u8>> {
         self.state.lock().names.get(path).map(|content| content.lock().bytes.clone())
     }
 
-    /// Replaces or makes a file, durably.
+    /// Creates or replaces a file durably.
     pub fn put(&self, path: &Path, bytes: Vec<u8>) {
         let mut state = self.state.lock();
         let durable_length = bytes.len();
@@ -172,7 +175,7 @@ impl SimulatedDisk {
         state.durable_names.insert(path.to_owned(), content);
     }
 
-    /// Removes a directory with all in it, durably.
+    /// Removes a directory and its contents durably.
     pub fn delete_directory(&self, directory: &Path) {
         let mut state = self.state.lock();
         state.names.retain(|path, _| !path.starts_with(directory));
@@ -180,7 +183,7 @@ impl SimulatedDisk {
         state.unsynced.retain(|change| !change.directory_is(|path| path.starts_with(directory)));
     }
 
-    /// Works on all a file's bytes as if they had been synced like that.
+    /// Modifies a file's contents and treats the result as synced.
     fn alter(&self, path: &Path, work: impl FnOnce(&mut Vec<u8>) -> bool) -> bool {
         let state = self.state.lock();
         let Some(content) = state.names.get(path) else { return false };
@@ -282,7 +285,7 @@ impl Content {
     }
 }
 
-/// What is durable of a sector that was not written since the last sync.
+/// Returns the durable contents of a sector that was not written since the last sync.
 fn durable_sector(bytes: &[u8], sector: usize, durable_length: usize) -> Option<Box<Sector>> {
     let start = sector * SECTOR_BYTES;
     let end = durable_length.min(start + SECTOR_BYTES);

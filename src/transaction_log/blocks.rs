@@ -1,5 +1,7 @@
-//! What is written next, in whole blocks: the file is written past the page cache, which takes
-//! nothing less. So the block that the records end in is written once more with the next ones.
+//! The log's block-aligned write buffer.
+//!
+//! Direct I/O accepts only whole blocks, so the partly filled last block is kept and is written
+//! again together with the next records.
 
 use super::LogError;
 use super::index::Segment;
@@ -7,88 +9,89 @@ use crate::disk::BLOCK_BYTES;
 
 const BLOCK: usize = BLOCK_BYTES as usize;
 
-/// Room up to this size is doubled when it grows.
+/// Up to this size, the buffer doubles when it grows.
 const DOUBLED_BYTES_MAX: usize = 1 << 20;
 
-/// Blocks in memory that is aligned like a block.
+/// A buffer whose data starts at a block-aligned address.
 #[derive(Default)]
-pub(super) struct Blocks {
-    room: Vec<u8>,
-    /// Where the first block begins in `room`.
+pub(super) struct BlockBuffer {
+    buffer: Vec<u8>,
+    /// The offset of the first aligned byte in `buffer`.
     first: usize,
-    /// Bytes of the blocks.
+    /// The number of bytes in use.
     length: usize,
-    /// The file and its end that the bytes before `length` belong to; `None`: none.
-    of: Option<(u64, u64)>,
+    /// The id and end offset of the segment whose last partial block is buffered, if any.
+    tail_of: Option<(u64, u64)>,
 }
 
-impl Blocks {
-    /// Makes these the bytes of segment `id` from the beginning of the block that `end` is in up to
-    /// there.
+impl BlockBuffer {
+    /// Loads the partial block of segment `id` that ends at `end`, unless it is already buffered.
     pub fn begin(&mut self, id: u64, segment: &Segment, end: u64) -> Result<(), LogError> {
-        if self.of == Some((id, end)) {
+        if self.tail_of == Some((id, end)) {
             return Ok(());
         }
-        let begun = (end % BLOCK_BYTES) as usize;
+        let partial_bytes = (end % BLOCK_BYTES) as usize;
         self.length = 0;
-        self.append(&[0; BLOCK][..begun]);
-        let read = segment.file.read_at(self.filled_mut(), end - begun as u64);
+        self.append(&[0; BLOCK][..partial_bytes]);
+        let read = segment.file.read_at(self.filled_mut(), end - partial_bytes as u64);
         let count = read.map_err(|e| LogError::io("read", &segment.path, e))?;
-        assert_eq!(count, begun, "segment {id} is shorter than what was written");
-        self.of = Some((id, end));
+        assert_eq!(count, partial_bytes, "segment {id} is shorter than what was written");
+        self.tail_of = Some((id, end));
         Ok(())
     }
 
-    /// Adds bytes, then zeros up to the block's end, but not past so many bytes in all.
+    /// Appends `bytes` and pads with zeros to a block boundary, or to `length_max` if that comes
+    /// first.
     pub fn fill(&mut self, bytes: &[u8], length_max: u64) {
         self.append(bytes);
         let padded = self.length.next_multiple_of(BLOCK).min(length_max as usize);
         self.append(&[0; BLOCK][..padded - self.length]);
     }
 
-    /// All of them.
+    /// Returns the buffered bytes.
     pub fn filled(&self) -> &[u8] {
-        &self.room[self.first..self.first + self.length]
+        &self.buffer[self.first..self.first + self.length]
     }
 
-    /// They are written, and the segment ends here now; keeps the block that has room.
+    /// Records that the buffer was written and that the segment now ends at `end`. Keeps only the
+    /// last partial block.
     pub fn written(&mut self, end: u64) {
-        let Some((id, before)) = self.of else { panic!("blocks of no segment") };
-        let begun = (end % BLOCK_BYTES) as usize;
-        let start = (end - begun as u64 - (before - before % BLOCK_BYTES)) as usize;
+        let Some((id, before)) = self.tail_of else { panic!("the buffer belongs to no segment") };
+        let partial_bytes = (end % BLOCK_BYTES) as usize;
+        let start = (end - partial_bytes as u64 - (before - before % BLOCK_BYTES)) as usize;
         let start = self.first + start;
-        self.room.copy_within(start..start + begun, self.first);
-        self.length = begun;
-        self.of = Some((id, end));
+        self.buffer.copy_within(start..start + partial_bytes, self.first);
+        self.length = partial_bytes;
+        self.tail_of = Some((id, end));
     }
 
-    /// Gives memory back if it is more than this.
+    /// Frees the buffer if it is larger than `kept_bytes`.
     pub fn shrink(&mut self, kept_bytes: usize) {
-        if self.room.len() > kept_bytes {
-            *self = Blocks::default();
+        if self.buffer.len() > kept_bytes {
+            *self = BlockBuffer::default();
         }
     }
 
     fn filled_mut(&mut self) -> &mut [u8] {
-        &mut self.room[self.first..self.first + self.length]
+        &mut self.buffer[self.first..self.first + self.length]
     }
 
     fn append(&mut self, bytes: &[u8]) {
         let length = self.length + bytes.len();
-        if self.first + length > self.room.len() {
+        if self.first + length > self.buffer.len() {
             self.grow(length);
         }
         let start = self.first + self.length;
-        self.room[start..start + bytes.len()].copy_from_slice(bytes);
+        self.buffer[start..start + bytes.len()].copy_from_slice(bytes);
         self.length = length;
     }
 
     fn grow(&mut self, length: usize) {
-        // Large saves are rare, and the room for one is given back.
+        // Large saves are rare and their buffer is freed afterwards, so they get no spare capacity.
         let spare = if length <= DOUBLED_BYTES_MAX { length } else { 0 };
-        let mut room = vec![0; length + spare + 2 * BLOCK];
-        let first = room.as_ptr().align_offset(BLOCK);
-        room[first..first + self.length].copy_from_slice(self.filled());
-        (self.room, self.first) = (room, first);
+        let mut buffer = vec![0; length + spare + 2 * BLOCK];
+        let first = buffer.as_ptr().align_offset(BLOCK);
+        buffer[first..first + self.length].copy_from_slice(self.filled());
+        (self.buffer, self.first) = (buffer, first);
     }
 }

@@ -1,5 +1,5 @@
-//! Stops the log at each of its steps and at random ones, by a kill or by a power cut, and compares
-//! what comes back with a plain model: everything synced, and no part of a save.
+//! Crashes the log at every step and at random steps, by a kill or a power failure. Compares the
+//! recovered log with a simple model: it must hold everything that was synced, and no partial save.
 
 use super::tests::{
     DIRECTORY, ballot, create, identity, open, options, position, read_all, save, state, try_open,
@@ -8,11 +8,11 @@ use super::{LogError, Recovered, SegmentPreparer, TransactionLog};
 use crate::disk::SimulatedDisk;
 use crate::paxos::{DurableState, Entry, Index, Position, Save};
 
-/// What a log holds, done plainly.
+/// A simple model of a log's contents.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Model {
     state: DurableState,
-    /// The log starts after this; a collapse may have moved it up.
+    /// The position before the first entry. Compaction may have advanced it in the real log.
     base: Position,
     entries: Vec<Entry>,
     chosen: Index,
@@ -38,8 +38,8 @@ impl Model {
         self.entries.last().map_or(self.base.index, |entry| entry.index)
     }
 
-    /// Whether this is what was recovered, apart from entries that a collapse up to `collapsed`
-    /// may have dropped.
+    /// Returns whether the recovered log matches this model, apart from entries that compaction up
+    /// to `collapsed` may have dropped.
     fn agrees(&self, recovered: &Recovered, entries: &[Entry], collapsed: Index) -> bool {
         let dropped = self.entries.len().saturating_sub(entries.len());
         let base = match dropped {
@@ -55,7 +55,8 @@ impl Model {
     }
 }
 
-/// A save as a replica might make it: mostly appends, some truncations, rarely an installed head.
+/// Returns a realistic save: mostly appends, sometimes a truncation, rarely a snapshot
+/// installation.
 fn random_save(rng: &mut fastrand::Rng, model: &Model, collapsed: Index) -> Save {
     let round = rng.u64(1..5);
     let bytes = if rng.u8(..) < 10 { rng.usize(..20_000) } else { rng.usize(..1500) };
@@ -85,15 +86,15 @@ fn random_save(rng: &mut fastrand::Rng, model: &Model, collapsed: Index) -> Save
     made
 }
 
-/// Runs a log until the disk breaks or the script ends; what was appended, in order, and how many
-/// of those were synced.
+/// The result of running a log until the disk fails or the steps end: the model after each save,
+/// and the index of the last synced one.
 struct Run {
     states: Vec<Model>,
     synced: usize,
     collapsed: Index,
 }
 
-fn prepare_when_calm(preparer: &SegmentPreparer) -> Result<(), LogError> {
+fn prepare_when_idle(preparer: &SegmentPreparer) -> Result<(), LogError> {
     while preparer.prepare_step(true)? {}
     Ok(())
 }
@@ -119,11 +120,12 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
             7..=9 => log.sync().map(|()| run.synced = run.states.len() - 1),
             10 => match rng.u8(..3) {
                 0 => preparer.prepare_if_needed(),
-                1 => prepare_when_calm(&preparer),
+                1 => prepare_when_idle(&preparer),
                 _ => preparer.remove_spares(),
             },
             _ => {
-                // Only what is synced may be collapsed: it is chosen and in a head.
+                // Only synced entries may be compacted, since they must be chosen and in a
+                // snapshot.
                 let model = &run.states[run.synced];
                 let newest = run.states.last().unwrap();
                 let common = model.entries.iter().zip(&newest.entries);
@@ -144,7 +146,7 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
     run
 }
 
-/// Opens after a crash and checks: one of the states from the last synced one on came back.
+/// Reopens the log after a crash and checks that it holds the last synced state or a later one.
 fn check(disk: &SimulatedDisk, run: &Run, context: &str) -> (TransactionLog, Model) {
     let (log, recovered) = try_open(disk).unwrap_or_else(|error| panic!("{context}: {error}"));
     let entries = read_all(&log);
@@ -164,7 +166,7 @@ fn check(disk: &SimulatedDisk, run: &Run, context: &str) -> (TransactionLog, Mod
 }
 
 #[test]
-fn a_crash_at_any_step_keeps_what_was_synced_and_no_half_save() {
+fn a_crash_at_any_step_keeps_synced_saves_and_no_partial_one() {
     let mut cuts = 0;
     for seed in 0..40 {
         let total = {
@@ -199,7 +201,7 @@ fn a_crash_at_any_step_keeps_what_was_synced_and_no_half_save() {
                 disk.crash(power);
                 let (log, model) = check(&disk, &first, &context);
                 drop(log);
-                // What was opened is durable.
+                // Everything that recovery returned must be durable.
                 disk.crash(true);
                 let again = Run { states: vec![model], synced: 0, collapsed: first.collapsed };
                 check(&disk, &again, &format!("{context}, opened twice"));
@@ -211,22 +213,22 @@ fn a_crash_at_any_step_keeps_what_was_synced_and_no_half_save() {
 }
 
 #[test]
-fn many_lives_of_one_log_keep_what_was_synced() {
+fn repeated_crashes_keep_all_synced_saves() {
     for seed in 0..200 {
         let mut rng = fastrand::Rng::with_seed(seed);
         let disk = SimulatedDisk::new(seed);
         let mut log = create(&disk);
         let mut model = Model::default();
-        for life in 0..12 {
-            let context = format!("seed {seed}, life {life}");
+        for restart in 0..12 {
+            let context = format!("seed {seed}, life {restart}");
             if rng.bool() {
                 disk.fail_from_change(disk.changes() + rng.u64(..60));
             } else if rng.bool() {
                 disk.fail_next_sync();
             }
-            let done = run(&disk, &mut log, model, seed * 100 + life, 30);
+            let done = run(&disk, &mut log, model, seed * 100 + restart, 30);
             disk.crash(rng.bool());
-            // Opening may be cut short as well, more than once.
+            // Recovery itself may crash, even repeatedly.
             while rng.bool() {
                 disk.fail_from_change(disk.changes() + rng.u64(..5));
                 match try_open(&disk) {

@@ -1,4 +1,4 @@
-//! Every way to cut or alter the files: the log stops, or cuts what nobody relied on.
+//! Truncates and corrupts log files. Opening must either fail or discard only an unsynced tail.
 
 use std::path::Path;
 
@@ -6,14 +6,14 @@ use proptest::prelude::*;
 
 use super::segment::{SEGMENT_HEADER_BYTES, segment_ids};
 use super::tests::{
-    DIRECTORY, create, log_in_used_segments, open, read_all, save, segment, state, try_open,
+    DIRECTORY, create, log_in_recycled_segments, open, read_all, save, segment, state, try_open,
 };
 use super::{LogError, TransactionLog};
 use crate::disk::SimulatedDisk;
 use crate::paxos::{Index, Save};
 
-/// A log with the entries 1 and 2 known to be synced, 3 and 4 not; and where each record starts,
-/// with the end.
+/// Returns a log whose records prove that entries 1 and 2 were synced, but not 3 and 4. Also
+/// returns the offset of each record and of the log's end.
 fn four_records() -> (SimulatedDisk, [usize; 5]) {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
@@ -30,7 +30,7 @@ fn four_records() -> (SimulatedDisk, [usize; 5]) {
     (disk, starts)
 }
 
-/// Where the records of the first segment end.
+/// Returns the end offset of the records in the first segment.
 fn log_end(disk: &SimulatedDisk) -> usize {
     segment_end(disk, 1)
 }
@@ -69,7 +69,7 @@ fn a_torn_last_record_is_cut_and_zeroed() {
     alter(&disk, 1, |bytes| bytes[starts[3] + 900..starts[4]].fill(0));
     let (mut log, recovered) = open(&disk);
     assert_eq!((recovered.last, recovered.state), (Index(3), state(3)));
-    let cut = recovered.tail_cut.expect("something was cut");
+    let cut = recovered.torn_tail.expect("something was cut");
     assert_eq!((cut.file, cut.offset), (segment(1), starts[3] as u64));
     assert!((800..=900).contains(&cut.bytes), "{}", cut.bytes);
     assert!(is_zero_from(&disk, starts[3]));
@@ -77,15 +77,15 @@ fn a_torn_last_record_is_cut_and_zeroed() {
     log.sync().unwrap();
     drop(log);
     let (log, recovered) = open(&disk);
-    assert_eq!((recovered.last, recovered.tail_cut), (Index(4), None));
+    assert_eq!((recovered.last, recovered.torn_tail), (Index(4), None));
     assert_eq!(read_all(&log).len(), 4);
 }
 
 #[test]
-fn damage_in_a_segment_that_was_another_one_before_is_found() {
+fn damage_in_a_recycled_segment_is_found() {
     let made = || {
         let disk = SimulatedDisk::new(1);
-        log_in_used_segments(&disk);
+        log_in_recycled_segments(&disk);
         disk
     };
     let disk = made();
@@ -100,29 +100,33 @@ fn damage_in_a_segment_that_was_another_one_before_is_found() {
         Err(LogError::Damaged { file, .. }) => file,
         other => panic!("byte {at} of segment {id}: {other:?}"),
     };
-    // The checkpoint, and a record whose loss shows in what the next segment says.
+    // Corrupt the checkpoint, and then a record whose loss only the next segment's checkpoint
+    // reveals.
     assert_eq!(file_of(before, SEGMENT_HEADER_BYTES + 40), segment(before));
     assert_eq!(file_of(before, 10_000), segment(last));
-    // Nothing was written after the last records were synced.
+    // No later record proves that the last records were synced.
     let newest = segment_end(&disk, last) - 100;
-    let cut = damaged(last, newest).expect("opens").tail_cut.expect("a record is lost");
+    let cut = damaged(last, newest).expect("opens").torn_tail.expect("a record is lost");
     assert_eq!(cut.file, segment(last));
-    assert!(damaged(last, newest + 5000).expect("opens").tail_cut.is_none(), "of the old one");
+    assert!(
+        damaged(last, newest + 5000).expect("opens").torn_tail.is_none(),
+        "stale data of the recycled file is ignored"
+    );
 }
 
 #[test]
-fn a_valid_record_behind_a_hole_in_the_unsynced_tail_is_cut_as_well() {
+fn a_valid_record_after_a_hole_in_the_unsynced_tail_is_discarded() {
     let (disk, starts) = four_records();
     alter(&disk, 1, |bytes| bytes[starts[2]..starts[3]].fill(0));
     let (_, recovered) = open(&disk);
     assert_eq!((recovered.last, recovered.state), (Index(2), state(2)));
-    assert!(is_zero_from(&disk, starts[2]), "the record behind the hole was left");
-    assert!(recovered.tail_cut.is_some());
+    assert!(is_zero_from(&disk, starts[2]), "the record after the hole was not erased");
+    assert!(recovered.torn_tail.is_some());
 }
 
 #[test]
 fn damage_below_the_synced_offset_stops_with_file_and_offset() {
-    // Record 3 states that records 1 and 2 are synced, wherever it is found.
+    // Record 3 proves that records 1 and 2 were synced, even if it is found after the corruption.
     for (record, lost) in [(0, 0..32), (0, 40..41), (1, 0..1500), (1, 1000..1001)] {
         let (disk, starts) = four_records();
         alter(&disk, 1, |bytes| {
@@ -174,7 +178,7 @@ fn a_missing_checkpoint_stops() {
     assert!(starts[0] > SEGMENT_HEADER_BYTES);
 }
 
-/// A log of at least five segments.
+/// Returns a log with at least five segments.
 fn many_segments() -> SimulatedDisk {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
@@ -201,7 +205,7 @@ fn a_segment_under_another_name_stops() {
 }
 
 #[test]
-fn a_segment_of_another_life_stops() {
+fn a_segment_of_another_incarnation_stops() {
     let disk = many_segments();
     let other = SimulatedDisk::new(2);
     let identity =
@@ -220,7 +224,8 @@ fn a_last_record_lost_from_a_full_segment_stops() {
     let disk = many_segments();
     let bytes = disk.contents(&segment(2)).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
-    // Zeros from the start of the last record on look like an end; the next segment knows better.
+    // Zeroing the last record looks like a regular end, but the next segment's checkpoint reveals
+    // it.
     let last = (0..end - 24)
         .step_by(8)
         .rfind(|at| bytes[at + 12] == 1 && bytes[at + 16..at + 24] == 2u64.to_le_bytes())
@@ -269,7 +274,7 @@ fn a_flipped_bit_anywhere_is_found_or_harmless() {
         bytes[at] ^= 1 << (at % 8);
         disk.put(&segment(1), bytes);
         match try_open(&disk).map(|(_, recovered)| recovered) {
-            Ok(found) if found.tail_cut.is_none() => panic!("the bit flipped at {at} was missed"),
+            Ok(found) if found.torn_tail.is_none() => panic!("the bit flipped at {at} was missed"),
             Ok(found) if found.last == expected.last => {
                 assert_eq!(found.state, expected.state);
                 assert!(at >= end, "bit {at}");
@@ -289,7 +294,7 @@ fn a_flipped_bit_anywhere_is_found_or_harmless() {
     assert!(same == 64 && cut > 100 && damaged > 4400, "{same} {cut} {damaged}");
 }
 
-/// Opening may fail, but not panic; what opens can be written.
+/// Checks that opening does not panic, and that a log that opens can be appended to.
 fn survives(disk: &SimulatedDisk) {
     if let Ok((mut log, recovered)) = try_open(disk) {
         let next = recovered.last.0 + 1;

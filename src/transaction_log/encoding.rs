@@ -1,5 +1,7 @@
-//! The bytes of a record. Little-endian, written by hand, so that an entry on disk does not change
-//! when a type in memory does. Decoding takes any bytes and never panics.
+//! The on-disk encoding of log records.
+//!
+//! The format is little-endian and hand-written, so that it does not change when an in-memory type
+//! does. Decoding accepts arbitrary bytes and never panics.
 
 use std::ops::Range;
 
@@ -9,11 +11,11 @@ use crate::paxos::{
     Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Save, Value,
 };
 
-/// Bytes of a record before its body.
+/// The size of a record's header.
 pub(super) const RECORD_HEADER_BYTES: usize = 32;
-/// Records start at multiples of this, so that one can be found again behind damage.
+/// Records start at multiples of this, so that recovery can find them again after a corrupt region.
 pub(super) const RECORD_ALIGNMENT: usize = 8;
-/// No body is longer; a length above it is damage.
+/// The maximum length of a record's body. A larger length means corruption.
 pub(super) const BODY_BYTES_MAX: usize = 256 << 20;
 
 const RECORD_VERSION: u8 = 1;
@@ -35,28 +37,28 @@ pub(super) struct RecordHeader {
     body_crc: u32,
     pub body_bytes: usize,
     pub kind: RecordKind,
-    /// This much of the segment was synced when the record was written.
+    /// The offset up to which the segment was synced when this record was written.
     pub synced_offset: u64,
 }
 
-/// Where a record is written; all of it goes into the checksum, so that a record is valid only in
-/// its own place of its own segment of its own log.
+/// The location of a record. All fields are covered by the header's checksum, so a record is valid
+/// only at its own offset, in its own segment of its own log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RecordPlace {
+pub(super) struct RecordLocation {
     pub segment: u64,
     /// The segment header's checksum.
     pub seed: u32,
     pub offset: u64,
 }
 
-fn header_crc(place: RecordPlace, header: &[u8]) -> u32 {
-    let crc = crc32c::crc32c_append(place.seed, &place.offset.to_le_bytes());
+fn header_crc(location: RecordLocation, header: &[u8]) -> u32 {
+    let crc = crc32c::crc32c_append(location.seed, &location.offset.to_le_bytes());
     crc32c::crc32c_append(crc, &header[4..RECORD_HEADER_BYTES])
 }
 
 impl RecordHeader {
-    /// None: not a record's header, or not one of this place.
-    pub fn decode(header: &[u8], place: RecordPlace) -> Option<RecordHeader> {
+    /// Decodes a header. Returns `None` if it is invalid or was written for another location.
+    pub fn decode(header: &[u8], location: RecordLocation) -> Option<RecordHeader> {
         let mut cursor = Cursor { bytes: header, at: 0 };
         let crc = cursor.u32()?;
         let body_crc = cursor.u32()?;
@@ -72,11 +74,11 @@ impl RecordHeader {
         let synced_offset = cursor.u64()?;
         let plausible = version == RECORD_VERSION
             && reserved == 0
-            && segment == place.segment
-            && synced_offset <= place.offset
+            && segment == location.segment
+            && synced_offset <= location.offset
             && body_bytes <= BODY_BYTES_MAX
             && body_bytes.is_multiple_of(RECORD_ALIGNMENT);
-        (plausible && crc == header_crc(place, header)).then_some(RecordHeader {
+        (plausible && crc == header_crc(location, header)).then_some(RecordHeader {
             body_crc,
             body_bytes,
             kind,
@@ -89,11 +91,12 @@ impl RecordHeader {
     }
 }
 
-/// Pads the body behind `record`'s first [`RECORD_HEADER_BYTES`] and fills those in.
+/// Fills in the header, the first [`RECORD_HEADER_BYTES`] of `record`. The body must already be
+/// padded.
 pub(super) fn seal_record(
     record: &mut [u8],
     kind: RecordKind,
-    place: RecordPlace,
+    location: RecordLocation,
     synced_offset: u64,
 ) {
     let (header, body) = record.split_at_mut(RECORD_HEADER_BYTES);
@@ -102,14 +105,14 @@ pub(super) fn seal_record(
     header[12] = kind as u8;
     header[13] = RECORD_VERSION;
     header[14..16].fill(0);
-    header[16..24].copy_from_slice(&place.segment.to_le_bytes());
+    header[16..24].copy_from_slice(&location.segment.to_le_bytes());
     header[24..32].copy_from_slice(&synced_offset.to_le_bytes());
-    let crc = header_crc(place, header);
+    let crc = header_crc(location, header);
     header[0..4].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// Appends an unsealed record: a blank header and a padded body. `after` is the log's last position
-/// once the save's reset and truncation are done.
+/// Appends a record with a blank header and a padded body; [`seal_record`] completes it. `after` is
+/// the log's last position after the save's reset and truncation.
 pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
     out.reserve(save.entries.iter().map(|entry| entry.value.size_bytes()).sum::<usize>() + 512);
     let start = begin(out);
@@ -137,7 +140,7 @@ pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
         match &entry.value {
             Value::Establish { members } => {
                 out.push(VALUE_ESTABLISH);
-                put_u32(out, u32::try_from(8 * members.len()).expect("a cluster has few seats"));
+                put_u32(out, u32::try_from(8 * members.len()).expect("a cluster has few members"));
                 members.iter().for_each(|member| put_u64(out, member.0));
             }
             Value::Batch(bytes) => {
@@ -156,13 +159,13 @@ pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
     finish(out, start);
 }
 
-/// What a new segment starts with: all that the segments before it would tell.
+/// The first record of a segment. It holds all state that is needed to drop the earlier segments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Checkpoint {
-    /// The log's last position; the first entry of this segment follows it.
+    /// The log's last position. The first entry of this segment follows it.
     pub last: Position,
     pub chosen: Index,
-    /// Where the records of the previous segment end; 0 in the first segment of a log.
+    /// The end offset of the previous segment's records, or 0 in the first segment of a log.
     pub previous_end: u64,
     pub state: DurableState,
 }
@@ -187,7 +190,7 @@ pub(super) fn decode_checkpoint(body: &[u8]) -> Option<Checkpoint> {
     cursor.is_at_end().then_some(checkpoint)
 }
 
-/// A save as found on disk, without its entries.
+/// A decoded save record, without its entries.
 #[derive(Clone, Debug)]
 pub(super) struct SaveRecord {
     pub reset_to: Option<Position>,
@@ -197,19 +200,19 @@ pub(super) struct SaveRecord {
     pub after: Position,
 }
 
-/// A value inside a record's body.
+/// An entry's value, with variable-length data given as a range of the record's body.
 #[derive(Clone, Debug)]
-pub(super) enum ValuePlace {
+pub(super) enum ValueRef {
     Establish(Range<usize>),
     Batch(Range<usize>),
     Admit { node: NodeId, incarnation: Incarnation },
 }
 
-/// Reads a save; `on_entry` gets its entries in order, which are contiguous behind `after`. None:
-/// not the body of a save.
+/// Decodes a save record and calls `on_entry` for each entry, in order. The entries directly follow
+/// `after`. Returns `None` if the body is malformed.
 pub(super) fn decode_save(
     body: &[u8],
-    mut on_entry: impl FnMut(Index, Ballot, ValuePlace),
+    mut on_entry: impl FnMut(Index, Ballot, ValueRef),
 ) -> Option<SaveRecord> {
     let mut cursor = Cursor { bytes: body, at: 0 };
     let flags = cursor.u8()?;
@@ -234,12 +237,12 @@ pub(super) fn decode_save(
         cursor.take(length)?;
         let value = match kind {
             VALUE_ESTABLISH if length.is_multiple_of(8) => {
-                ValuePlace::Establish(start..start + length)
+                ValueRef::Establish(start..start + length)
             }
-            VALUE_BATCH => ValuePlace::Batch(start..start + length),
+            VALUE_BATCH => ValueRef::Batch(start..start + length),
             VALUE_ADMIT if length == 9 => {
                 let mut inner = Cursor { bytes: body, at: start };
-                ValuePlace::Admit {
+                ValueRef::Admit {
                     node: NodeId(inner.u8()?),
                     incarnation: Incarnation(inner.u64()?),
                 }
@@ -251,21 +254,21 @@ pub(super) fn decode_save(
     cursor.is_at_end().then_some(SaveRecord { reset_to, truncate_from, state, chosen, after })
 }
 
-/// Builds an entry from its place in `body`. A value that is a small part of the body is copied, so
+/// Builds an entry from a value in `body`. A value that is a small part of the body is copied, so
 /// that it does not keep the whole body in memory.
-pub(super) fn entry_at(body: &Bytes, index: Index, ballot: Ballot, place: &ValuePlace) -> Entry {
-    let value = match place {
-        ValuePlace::Establish(range) => Value::Establish {
+pub(super) fn entry_at(body: &Bytes, index: Index, ballot: Ballot, location: &ValueRef) -> Entry {
+    let value = match location {
+        ValueRef::Establish(range) => Value::Establish {
             members: body[range.clone()]
                 .chunks_exact(8)
                 .map(|bytes| Incarnation(u64::from_le_bytes(bytes.try_into().expect("8 bytes"))))
                 .collect(),
         },
-        ValuePlace::Batch(range) if range.len() * 2 >= body.len() => {
+        ValueRef::Batch(range) if range.len() * 2 >= body.len() => {
             Value::Batch(body.slice(range.clone()))
         }
-        ValuePlace::Batch(range) => Value::Batch(Bytes::copy_from_slice(&body[range.clone()])),
-        ValuePlace::Admit { node, incarnation } => {
+        ValueRef::Batch(range) => Value::Batch(Bytes::copy_from_slice(&body[range.clone()])),
+        ValueRef::Admit { node, incarnation } => {
             Value::Admit { node: *node, incarnation: *incarnation }
         }
     };
@@ -312,13 +315,13 @@ fn put_state(out: &mut Vec<u8>, state: &DurableState) {
     put_ballot(out, state.accepted);
     put_u64(out, state.lease_bound_us);
     out.push(u8::from(state.voting));
-    put_u16(out, u16::try_from(state.members.len()).expect("a cluster has at most 256 seats"));
+    put_u16(out, u16::try_from(state.members.len()).expect("a cluster has at most 256 members"));
     for member in &state.members {
         put_u64(out, member.0);
     }
 }
 
-/// Reads numbers off a slice; None at its end.
+/// Reads fields from a slice. Each method returns `None` if the input is too short.
 struct Cursor<'a> {
     bytes: &'a [u8],
     at: usize,
@@ -378,7 +381,7 @@ impl<'a> Cursor<'a> {
         Some(DurableState { promised, accepted, lease_bound_us, members, voting })
     }
 
-    /// Only the padding is left.
+    /// Returns whether only padding remains.
     fn is_at_end(&self) -> bool {
         let rest = &self.bytes[self.at..];
         rest.len() < RECORD_ALIGNMENT && rest.iter().all(|byte| *byte == 0)

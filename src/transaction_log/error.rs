@@ -1,5 +1,5 @@
-//! What can go wrong with the log. All of it is a storage error (the node stops), except
-//! [`LogError::Gone`] and a [`LogError::Full`] of the preparer.
+//! The errors of the transaction log. All of them stop the node, except [`LogError::Gone`] and a
+//! [`LogError::Full`] from the segment preparer.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,42 +9,42 @@ use crate::paxos::Position;
 /// A failure of the transaction log.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The operating system refused.
+    /// A file system operation failed.
     #[error("cannot {action} {}: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
-        /// With which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// Why not.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// No room for the next segment. From the preparer this is a warning: the segment in use still
-    /// takes records.
-    #[error("the disk is full: cannot {action} {}; free some space there", path.display())]
+    /// There is no disk space for the next segment. From the preparer this is only a warning,
+    /// because the active segment still accepts records.
+    #[error("the disk is full: cannot {action} {}; free space on that file system", path.display())]
     Full {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
-        /// With which file.
+        /// The file.
         path: PathBuf,
     },
-    /// Bytes that were synced are gone or changed.
+    /// Synced data is missing or corrupt.
     #[error(
-        "the transaction log is damaged: {} at byte {offset}: {reason}. This node no longer knows \
-         what it promised, so it must not go on. Check the disk; then, while a majority of the \
+        "the transaction log is damaged: {} at byte {offset}: {reason}. This node may have lost \
+         its promises and cannot continue. Check the disk; then, while a majority of the \
          cluster runs without this node, move the directory {} away and start the node again: it \
-         comes back as a new incarnation and fetches the data from the others",
+         rejoins as a new incarnation and copies the data from the other nodes",
         file.display(), file.parent().unwrap_or(Path::new(".")).display()
     )]
     Damaged {
-        /// Which segment.
+        /// The segment file.
         file: PathBuf,
-        /// Where in it.
+        /// The byte offset in the file.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         reason: String,
     },
-    /// The log belongs to someone else.
+    /// The log belongs to another node or cluster.
     #[error(
         "{} belongs to node {found_node:?} of cluster {found_cluster:?}, but this is node \
          {wanted_node:?} of cluster {wanted_cluster:?}: correct the directory, name or cluster id \
@@ -58,43 +58,45 @@ pub enum LogError {
         found_cluster: String,
         /// The node name on disk.
         found_node: String,
-        /// The cluster id configured.
+        /// The configured cluster id.
         wanted_cluster: String,
-        /// The node name configured.
+        /// The configured node name.
         wanted_node: String,
     },
-    /// Written by a version of this program that knows more.
-    #[error("{} has format version {found}, this program reads up to {known}; upgrade this node", file.display())]
+    /// A segment was written by a newer version of this program.
+    #[error("{} has format version {found}, but this program supports only versions up to {known}; upgrade this node", file.display())]
     Version {
-        /// Which segment.
+        /// The segment file.
         file: PathBuf,
-        /// Its version.
+        /// The segment's format version.
         found: u32,
-        /// The highest one known here.
+        /// The highest supported format version.
         known: u32,
     },
-    /// There is no log to open.
+    /// The directory contains no log.
     #[error("there is no transaction log in {}", .0.display())]
     Empty(PathBuf),
-    /// There is a log already where one should be created.
-    #[error("there is a transaction log in {} already", .0.display())]
+    /// The directory for a new log already contains one.
+    #[error("a transaction log already exists in {}", .0.display())]
     NotEmpty(PathBuf),
-    /// A cluster id or node name that does not fit.
-    #[error("cluster id and node name may have 1024 bytes each")]
+    /// The cluster id or the node name does not fit in the segment header.
+    #[error("the cluster id and the node name must each be at most 1024 bytes long")]
     IdentityTooLong,
-    /// The entry was dropped: the log starts after `base`.
-    #[error("the log starts after index {}", base.index)]
+    /// The requested entry was removed by log compaction.
+    #[error("the entry was compacted; the log starts after index {}", base.index)]
     Gone {
-        /// The last entry before the log.
+        /// The position before the log's first entry.
         base: Position,
     },
-    /// A write or sync failed before; nothing can be relied on until the log is opened again.
-    #[error("the transaction log failed before and must be opened again")]
+    /// An earlier write or sync failed. The log is unusable until it is reopened.
+    #[error(
+        "the transaction log failed before this operation and must be reopened; restart the node"
+    )]
     Poisoned,
 }
 
 impl LogError {
-    /// Wraps an error of the operating system; a full disk becomes [`LogError::Full`].
+    /// Wraps an I/O error. A full disk becomes [`LogError::Full`].
     pub(super) fn io(action: &'static str, path: &Path, source: io::Error) -> LogError {
         match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {

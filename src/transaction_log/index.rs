@@ -1,7 +1,8 @@
-//! Which record holds which entries: the log as it stands after all its truncations, in memory.
+//! The in-memory index from log entries to the records that hold them, with all truncations
+//! applied.
 //!
-//! 24 bytes per record that holds entries. Entries of a record that were truncated later stay in
-//! its bytes; the next place's first index hides them.
+//! It takes 24 bytes per record that holds entries. Truncated entries stay in their record on disk,
+//! but are hidden by the first index of the next record.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -10,45 +11,45 @@ use std::sync::Arc;
 use crate::disk::DiskFile;
 use crate::paxos::{Ballot, Entry, Index, Position};
 
-/// A segment in use.
+/// A segment that is part of the log.
 #[derive(Clone)]
 pub(super) struct Segment {
     pub file: Arc<dyn DiskFile>,
     pub path: PathBuf,
-    /// Seeds the checksums of its records.
+    /// The seed for the checksums of its records.
     pub seed: u32,
     pub length_bytes: u64,
-    /// Where its records end.
+    /// The end offset of its records.
     pub end: u64,
 }
 
-/// A record that holds entries from `first` on; up to where, the next place tells.
+/// The location of a record that holds the entries from `first` up to the next record's `first`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct IndexedRecord {
     pub first: Index,
     pub segment: u64,
     pub offset: u32,
-    /// With its header.
+    /// The record's length, including its header.
     pub length: u32,
 }
 
-/// What one record changes, in the order of the fields.
+/// The effect of one record on the index. The fields are applied in order.
 #[derive(Clone, Debug)]
 pub(super) struct Change {
     pub reset_to: Option<Position>,
     pub truncate_from: Option<Index>,
-    /// The last position before appending.
+    /// The log's last position before the append.
     pub after: Position,
-    /// How many entries follow `after`.
+    /// The number of appended entries.
     pub count: u64,
-    /// The ballots of those, by first index.
+    /// The ballots of the appended entries, as runs with their first index.
     pub runs: Vec<(Index, Ballot)>,
     pub segment: u64,
     pub offset: u64,
     pub length: u64,
 }
 
-/// Adds an entry's ballot to runs of equal ballots.
+/// Adds an entry's ballot to a run-length encoded list of ballots.
 pub(super) fn extend_runs(runs: &mut Vec<(Index, Ballot)>, index: Index, ballot: Ballot) {
     if runs.last().is_none_or(|(_, last)| *last != ballot) {
         runs.push((index, ballot));
@@ -63,12 +64,13 @@ pub(super) fn runs_of(entries: &[Entry]) -> Vec<(Index, Ballot)> {
     runs
 }
 
-/// The kept entries. Places and runs are ordered by index, places also by segment.
+/// The index of the retained entries. Records and ballot runs are ordered by log index, and records
+/// also by segment.
 pub(super) struct LogIndex {
     pub base: Position,
     pub last: Index,
     pub segments: BTreeMap<u64, Segment>,
-    places: VecDeque<Place>,
+    records: VecDeque<IndexedRecord>,
     runs: VecDeque<(Index, Ballot)>,
 }
 
@@ -78,12 +80,12 @@ impl LogIndex {
             base,
             last: base.index,
             segments: BTreeMap::new(),
-            places: VecDeque::new(),
+            records: VecDeque::new(),
             runs: VecDeque::new(),
         }
     }
 
-    /// None: dropped, or not there yet.
+    /// Returns the position of `index`, or `None` if it is before the base or after the last entry.
     pub fn position_at(&self, index: Index) -> Option<Position> {
         if index == self.base.index {
             return Some(self.base);
@@ -100,33 +102,38 @@ impl LogIndex {
         self.position_at(self.last).expect("the last index is the base or has a run")
     }
 
-    /// Runs of the kept entries.
+    /// Returns the ballot runs of the retained entries.
     pub fn ballots(&self) -> Vec<(Index, Ballot)> {
         self.runs.iter().copied().collect()
     }
 
-    /// Takes over what a record says; the reason when it does not fit this log. Then the index is
-    /// not to be used any more.
+    /// Applies a record to the index. If the record does not continue the log, returns the reason,
+    /// and the index must not be used again.
     pub fn apply(&mut self, change: &Change) -> Result<(), String> {
         if let Some(position) = change.reset_to {
             self.reset(position);
         }
         match change.truncate_from {
-            // Written when segments that are dropped by now still held the entries up to the base.
+            // The record truncated entries in segments that have since been compacted away.
             Some(from) if from <= self.base.index => self.reset(change.after),
             Some(from) => self.truncate(from),
             None => {}
         }
         let last = self.last_position();
         if change.after != last {
-            return Err(format!("it continues {:?}, but the log ends at {last:?}", change.after));
+            return Err(format!(
+                "the record follows {:?}, but the log ends at {last:?}",
+                change.after
+            ));
         }
         if change.count > 0 {
-            self.places.push_back(Place {
+            self.records.push_back(IndexedRecord {
                 first: last.index.next(),
                 segment: change.segment,
-                offset: u32::try_from(change.offset).map_err(|_| "it lies past 4 GiB")?,
-                length: u32::try_from(change.length).map_err(|_| "it has over 4 GiB")?,
+                offset: u32::try_from(change.offset)
+                    .map_err(|_| "the record's offset exceeds 4 GiB")?,
+                length: u32::try_from(change.length)
+                    .map_err(|_| "the record is longer than 4 GiB")?,
             });
             for (first, ballot) in &change.runs {
                 if self.runs.back().is_none_or(|(_, last)| last != ballot) {
@@ -139,7 +146,7 @@ impl LogIndex {
     }
 
     fn reset(&mut self, base: Position) {
-        self.places.clear();
+        self.records.clear();
         self.runs.clear();
         self.base = base;
         self.last = base.index;
@@ -149,8 +156,8 @@ impl LogIndex {
         if from > self.last {
             return;
         }
-        while self.places.back().is_some_and(|place| place.first >= from) {
-            self.places.pop_back();
+        while self.records.back().is_some_and(|location| location.first >= from) {
+            self.records.pop_back();
         }
         while self.runs.back().is_some_and(|(first, _)| *first >= from) {
             self.runs.pop_back();
@@ -158,51 +165,52 @@ impl LogIndex {
         self.last = from.previous();
     }
 
-    /// The places of `from..=to`, until their records have `bytes_max` bytes; one at least, if the
-    /// log has `from`. With each the last index it holds.
-    pub fn places(&self, from: Index, to: Index, bytes_max: usize) -> Vec<(Place, Index)> {
+    /// Returns the records that hold `from..=to`, each with its last live index, until their total
+    /// size reaches `bytes_max`. Returns at least one if the log contains `from`.
+    pub fn records(&self, from: Index, to: Index, bytes_max: usize) -> Vec<(IndexedRecord, Index)> {
         let mut found = Vec::new();
         let mut bytes = 0;
         if from <= self.base.index || from > self.last {
             return found;
         }
-        let start = self.places.partition_point(|place| place.first <= from) - 1;
-        for at in start..self.places.len() {
-            let place = self.places[at];
-            if place.first > to || (bytes >= bytes_max && !found.is_empty()) {
+        let start = self.records.partition_point(|location| location.first <= from) - 1;
+        for at in start..self.records.len() {
+            let location = self.records[at];
+            if location.first > to || (bytes >= bytes_max && !found.is_empty()) {
                 break;
             }
-            let last = self.places.get(at + 1).map_or(self.last, |next| next.first.previous());
-            // The first record may hold much that lies before `from`: not counted, so that the
-            // next one is offered as well.
-            bytes += if place.first < from { 0 } else { place.length as usize };
-            found.push((place, last));
+            let last = self.records.get(at + 1).map_or(self.last, |next| next.first.previous());
+            // The first record may mostly hold entries before `from`. It is not counted, so that
+            // the next record is returned too.
+            bytes += if location.first < from { 0 } else { location.length as usize };
+            found.push((location, last));
         }
         found
     }
 
-    /// The ids of the segments, oldest first, that hold no entry at or above `below`; never the
-    /// newest segment.
+    /// Returns the ids of the segments that hold only entries before `below`, oldest first. The
+    /// newest segment is never included.
     pub fn droppable(&self, below: Index) -> Vec<u64> {
         let newest = self.segments.keys().next_back().copied().unwrap_or(0);
-        let at = self.places.partition_point(|place| place.first <= below).saturating_sub(1);
+        let at = self.records.partition_point(|location| location.first <= below).saturating_sub(1);
         let keep_from = if below > self.last {
             newest
         } else {
-            self.places.get(at).map_or(newest, |place| place.segment)
+            self.records.get(at).map_or(newest, |location| location.segment)
         };
         self.segments.range(..keep_from.min(newest)).map(|(id, _)| *id).collect()
     }
 
-    /// Forgets a segment (the oldest) and the entries in it. Who reads it right now goes on doing so.
+    /// Removes the oldest segment and its entries from the index. Reads in progress keep the file
+    /// open.
     pub fn drop_oldest(&mut self, id: u64) -> Segment {
         let oldest = self.segments.keys().next().copied();
-        assert!(oldest == Some(id), "drops segment {id}, the oldest is {oldest:?}");
-        let segment = self.segments.remove(&id).expect("the oldest is there");
-        while self.places.front().is_some_and(|place| place.segment == id) {
-            self.places.pop_front();
+        assert!(oldest == Some(id), "cannot drop segment {id}; the oldest is {oldest:?}");
+        let segment = self.segments.remove(&id).expect("the oldest segment exists");
+        while self.records.front().is_some_and(|location| location.segment == id) {
+            self.records.pop_front();
         }
-        let base = self.places.front().map_or(self.last, |place| place.first.previous());
+        let base = self.records.front().map_or(self.last, |location| location.first.previous());
         self.base = self.position_at(base).expect("the base moves within the log");
         while self.runs.get(1).is_some_and(|(first, _)| *first <= base.next()) {
             self.runs.pop_front();
@@ -215,16 +223,17 @@ impl LogIndex {
         segment
     }
 
-    /// Bytes of the segment files.
+    /// Returns the total size of the segment files.
     pub fn bytes_on_disk(&self) -> u64 {
         self.segments.values().map(|segment| segment.length_bytes).sum()
     }
 
-    /// Bytes of the records from the one that holds `index` on.
+    /// Returns the size of the records from the one that holds `index` to the end of the log.
     pub fn bytes_since(&self, index: Index) -> u64 {
-        let at = self.places.partition_point(|place| place.first <= index).saturating_sub(1);
-        let Some(place) = self.places.get(at).filter(|_| index <= self.last) else { return 0 };
-        let ends: u64 = self.segments.range(place.segment..).map(|(_, segment)| segment.end).sum();
-        ends - u64::from(place.offset)
+        let at = self.records.partition_point(|location| location.first <= index).saturating_sub(1);
+        let Some(location) = self.records.get(at).filter(|_| index <= self.last) else { return 0 };
+        let ends: u64 =
+            self.segments.range(location.segment..).map(|(_, segment)| segment.end).sum();
+        ends - u64::from(location.offset)
     }
 }

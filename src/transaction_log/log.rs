@@ -1,13 +1,13 @@
-//! The writing side: appends records, syncs them together, goes from segment to segment.
+//! The log writer: appends records, syncs them as a group, and rolls over to new segments.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-use super::blocks::Blocks;
+use super::blocks::BlockBuffer;
 use super::encoding::{
-    Checkpoint, RECORD_HEADER_BYTES, RecordKind, RecordPlace, encode_checkpoint, encode_save,
+    Checkpoint, RECORD_HEADER_BYTES, RecordKind, RecordLocation, encode_checkpoint, encode_save,
     seal_record,
 };
 use super::index::{Change, LogIndex, Segment, runs_of};
@@ -23,14 +23,15 @@ use crate::planted::{Bug, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
-/// The segment that a raise of the cluster version begins is short, because writes wait while it is filled with zeros.
+/// The size of the segment that starts when the cluster version is raised. It is small because
+/// writes wait while it is filled with zeros.
 const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
-/// A larger write buffer is given back after use.
+/// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
-/// More than any checkpoint takes: 256 seats of 8 bytes and some fixed fields.
+/// An upper bound on a checkpoint's size: 256 members of 8 bytes each, plus fixed fields.
 const CHECKPOINT_BYTES_MAX: u64 = 4096;
 
-/// The log of one node, open for writing. One at a time per directory.
+/// A node's log, open for writing. A directory must have only one writer at a time.
 pub struct TransactionLog {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
@@ -38,30 +39,30 @@ pub struct TransactionLog {
     preparer: SegmentPreparer,
     index: Arc<RwLock<LogIndex>>,
     active: Active,
-    /// As of the last save encoded.
+    /// The state as of the last encoded save.
     state: DurableState,
     chosen: Index,
     last: Position,
-    /// Empty between calls; kept for its memory.
+    /// Empty between calls, and kept only to reuse its allocation.
     pending: Pending,
-    blocks: Blocks,
+    blocks: BlockBuffer,
     poisoned: bool,
 }
 
-/// The segment in use.
+/// The segment that is being appended to.
 #[derive(Clone)]
 pub(super) struct Active {
     pub id: u64,
     pub segment: Segment,
-    /// Where the next record goes.
+    /// The offset of the next record.
     pub end: u64,
-    /// Everything below is durable.
+    /// The offset up to which the segment is durable.
     pub synced: u64,
     /// See [`TransactionLog::require_cluster_version`].
     pub cluster_version: u16,
 }
 
-/// Records encoded and not yet written, with what they change.
+/// Records that are encoded but not yet written, with their effects on the index.
 #[derive(Default)]
 struct Pending {
     bytes: Vec<u8>,
@@ -69,7 +70,8 @@ struct Pending {
 }
 
 impl TransactionLog {
-    /// Whose log is in `directory`; None when there is none (nothing, or a creation cut short).
+    /// Returns the identity of the log in `directory`, or `None` if there is no log or its creation
+    /// was interrupted.
     ///
     /// # Errors
     /// [`LogError::Damaged`], [`LogError::Version`], [`LogError::Io`].
@@ -77,11 +79,10 @@ impl TransactionLog {
         recovery::read_identity(disk, directory)
     }
 
-    /// Makes the log of a node that has none: no entries and the default state, durable.
+    /// Durably creates an empty log with the default state.
     ///
     /// # Errors
-    /// [`LogError::NotEmpty`], [`LogError::IdentityTooLong`], [`LogError::Full`],
-    /// [`LogError::Io`].
+    /// [`LogError::NotEmpty`], [`LogError::IdentityTooLong`], [`LogError::Full`], [`LogError::Io`].
     pub fn create(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -93,8 +94,8 @@ impl TransactionLog {
             return Err(LogError::NotEmpty(directory.to_owned()));
         }
         remove_unfinished(&*disk, directory)?;
-        let segment_bytes = usable(options.segment_bytes);
-        let first_bytes = usable(options.first_segment_bytes).min(segment_bytes);
+        let segment_bytes = clamp_segment_bytes(options.segment_bytes);
+        let first_bytes = clamp_segment_bytes(options.first_segment_bytes).min(segment_bytes);
         let preparer = SegmentPreparer::new(disk.clone(), directory, segment_bytes);
         let checkpoint = Checkpoint {
             last: Position::default(),
@@ -119,17 +120,17 @@ impl TransactionLog {
             chosen: checkpoint.chosen,
             last: checkpoint.last,
             pending: Pending::default(),
-            blocks: Blocks::default(),
+            blocks: BlockBuffer::default(),
             poisoned: false,
         })
     }
 
-    /// Opens the log of the node `node_name` of the cluster `cluster_id`: checks every record, cuts
-    /// an unsynced tail, and makes all that is left durable.
+    /// Opens the log of node `node_name` in cluster `cluster_id`. Verifies every record, discards a
+    /// torn tail, and makes the rest durable.
     ///
     /// # Errors
-    /// [`LogError::Empty`] when there is no log, [`LogError::Foreign`] when it is another node's,
-    /// [`LogError::Damaged`] when synced bytes are lost, [`LogError::Version`], [`LogError::Io`].
+    /// [`LogError::Empty`] if there is no log, [`LogError::Foreign`] if it belongs to another node,
+    /// [`LogError::Damaged`] if synced data was lost, [`LogError::Version`], [`LogError::Io`].
     pub fn open(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -150,9 +151,9 @@ impl TransactionLog {
         }
         remove_unfinished(&*disk, directory)?;
         let found = recovery::recover(&*disk, directory, &identity)?;
-        let Found { index, active, state, chosen, tail_cut } = found;
+        let Found { index, active, state, chosen, torn_tail } = found;
         let chosen = chosen.min(index.last).max(index.base.index);
-        let segment_bytes = usable(options.segment_bytes);
+        let segment_bytes = clamp_segment_bytes(options.segment_bytes);
         let preparer = SegmentPreparer::new(disk.clone(), directory, segment_bytes);
         preparer.note_active(active.end, active.segment.length_bytes);
         let log = TransactionLog {
@@ -166,14 +167,15 @@ impl TransactionLog {
             state,
             chosen,
             pending: Pending::default(),
-            blocks: Blocks::default(),
+            blocks: BlockBuffer::default(),
             poisoned: false,
         };
-        let recovered = Recovered { tail_cut, ..log.recovered() };
+        let recovered = Recovered { torn_tail, ..log.recovered() };
         Ok((log, recovered))
     }
 
-    /// What opening it would find now, if all of it is durable.
+    /// Returns the state that reopening the log would recover, assuming that all appends are
+    /// durable.
     pub fn recovered(&self) -> Recovered {
         let index = self.index.read();
         Recovered {
@@ -183,12 +185,12 @@ impl TransactionLog {
             last: index.last,
             chosen: self.chosen,
             ballots: index.ballots(),
-            tail_cut: None,
+            torn_tail: None,
         }
     }
 
-    /// Removes the log in `directory`, if there is one. Only for a log that holds no members: any
-    /// other one carries promises. Interrupted, it leaves a log that can be wiped again.
+    /// Deletes the log in `directory`, if there is one. This is safe only for a log without a
+    /// membership, because any other log holds promises. An interrupted wipe can be repeated.
     ///
     /// # Errors
     /// [`LogError::Io`].
@@ -199,38 +201,39 @@ impl TransactionLog {
         remove_unfinished(disk, directory)
     }
 
-    /// Whose log this is.
+    /// Returns the identity of the node that owns this log.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// Reads this log; usable on any thread.
+    /// Returns a reader that can be used on any thread.
     pub fn reader(&self) -> Reader {
         Reader::new(self.index.clone())
     }
 
-    /// Prepares this log's segments; usable on any thread.
+    /// Returns a handle for preallocating segments, which can be used on any thread.
     pub fn preparer(&self) -> SegmentPreparer {
         self.preparer.clone()
     }
 
-    /// Appends one save; durable after [`TransactionLog::sync`].
+    /// Appends one save. It is durable after [`TransactionLog::sync`].
     ///
     /// # Errors
-    /// As [`TransactionLog::append_all`].
+    /// See [`TransactionLog::append_all`].
     pub fn append(&mut self, save: &Save) -> Result<(), LogError> {
         self.append_all(std::slice::from_ref(save))
     }
 
-    /// Appends saves in order, with as few writes as possible; durable after
-    /// [`TransactionLog::sync`]. A crash before that keeps a prefix of them.
+    /// Appends saves in order, with as few writes as possible. They are durable after
+    /// [`TransactionLog::sync`]; an earlier crash keeps a prefix of them.
     ///
     /// # Errors
-    /// [`LogError::Full`] when there is no room for a next segment, [`LogError::Io`]: what was
-    /// appended is unknown and the log must be opened again. [`LogError::Poisoned`] from then on.
+    /// [`LogError::Full`] if there is no space for a new segment, or [`LogError::Io`]. It is then
+    /// unknown which saves were appended, and all calls fail with [`LogError::Poisoned`] until the
+    /// log is reopened.
     ///
     /// # Panics
-    /// When a save does not continue the log.
+    /// If a save does not continue the log.
     pub fn append_all(&mut self, saves: &[Save]) -> Result<(), LogError> {
         self.guarded(|log| {
             let mut pending = std::mem::take(&mut log.pending);
@@ -246,19 +249,21 @@ impl TransactionLog {
         })
     }
 
-    /// Makes everything appended so far durable.
+    /// Makes all appended saves durable.
     ///
     /// # Errors
-    /// [`LogError::Io`]: what is durable is unknown, see [`TransactionLog::append_all`].
+    /// [`LogError::Io`]. It is then unknown which saves are durable; see
+    /// [`TransactionLog::append_all`].
     pub fn sync(&mut self) -> Result<(), LogError> {
         self.guarded(Self::sync_active)
     }
 
-    /// Drops the whole segments whose entries are all below `below`; those must be in a head by
-    /// now. Syncs first, because what made a segment droppable may not be durable.
+    /// Compacts the log by dropping the segments that hold only entries before `below`. Those
+    /// entries must already be in a snapshot. Syncs first, because the record that made a segment
+    /// obsolete may not be durable yet.
     ///
     /// # Errors
-    /// As [`TransactionLog::sync`].
+    /// See [`TransactionLog::sync`].
     pub fn collapse(&mut self, below: Index) -> Result<(), LogError> {
         self.guarded(|log| {
             let ids = log.index.read().droppable(below);
@@ -274,12 +279,13 @@ impl TransactionLog {
         })
     }
 
-    /// Begins a segment in the format of this cluster version, unless the log has that format already. A program
-    /// that does not support the version then refuses to open the log, before it changes anything. A new record
-    /// version would not do that: an old program may take such records for a torn tail and erase them.
+    /// Starts a segment in the format of this cluster version, unless the log already has that
+    /// format. A program that does not support the version then refuses to open the log, before it
+    /// changes anything. A new record version would not achieve that, because an old program could
+    /// mistake such records for a torn tail and erase them.
     ///
     /// # Errors
-    /// As [`TransactionLog::append_all`].
+    /// See [`TransactionLog::append_all`].
     pub fn require_cluster_version(&mut self, version: u16) -> Result<(), LogError> {
         if version <= self.active.cluster_version {
             return Ok(());
@@ -290,27 +296,27 @@ impl TransactionLog {
         })
     }
 
-    /// The log starts after this position.
+    /// Returns the position before the first entry.
     pub fn base(&self) -> Position {
         self.index.read().base
     }
 
-    /// The last entry, or the base.
+    /// Returns the position of the last entry, or the base if the log is empty.
     pub fn last(&self) -> Position {
         self.last
     }
 
-    /// The state of the last save that had one.
+    /// Returns the most recently saved Paxos state.
     pub fn state(&self) -> &DurableState {
         &self.state
     }
 
-    /// Bytes of all its files, with those for segments to come.
+    /// Returns the total size of the log's files, including preallocated ones.
     pub fn bytes_on_disk(&self) -> u64 {
         self.index.read().bytes_on_disk() + self.preparer.bytes_on_disk()
     }
 
-    /// Bytes of the records that hold the entries from `index` on, roughly.
+    /// Returns the approximate size of the records that hold the entries from `index` on.
     pub fn bytes_since(&self, index: Index) -> u64 {
         self.index.read().bytes_since(index)
     }
@@ -336,7 +342,7 @@ impl TransactionLog {
         };
         if let Some(first) = save.entries.first() {
             let next = after.index.next();
-            assert!(first.index == next, "appends entry {}, but {next} is next", first.index);
+            assert!(first.index == next, "cannot append entry {}; expected {next}", first.index);
         }
         for pair in save.entries.windows(2) {
             let (index, next) = (pair[0].index, pair[1].index);
@@ -354,16 +360,17 @@ impl TransactionLog {
             start = 0;
         }
         let offset = self.active.end + start as u64;
-        let place = RecordPlace { segment: self.active.id, seed: self.active.segment.seed, offset };
+        let location =
+            RecordLocation { segment: self.active.id, seed: self.active.segment.seed, offset };
         let record = &mut pending.bytes[start..];
-        seal_record(record, RecordKind::Save, place, self.active.synced);
+        seal_record(record, RecordKind::Save, location, self.active.synced);
         pending.changes.push(Change {
             reset_to: save.reset_to,
             truncate_from: save.truncate_from,
             after,
             count: save.entries.len() as u64,
             runs: runs_of(&save.entries),
-            segment: place.segment,
+            segment: location.segment,
             offset,
             length,
         });
@@ -376,7 +383,7 @@ impl TransactionLog {
         Ok(())
     }
 
-    /// The last position once the save's reset and truncation are done.
+    /// Returns the log's last position after the save's reset and truncation.
     fn after_truncation(&self, save: &Save) -> Position {
         let index = self.index.read();
         let (base, last) = match save.reset_to {
@@ -384,14 +391,14 @@ impl TransactionLog {
             None => (index.base, self.last),
         };
         let Some(from) = save.truncate_from else { return last };
-        assert!(from > base.index, "truncates from {from}, but {} is the base", base.index);
+        assert!(from > base.index, "cannot truncate from {from}; the base is {}", base.index);
         if from > last.index {
             return last;
         }
         index.position_at(from.previous()).expect("between base and last")
     }
 
-    /// Writes what is pending, then shows it to readers.
+    /// Writes the pending records and then makes them visible to readers.
     fn write(&mut self, pending: &mut Pending) -> Result<(), LogError> {
         if pending.bytes.is_empty() {
             return Ok(());
@@ -412,7 +419,7 @@ impl TransactionLog {
         let mut index = self.index.write();
         for change in pending.changes.drain(..) {
             if let Err(reason) = index.apply(&change) {
-                panic!("a record does not fit its own log: {reason}");
+                panic!("a written record does not continue the log: {reason}");
             }
         }
         if let Some(segment) = index.segments.get_mut(&self.active.id) {
@@ -434,17 +441,17 @@ impl TransactionLog {
         Ok(())
     }
 
-    /// Goes on in a new segment with room for a record of `record_bytes`.
+    /// Rolls over to a new segment that is large enough for a record of `record_bytes`.
     fn next_segment(&mut self, record_bytes: u64) -> Result<(), LogError> {
         let wanted = (SEGMENT_HEADER_BYTES as u64 + CHECKPOINT_BYTES_MAX + record_bytes)
             .next_multiple_of(BLOCK_BYTES)
             .max(self.preparer.next_bytes());
         self.begin_segment(wanted)?;
-        self.preparer.note_gone_on();
+        self.preparer.note_rollover();
         Ok(())
     }
 
-    /// Goes on in a new segment of at least `wanted` bytes.
+    /// Rolls over to a new segment of at least `wanted` bytes.
     fn begin_segment(&mut self, wanted: u64) -> Result<(), LogError> {
         self.sync_active()?;
         let checkpoint = Checkpoint {
@@ -470,8 +477,8 @@ impl TransactionLog {
     }
 }
 
-/// Turns a prepared file into segment `id`. It gets its name only when its header and checkpoint
-/// are synced, so that a file of that name is never half made.
+/// Turns a preallocated file into segment `id`. The file is renamed only after its header and
+/// checkpoint are synced, so a file with a segment's name is always complete.
 fn start_segment(
     disk: &dyn Disk,
     directory: &Path,
@@ -481,20 +488,20 @@ fn start_segment(
     identity: &Identity,
     checkpoint: &Checkpoint,
 ) -> Result<Active, LogError> {
-    let Preparing { file, path: unfinished, filled_bytes: length_bytes, is_clean } = preparing;
+    let Preparing { file, path: unfinished, filled_bytes: length_bytes, is_zeroed } = preparing;
     let header =
-        SegmentHeader { id, length_bytes, is_clean, cluster_version, identity: identity.clone() };
+        SegmentHeader { id, length_bytes, is_zeroed, cluster_version, identity: identity.clone() };
     let (mut bytes, seed) = header.encode()?;
     let offset = bytes.len() as u64;
-    let place = RecordPlace { segment: id, seed, offset };
+    let location = RecordLocation { segment: id, seed, offset };
     encode_checkpoint(&mut bytes, checkpoint);
     let record = &mut bytes[SEGMENT_HEADER_BYTES..];
     assert!(record.len() > RECORD_HEADER_BYTES && record.len() as u64 <= CHECKPOINT_BYTES_MAX);
-    seal_record(record, RecordKind::Checkpoint, place, 0);
+    seal_record(record, RecordKind::Checkpoint, location, 0);
 
     let path = segment_path(directory, id);
     let end = bytes.len() as u64;
-    // Whole blocks, see `fill_with_zeros`.
+    // Write whole blocks; see [`crate::disk::DiskFile::fill_with_zeros`].
     bytes.resize((end.next_multiple_of(BLOCK_BYTES).min(length_bytes)) as usize, 0);
     file.write_at(&bytes, 0).map_err(|e| LogError::io("write", &unfinished, e))?;
     file.sync().map_err(|e| LogError::io("sync", &unfinished, e))?;
@@ -504,13 +511,14 @@ fn start_segment(
     Ok(Active { id, segment, end, synced: end, cluster_version })
 }
 
-/// The directory is synced after each removal: no power cut leaves a hole between segments.
+/// Removes a segment and syncs the directory, so that a power failure cannot leave a gap between
+/// segments.
 fn remove_durably(disk: &dyn Disk, directory: &Path, id: u64) -> Result<(), LogError> {
     let path = segment_path(directory, id);
     disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;
     disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
 }
 
-fn usable(segment_bytes: u64) -> u64 {
+fn clamp_segment_bytes(segment_bytes: u64) -> u64 {
     segment_bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX).next_multiple_of(BLOCK_BYTES)
 }

@@ -1,24 +1,24 @@
-//! The transaction log: what this node promised and accepted, in order, on disk.
+//! The transaction log: the durable, ordered record of this node's promises and accepted entries.
 //!
-//! A directory of segment files. Each holds its own identity block, then one checkpoint record
-//! (everything a node needs to go on without the segments before it), then one record per
-//! [`Save`](crate::paxos::Save). A segment's file has its length and its blocks before it is used, so
-//! that syncing a record writes no metadata. `docs/formats.md` has every byte.
+//! The log is a directory of segment files. Each segment has a header block with the node's
+//! identity, a checkpoint record that makes it independent of earlier segments, and then one record
+//! per [`Save`](crate::paxos::Save). Segment files are preallocated, so that syncing a record
+//! writes no file system metadata. `docs/formats.md` specifies the format.
 //!
 //! Invariants:
-//! - A record is there whole or not at all; records become durable in the order of appending.
-//! - A file under a segment's name has a synced header and checkpoint, and every segment before it
-//!   was synced to its end: a segment gets its name only after that. So only the last segment can
-//!   hold an unsynced tail.
-//! - Every record states how much of its segment was synced when it was written. Damage below the
-//!   highest such statement hit data that somebody may rely on: opening refuses it. Damage at or
-//!   past it is what a power cut leaves of writes nobody was told of: it is cut and zeroed.
-//! - After a failed write or sync every further call fails; a failed sync is never retried.
-//! - Truncation is logical: bytes never change, so readers need no lock while they read. The block
-//!   that the records end in is written again with the next ones, as it is.
+//! - Records are atomic and become durable in the order in which they were appended.
+//! - A file gets a segment's name only after its header and checkpoint, and all earlier segments,
+//!   are synced. Only the last segment can therefore have an unsynced tail.
+//! - Each record stores the offset up to which its segment was synced when it was written.
+//!   Corruption before the highest such offset may affect acknowledged data, so opening fails.
+//!   Corruption from that offset on is treated as a torn write that was never acknowledged, and is
+//!   overwritten with zeros.
+//! - After a failed write or sync, all further calls fail. A failed sync is never retried.
+//! - Truncation is logical and written bytes never change, so readers hold no lock during I/O. The
+//!   last partial block is rewritten with identical contents when more records are appended.
 //!
-//! Left out: threads (the caller runs [`SegmentPreparer`] where it likes), the reserve for a full
-//! disk, and the decision how far to collapse; those are the node's.
+//! This module starts no threads; the caller runs the [`SegmentPreparer`]. The node also manages
+//! the reserve of disk space and decides how far to compact.
 
 mod blocks;
 mod encoding;
@@ -49,30 +49,30 @@ use std::path::PathBuf;
 
 use crate::paxos::{Ballot, DurableState, Incarnation, Index, Position};
 
-/// Whose log this is. Kept only in the segments' headers.
+/// The owner of a log. It is stored only in the segment headers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster's id; at most 1024 bytes.
     pub cluster_id: String,
     /// The node's name in the configuration; at most 1024 bytes.
     pub node_name: String,
-    /// Which life of the node wrote this log.
+    /// The incarnation of the node that wrote this log.
     pub incarnation: Incarnation,
 }
 
-/// How a log is kept.
+/// The segment sizes of a log.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Bytes of a segment file; one is made larger for a record that would not fit. From 16 KiB to
-    /// 1 GiB, rounded up to whole blocks of 4 KiB.
+    /// The size of a segment file, from 16 KiB to 1 GiB, rounded up to a multiple of 4 KiB. A
+    /// segment is made larger if a single record needs it.
     pub segment_bytes: u64,
-    /// The same of the first one. Each that follows is twice as long as the one before, until they have
-    /// their length: a new log is there at once, and one that stays small takes little.
+    /// The size of the first segment. Each later one doubles in size until it reaches
+    /// `segment_bytes`, so that a new log is created quickly and a small log uses little space.
     pub first_segment_bytes: u64,
 }
 
 impl Options {
-    /// The defaults but for the length of a segment.
+    /// Returns the default options with the given segment size.
     pub fn with_segment_bytes(segment_bytes: u64) -> Self {
         Options { segment_bytes, first_segment_bytes: segment_bytes.min(4 << 20) }
     }
@@ -84,33 +84,33 @@ impl Default for Options {
     }
 }
 
-/// What opening found.
+/// The state recovered by opening a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// Whose log it is.
+    /// The owner of the log.
     pub identity: Identity,
-    /// The newest state saved.
+    /// The most recently saved Paxos state.
     pub state: DurableState,
-    /// The log starts after this position.
+    /// The position before the first entry.
     pub base: Position,
-    /// The last entry; `base.index` when there is none.
+    /// The index of the last entry, or `base.index` if the log is empty.
     pub last: Index,
-    /// Everything up to here is known to be chosen: the highest hint saved, at least `base.index`
-    /// and at most `last`.
+    /// The index up to which entries are known to be chosen: the highest saved hint, clamped to
+    /// `base.index..=last`.
     pub chosen: Index,
-    /// The first index of each run of kept entries with one ballot, and that ballot.
+    /// The ballots of the retained entries, as runs with their first index.
     pub ballots: Vec<(Index, Ballot)>,
-    /// The unsynced tail that was cut, if there was one.
-    pub tail_cut: Option<TailCut>,
+    /// The torn tail that was discarded, if there was one.
+    pub torn_tail: Option<TornTail>,
 }
 
-/// An unsynced tail that was overwritten with zeros.
+/// A torn tail that recovery overwrote with zeros.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TailCut {
-    /// The segment.
+pub struct TornTail {
+    /// The segment file.
     pub file: PathBuf,
-    /// Where the cut begins.
+    /// The offset at which the discarded data starts.
     pub offset: u64,
-    /// From there to the last byte that was not zero.
+    /// The length of the discarded data, up to its last non-zero byte.
     pub bytes: u64,
 }

@@ -1,11 +1,11 @@
-//! Has the next segment's file ready ahead of time: its blocks are allocated and its length is durable
-//! before the first record needs them.
+//! Preallocates the next segment file, so that its blocks and length are durable before the first
+//! record is written.
 //!
-//! It is an old segment that nobody needs any more, or else a new file filled with zeros and synced. That
-//! writes as much as the log itself, and a disk has only so much to give: so some old segments are kept while
-//! there is room, and new files are filled while nothing is appended, if there is time for it. A file is
-//! filled in slices with a sync each, so that the log's own syncs wait for one slice at most. The log takes
-//! the file when it needs it, finished or not, and finishes it itself.
+//! The file is either a recycled segment or a new file that is filled with zeros and synced.
+//! Zero-filling doubles the log's write volume. Some old segments are therefore kept as spares
+//! while disk space allows, and new files are preferably filled while the log is idle. A file is
+//! filled in slices with one sync each, so that a sync of the log waits for at most one slice. If
+//! the log needs the file before it is complete, the log's thread finishes it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,19 +19,20 @@ use super::segment::{PREPARING_NAME, segment_path, spare_path};
 use crate::disk::{BLOCK_BYTES, Disk, DiskFile, Open};
 
 const SLICE_BYTES: u64 = 256 << 10;
-/// Where nothing is ready, so many bytes are filled for so many that are appended, once
-/// [`BEGUN_PART`] of the segment in use is: a little more than there are, so that the next one is there in
-/// time, and no faster, because a disk that is given much to write at once keeps the log's syncs waiting.
+/// The ratio of zero-filled bytes to appended bytes when no file is ready. Filling starts once
+/// 1/[`START_DIVISOR`] of the active segment is used. The ratio is just high enough to finish in time,
+/// because a burst of writes would delay the log's syncs.
 const FILLED_PER_APPENDED: (u64, u64) = (5, 4);
-/// So many segments are made ready while nothing is appended, if the log has gone on to others before;
-const READY: usize = 2;
-/// one, if these still grow, or if more than one part in so many of the first is used: fewer bytes may be
-/// all that ever come.
-const BEGUN_PART: u64 = 8;
-/// So many files are kept for segments to come, at most: two heads let go about as many at once.
+/// The number of files that are prepared while the log is idle, once it has rolled over and
+/// segments have their full size. While segments still grow, only one is prepared.
+const IDLE_FILES: usize = 2;
+/// Preparation starts when more than one over this number of the active segment is used. A log that
+/// stays smaller may never need another segment.
+const START_DIVISOR: u64 = 8;
+/// The maximum number of spare files. Compaction after two snapshots frees about this many.
 const SPARES_MAX: usize = 8;
 
-/// Prepares segments beside the log; a clone works on the same file.
+/// Preallocates segments concurrently with the log writer. Clones share the same state.
 #[derive(Clone)]
 pub struct SegmentPreparer {
     shared: Arc<Shared>,
@@ -42,43 +43,44 @@ struct Shared {
     directory: PathBuf,
     path: PathBuf,
     segment_bytes: u64,
-    /// Held for one slice at a time.
+    /// The file being filled. The lock is held for one slice at a time.
     next: Mutex<Option<Preparing>>,
-    /// Never locked before `next`.
+    /// Lock order: this is locked after `next`.
     spares: Mutex<Spares>,
     active_end: AtomicU64,
     active_bytes: AtomicU64,
-    /// The log has taken a prepared segment, beside its first.
-    has_gone_on: AtomicBool,
-    /// There was no room for one that nobody needs yet.
+    /// Whether the log has rolled over to a new segment since it was opened.
+    has_rolled_over: AtomicBool,
+    /// Whether idle preparation found the disk full.
     found_full: AtomicBool,
 }
 
-/// A file whose first `filled_bytes` are there and synced.
+/// A file whose first `filled_bytes` are allocated and synced.
 pub(super) struct Preparing {
     pub file: Arc<dyn DiskFile>,
     pub path: PathBuf,
     pub filled_bytes: u64,
-    /// They are zeros.
-    pub is_clean: bool,
+    /// Whether the file contains only zeros.
+    pub is_zeroed: bool,
 }
 
-/// Files with the length of a segment.
+/// Full-size files that are ready to become segments.
 #[derive(Default)]
 struct Spares {
     all: Vec<Spare>,
-    /// How many there were.
+    /// The number of spares created so far, which is used to name them.
     made: u64,
 }
 
 struct Spare {
     path: PathBuf,
-    /// It has nothing but zeros.
-    is_clean: bool,
+    /// Whether the file contains only zeros.
+    is_zeroed: bool,
 }
 
 impl SegmentPreparer {
-    /// The file of an interrupted preparation must have been removed.
+    /// Creates a preparer. The caller must first remove any file left by an interrupted
+    /// preparation.
     pub(super) fn new(disk: Arc<dyn Disk>, directory: &Path, segment_bytes: u64) -> Self {
         SegmentPreparer {
             shared: Arc::new(Shared {
@@ -90,17 +92,16 @@ impl SegmentPreparer {
                 spares: Mutex::default(),
                 active_end: AtomicU64::new(0),
                 active_bytes: AtomicU64::new(u64::MAX),
-                has_gone_on: AtomicBool::new(false),
+                has_rolled_over: AtomicBool::new(false),
                 found_full: AtomicBool::new(false),
             }),
         }
     }
 
-    /// Prepares the next segment at once if the one in use is half full; does nothing when that is done.
+    /// Prepares the whole next segment if the active one is half full and that is not done yet.
     ///
     /// # Errors
-    /// [`LogError::Full`] when the disk has no room for it: announce it; appending goes on into
-    /// the segment in use, and a later call tries again. Any other error is a failing disk.
+    /// See [`SegmentPreparer::prepare_step`].
     #[cfg(test)]
     pub fn prepare_if_needed(&self) -> Result<(), LogError> {
         if self.is_half_full() {
@@ -109,23 +110,24 @@ impl SegmentPreparer {
         Ok(())
     }
 
-    /// One slice of a segment to come, if it is due; true when another is due now. `calm`: nothing is
-    /// appended, and there is room on the disk.
+    /// Fills one slice of a future segment if one is due. Returns whether another slice is due now.
+    /// `is_idle` means that the log is idle and the disk has free space.
     ///
     /// # Errors
-    /// [`LogError::Full`] when the disk has no room for it: announce it; appending goes on into
-    /// the segment in use, and a later call tries again. Any other error is a failing disk.
-    pub fn prepare_step(&self, calm: bool) -> Result<bool, LogError> {
+    /// [`LogError::Full`] if the disk has no space for the segment. The caller should report it;
+    /// appends to the active segment continue, and a later call retries. Any other error means that
+    /// the disk is failing.
+    pub fn prepare_step(&self, is_idle: bool) -> Result<bool, LogError> {
         let Shared { next, spares, .. } = &*self.shared;
         let (mut next, next_bytes) = (next.lock(), self.next_bytes());
         let filled_bytes = next.as_ref().map_or(0, |next| next.filled_bytes);
         let ready = spares.lock().all.len() + usize::from(filled_bytes >= next_bytes);
-        if calm && ready < self.ready_when_calm(next_bytes) {
+        if is_idle && ready < self.files_wanted_when_idle(next_bytes) {
             if filled_bytes >= next_bytes {
-                self.lay_aside(&mut next)?;
+                self.move_to_spares(&mut next)?;
             }
             match self.fill_slice(&mut next, next_bytes) {
-                // Nobody needs it yet; it is tried again once the log has gone on.
+                // The file is not needed yet. Idle preparation resumes after the next rollover.
                 Err(LogError::Full { .. }) => self.shared.found_full.store(true, Ordering::Relaxed),
                 filled => return filled.map(|_| true),
             }
@@ -135,14 +137,13 @@ impl SegmentPreparer {
             return Ok(false);
         }
         match self.fill_slice(&mut next, bytes) {
-            // There may be room before it is needed.
+            // Do not report it yet, because space may be freed before the file is needed.
             Err(LogError::Full { .. }) if !self.is_half_full() => Ok(false),
             filled => filled,
         }
     }
 
-    /// Of the segment in use so much is gone that a disk without room for the next one has to be told of.
-    /// Whether less than an eighth of the segment in use is free.
+    /// Returns whether less than an eighth of the active segment is free.
     pub fn is_nearly_used(&self) -> bool {
         let Shared { active_end, active_bytes, .. } = &*self.shared;
         active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 8 * 7
@@ -153,85 +154,87 @@ impl SegmentPreparer {
         active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 2
     }
 
-    /// The length of the next segment, unless one record needs more, see
+    /// Returns the size of the next segment, unless a single record needs more. See
     /// [`Options::first_segment_bytes`](super::Options::first_segment_bytes).
     pub(super) fn next_bytes(&self) -> u64 {
         let Shared { active_bytes, segment_bytes, .. } = &*self.shared;
         active_bytes.load(Ordering::Relaxed).saturating_mul(2).min(*segment_bytes)
     }
 
-    fn ready_when_calm(&self, next_bytes: u64) -> usize {
-        let Shared { active_end, active_bytes, has_gone_on, found_full, segment_bytes, .. } =
+    fn files_wanted_when_idle(&self, next_bytes: u64) -> usize {
+        let Shared { active_end, active_bytes, has_rolled_over, found_full, segment_bytes, .. } =
             &*self.shared;
         if found_full.load(Ordering::Relaxed) {
             return 0;
         }
-        let begun = active_bytes.load(Ordering::Relaxed) / BEGUN_PART;
-        match has_gone_on.load(Ordering::Relaxed) {
-            // Spare files have the length of a segment that grows no more.
-            true if next_bytes == *segment_bytes => READY,
+        let start_bytes = active_bytes.load(Ordering::Relaxed) / START_DIVISOR;
+        match has_rolled_over.load(Ordering::Relaxed) {
+            // Spare files always have the full segment size.
+            true if next_bytes == *segment_bytes => IDLE_FILES,
             true => 1,
-            false => usize::from(active_end.load(Ordering::Relaxed) > begun),
+            false => usize::from(active_end.load(Ordering::Relaxed) > start_bytes),
         }
     }
 
-    /// How much of the next segment is to be there by now: whole slices, or all of it.
+    /// Returns how much of the next segment should be filled by now: whole slices, or the entire
+    /// file.
     fn due_bytes(&self) -> u64 {
         let Shared { active_end, active_bytes, .. } = &*self.shared;
         let (active_bytes, next_bytes) = (active_bytes.load(Ordering::Relaxed), self.next_bytes());
-        let begun = active_bytes / BEGUN_PART;
-        let appended = active_end.load(Ordering::Relaxed).saturating_sub(begun);
+        let start_bytes = active_bytes / START_DIVISOR;
+        let appended = active_end.load(Ordering::Relaxed).saturating_sub(start_bytes);
         let (filled, per_appended) = FILLED_PER_APPENDED;
-        // Of a longer one there has to be more.
+        // A larger next segment must be filled proportionally faster.
         let grows = next_bytes.div_ceil(active_bytes);
         let due = appended.saturating_mul(filled * grows) / per_appended;
-        let slice = SLICE_BYTES.min((next_bytes / BEGUN_PART).next_multiple_of(BLOCK_BYTES));
+        let slice = SLICE_BYTES.min((next_bytes / START_DIVISOR).next_multiple_of(BLOCK_BYTES));
         if due >= next_bytes { next_bytes } else { due - due % slice }
     }
 
-    /// Where the log is: as long as it stays the same, nothing is appended.
+    /// Returns the end offset in the active segment. The log is idle while this does not change.
     pub fn appended(&self) -> u64 {
         self.shared.active_end.load(Ordering::Relaxed)
     }
 
-    /// Bytes of all files for segments to come.
+    /// Returns the total size of the preallocated and spare files.
     pub(super) fn bytes_on_disk(&self) -> u64 {
         let next_bytes = self.shared.next.lock().as_ref().map_or(0, |next| next.filled_bytes);
         next_bytes + self.shared.spares.lock().all.len() as u64 * self.shared.segment_bytes
     }
 
-    /// Takes a segment out of the log, the oldest: keeps its file for another one, or removes it. The
-    /// directory is synced after each: no power cut leaves a hole between segments.
+    /// Recycles or deletes the oldest segment's file. The directory is synced each time, so that a
+    /// power failure cannot leave a gap between segments.
     pub(super) fn retire(&self, id: u64, segment: Segment) -> Result<(), LogError> {
         let Shared { disk, directory, segment_bytes, spares, .. } = &*self.shared;
         let path = segment_path(directory, id);
-        // Who still reads it would find the records of another one.
+        // A file that is still being read cannot be recycled, because the reader would see new
+        // records.
         let is_read = Arc::strong_count(&segment.file) > 1;
         let mut spares = spares.lock();
         if is_read || segment.length_bytes != *segment_bytes || spares.all.len() >= SPARES_MAX {
             disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;
         } else {
-            self.keep(&mut spares, &path, false)?;
+            self.add_spare(&mut spares, &path, false)?;
         }
         disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
     }
 
-    /// Makes a file a spare one.
-    fn keep(&self, spares: &mut Spares, path: &Path, is_clean: bool) -> Result<(), LogError> {
+    /// Renames a file to make it a spare.
+    fn add_spare(&self, spares: &mut Spares, path: &Path, is_zeroed: bool) -> Result<(), LogError> {
         let spare = spare_path(&self.shared.directory, spares.made);
         spares.made += 1;
         self.shared.disk.rename(path, &spare).map_err(|e| LogError::io("rename", path, e))?;
-        spares.all.push(Spare { path: spare, is_clean });
+        spares.all.push(Spare { path: spare, is_zeroed });
         Ok(())
     }
 
-    /// Makes the prepared file a spare one, so that another one can be prepared.
-    fn lay_aside(&self, next: &mut Option<Preparing>) -> Result<(), LogError> {
+    /// Makes the prepared file a spare, so that another file can be prepared.
+    fn move_to_spares(&self, next: &mut Option<Preparing>) -> Result<(), LogError> {
         let Some(prepared) = next.take() else { return Ok(()) };
-        self.keep(&mut self.shared.spares.lock(), &self.shared.path, prepared.is_clean)
+        self.add_spare(&mut self.shared.spares.lock(), &self.shared.path, prepared.is_zeroed)
     }
 
-    /// Gives back the room of spare files, but for one: the log may be about to need it.
+    /// Deletes all spare files except one, which the log may need soon.
     ///
     /// # Errors
     /// [`LogError::Io`].
@@ -245,20 +248,20 @@ impl SegmentPreparer {
         Ok(())
     }
 
-    /// Tells how full the segment in use is.
+    /// Records the end offset and the size of the active segment.
     pub(super) fn note_active(&self, end: u64, bytes: u64) {
         self.shared.active_end.store(end, Ordering::Relaxed);
         self.shared.active_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Tells that the log has gone on from one segment to the next.
-    pub(super) fn note_gone_on(&self) {
-        self.shared.has_gone_on.store(true, Ordering::Relaxed);
+    /// Records that the log has rolled over to a new segment.
+    pub(super) fn note_rollover(&self) {
+        self.shared.has_rolled_over.store(true, Ordering::Relaxed);
         self.shared.found_full.store(false, Ordering::Relaxed);
     }
 
-    /// Hands the prepared file, with at least `bytes`, to `rename`, which must take
-    /// it away from its name: until that is done no other file can be made there.
+    /// Passes a prepared file of at least `bytes` to `rename`, which must rename it. No other file
+    /// can be prepared until `rename` returns.
     pub(super) fn take<T>(
         &self,
         bytes: u64,
@@ -276,7 +279,7 @@ impl SegmentPreparer {
     fn fill_slice(&self, next: &mut Option<Preparing>, bytes: u64) -> Result<bool, LogError> {
         let result = self.try_fill_slice(next, bytes);
         if result.is_err() && next.take().is_some() {
-            // Gives the space back; the next attempt starts over with a new file.
+            // Free the space. The next attempt starts over with a new file.
             let _ = self.shared.disk.remove(&self.shared.path);
         }
         result
@@ -289,14 +292,19 @@ impl SegmentPreparer {
             None => {
                 let free = disk
                     .bytes_free(directory)
-                    .map_err(|e| LogError::io("ask for the free space of", directory, e))?;
+                    .map_err(|e| LogError::io("read the free space of", directory, e))?;
                 if free < bytes.max(self.next_bytes()) {
                     return Err(LogError::Full { action: "create", path: path.clone() });
                 }
                 let file = disk
                     .open(path, Open::CreateNew)
                     .map_err(|e| LogError::io("create", path, e))?;
-                next.insert(Preparing { file, path: path.clone(), filled_bytes: 0, is_clean: true })
+                next.insert(Preparing {
+                    file,
+                    path: path.clone(),
+                    filled_bytes: 0,
+                    is_zeroed: true,
+                })
             }
         };
         if preparing.filled_bytes >= bytes {
@@ -312,14 +320,14 @@ impl SegmentPreparer {
         Ok(preparing.filled_bytes < bytes)
     }
 
-    /// A spare file, if there is one of so many bytes.
+    /// Takes a spare file of at least `bytes`, if there is one.
     fn take_spare(&self, bytes: u64) -> Result<Option<Preparing>, LogError> {
         let Shared { disk, segment_bytes, spares, .. } = &*self.shared;
         if bytes > *segment_bytes {
             return Ok(None);
         }
-        let Some(Spare { path, is_clean }) = spares.lock().all.pop() else { return Ok(None) };
+        let Some(Spare { path, is_zeroed }) = spares.lock().all.pop() else { return Ok(None) };
         let file = disk.open(&path, Open::Write).map_err(|e| LogError::io("open", &path, e))?;
-        Ok(Some(Preparing { file, path, filled_bytes: *segment_bytes, is_clean }))
+        Ok(Some(Preparing { file, path, filled_bytes: *segment_bytes, is_zeroed }))
     }
 }

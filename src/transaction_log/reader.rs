@@ -1,4 +1,4 @@
-//! Reads entries back, also while the log is being written by another thread.
+//! Reads entries from the log, concurrently with the writer.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,12 +8,12 @@ use parking_lot::RwLock;
 
 use super::LogError;
 use super::encoding::{
-    RECORD_HEADER_BYTES, RecordHeader, RecordKind, RecordPlace, decode_save, entry_at,
+    RECORD_HEADER_BYTES, RecordHeader, RecordKind, RecordLocation, decode_save, entry_at,
 };
-use super::index::{LogIndex, Place, Segment};
+use super::index::{IndexedRecord, LogIndex, Segment};
 use crate::paxos::{Entry, Index, Position};
 
-/// Reads a log. Sees what was appended, synced or not. Cheap to clone.
+/// A reader of the log. It sees all appended entries, synced or not, and is cheap to clone.
 #[derive(Clone)]
 pub struct Reader {
     index: Arc<RwLock<LogIndex>>,
@@ -24,48 +24,48 @@ impl Reader {
         Reader { index }
     }
 
-    /// The log starts after this position.
+    /// Returns the position before the first entry.
     pub fn base(&self) -> Position {
         self.index.read().base
     }
 
-    /// The last entry, or the base.
+    /// Returns the position of the last entry, or the base if the log is empty.
     pub fn last(&self) -> Position {
         self.index.read().last_position()
     }
 
-    /// The position with this index; None below the base and above the last entry.
+    /// Returns the position of `index`, or `None` if it is before the base or after the last entry.
     pub fn position_at(&self, index: Index) -> Option<Position> {
         self.index.read().position_at(index)
     }
 
-    /// Bytes of the records that hold the entries from `index` on, roughly.
+    /// Returns the approximate size of the records that hold the entries from `index` on.
     pub fn bytes_since(&self, index: Index) -> u64 {
         self.index.read().bytes_since(index)
     }
 
-    /// The entries from `from` to `to`, as many as fit `bytes_max` but at least one; none when the
-    /// log ends before `from` or `to` is below it. All are of one state of the log, even if it is
-    /// truncated meanwhile.
+    /// Returns as many of the entries `from..=to` as fit in `bytes_max`, but at least one. The
+    /// result is empty if the range is empty or starts after the end of the log. All entries come
+    /// from one state of the log, even if it is truncated concurrently.
     ///
     /// # Errors
-    /// [`LogError::Gone`] when `from` was dropped; [`LogError::Damaged`] when the bytes on disk are
-    /// not those that were written: the node must stop.
+    /// [`LogError::Gone`] if `from` was compacted. [`LogError::Damaged`] if the data on disk is
+    /// corrupt, in which case the node must stop.
     pub fn read(&self, from: Index, to: Index, bytes_max: usize) -> Result<Vec<Entry>, LogError> {
-        let places: Vec<(Place, Index, Segment)> = {
+        let records: Vec<(IndexedRecord, Index, Segment)> = {
             let index = self.index.read();
             if from <= index.base.index {
                 return Err(LogError::Gone { base: index.base });
             }
-            let with_segment = |(place, last): (Place, Index)| {
-                (place, last, index.segments[&place.segment].clone())
+            let with_segment = |(location, last): (IndexedRecord, Index)| {
+                (location, last, index.segments[&location.segment].clone())
             };
-            index.places(from, to, bytes_max).into_iter().map(with_segment).collect()
+            index.records(from, to, bytes_max).into_iter().map(with_segment).collect()
         };
         let mut entries: Vec<Entry> = Vec::new();
         let mut bytes = 0;
-        for (place, last, segment) in places {
-            let body = read_body(&segment, place)?;
+        for (location, last, segment) in records {
+            let body = read_body(&segment, location)?;
             let mut full = false;
             let save = decode_save(&body, |index, ballot, value| {
                 if full || index < from || index > to || index > last {
@@ -79,7 +79,7 @@ impl Reader {
                 }
             });
             if save.is_none() {
-                return Err(bad_record(&segment.path, place));
+                return Err(bad_record(&segment.path, location));
             }
             if full {
                 break;
@@ -89,25 +89,28 @@ impl Reader {
     }
 }
 
-fn read_body(segment: &Segment, place: Place) -> Result<Bytes, LogError> {
-    let mut record = vec![0; place.length as usize];
+fn read_body(segment: &Segment, location: IndexedRecord) -> Result<Bytes, LogError> {
+    let mut record = vec![0; location.length as usize];
     let count = segment
         .file
-        .read_at(&mut record, u64::from(place.offset))
+        .read_at(&mut record, u64::from(location.offset))
         .map_err(|e| LogError::io("read", &segment.path, e))?;
     let record = Bytes::from(record);
     if count < record.len() {
-        return Err(bad_record(&segment.path, place));
+        return Err(bad_record(&segment.path, location));
     }
-    let at =
-        RecordPlace { segment: place.segment, seed: segment.seed, offset: u64::from(place.offset) };
+    let at = RecordLocation {
+        segment: location.segment,
+        seed: segment.seed,
+        offset: u64::from(location.offset),
+    };
     let body = record.slice(RECORD_HEADER_BYTES..);
     RecordHeader::decode(&record[..RECORD_HEADER_BYTES], at)
         .filter(|header| header.kind == RecordKind::Save && header.matches(&body))
         .map(|_| body)
-        .ok_or_else(|| bad_record(&segment.path, place))
+        .ok_or_else(|| bad_record(&segment.path, location))
 }
 
-fn bad_record(path: &Path, place: Place) -> LogError {
-    LogError::damaged(path, u64::from(place.offset), "a record changed after it was written")
+fn bad_record(path: &Path, location: IndexedRecord) -> LogError {
+    LogError::damaged(path, u64::from(location.offset), "a record changed after it was written")
 }

@@ -1,20 +1,21 @@
-//! Opens what is on disk: checks every record, rebuilds the index, cuts an unsynced tail.
+//! Recovers the log from disk: verifies every record, rebuilds the index and discards a torn tail.
 //!
-//! All segments but the last were synced to their end, so anything wrong in them is damage. In the
-//! last one the boundary is the highest synced offset that any of its records states, also those
-//! behind the damage: a power cut keeps unsynced sectors in any order. Reads in windows of bounded
-//! size; a length is believed only after its checksum.
+//! All segments except the last were fully synced, so any error in them is corruption. In the last
+//! segment, the boundary between corruption and a torn tail is the highest synced offset stored in
+//! any record. Records after the damage count too, because a power failure may keep unsynced
+//! sectors in any order. Files are read in bounded windows, and a length is used only after its
+//! checksum is verified.
 
 use std::path::Path;
 
 use super::encoding::{
-    RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordHeader, RecordKind, RecordPlace,
+    RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordHeader, RecordKind, RecordLocation,
     decode_checkpoint, decode_save,
 };
 use super::index::{Change, LogIndex, Segment, extend_runs};
 use super::log::Active;
 use super::segment::{SEGMENT_HEADER_BYTES, SegmentHeader, segment_ids, segment_path};
-use super::{Identity, LogError, TailCut};
+use super::{Identity, LogError, TornTail};
 use crate::disk::{Disk, DiskFile, Open, write_zeros};
 use crate::paxos::{DurableState, Index};
 use crate::planted::{Bug, plants};
@@ -23,13 +24,13 @@ const WINDOW_BYTES: usize = 1 << 20;
 const RECORD_HEADER: u64 = RECORD_HEADER_BYTES as u64;
 const RECORDS_START: u64 = SEGMENT_HEADER_BYTES as u64;
 
-/// What was rebuilt.
+/// The result of recovery.
 pub(super) struct Found {
     pub index: LogIndex,
     pub active: Active,
     pub state: DurableState,
     pub chosen: Index,
-    pub tail_cut: Option<TailCut>,
+    pub torn_tail: Option<TornTail>,
 }
 
 pub(super) fn read_identity(
@@ -43,13 +44,13 @@ pub(super) fn read_identity(
     Ok(Some(header.identity))
 }
 
-/// There must be a segment.
+/// Recovers the log in `directory`, which must contain at least one segment.
 pub(super) fn recover(
     disk: &dyn Disk,
     directory: &Path,
     identity: &Identity,
 ) -> Result<Found, LogError> {
-    // A segment may have got its name without the directory being synced yet.
+    // The previous run may have renamed a segment without syncing the directory.
     disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))?;
     let ids = segment_ids(disk, directory)?;
     let mut replay = Replay {
@@ -76,36 +77,37 @@ pub(super) fn recover(
         let mut segment = Segment { file, path, seed, length_bytes, end: 0 };
         let mut scan = Scan::new(&segment, id);
         let end = scan.replay_records(&mut replay)?;
-        // What is behind the records of a used file says nothing: that none is missing shows in where the
-        // next segment says that they ended.
-        let rest = match is_last || header.is_clean {
-            true => scan.examine_rest(end, header.is_clean)?,
-            false => Rest::NONE,
+        // A recycled file has stale data after its records, so that region proves nothing. A
+        // missing record is detected through the end offset in the next segment's checkpoint.
+        let remainder = match is_last || header.is_zeroed {
+            true => scan.examine_tail(end, header.is_zeroed)?,
+            false => Tail::NONE,
         };
         let synced = scan.synced;
         let limit = if is_last { synced } else { length_bytes };
         let trusted = !plants(Bug::DamageTakenForTornEnd);
-        if rest.damaged && end < limit && trusted {
-            let reason = format!("{}; everything below byte {limit} had been synced", rest.reason);
+        if remainder.damaged && end < limit && trusted {
+            let reason =
+                format!("{}; everything below byte {limit} had been synced", remainder.reason);
             return Err(LogError::damaged(&segment.path, end, reason));
         }
         segment.end = end;
         replay.previous_end = Some(end);
         if is_last {
-            tail = Some((id, segment.clone(), synced.min(end), rest.damaged_to));
+            tail = Some((id, segment.clone(), synced.min(end), remainder.damaged_to));
         }
         replay.index.segments.insert(id, segment);
     }
     let (id, segment, synced, damaged_to) =
         tail.ok_or_else(|| LogError::Empty(directory.to_owned()))?;
-    let tail_cut = make_durable(&segment, synced, damaged_to)?;
+    let torn_tail = make_durable(&segment, synced, damaged_to)?;
     let end = segment.end;
     Ok(Found {
         index: replay.index,
         active: Active { id, segment, end, synced: end, cluster_version },
         state: replay.state,
         chosen: replay.chosen,
-        tail_cut,
+        torn_tail,
     })
 }
 
@@ -117,30 +119,32 @@ fn check_header(
     identity: &Identity,
 ) -> Result<(), LogError> {
     if header.id != id {
-        let reason = format!("its header says that it is segment {}", header.id);
+        let reason = format!("the header belongs to segment {}", header.id);
         return Err(LogError::damaged(path, 16, reason));
     }
     if header.identity != *identity {
-        let reason = format!("its header names {:?}, not {identity:?}", header.identity);
+        let reason =
+            format!("the header has the identity {:?} instead of {identity:?}", header.identity);
         return Err(LogError::damaged(path, 32, reason));
     }
     let length = file.length().map_err(|e| LogError::io("read the length of", path, e))?;
     if length < header.length_bytes {
-        let reason = format!("the file is cut short, it had {} bytes", header.length_bytes);
+        let reason = format!("the file is truncated; it should have {} bytes", header.length_bytes);
         return Err(LogError::damaged(path, length, reason));
     }
     Ok(())
 }
 
-/// Overwrites the tail with zeros, and what may not be synced with itself, then syncs. Writing it
-/// again matters: after a sync that failed before the restart the pages can pass for clean, and a
-/// sync alone would not write them. So zeros are written over zeros, too: they may be those of an
-/// opening whose sync failed, with an old tail still under them on disk.
+/// Rewrites the possibly unsynced records, overwrites the tail with zeros, and syncs.
+///
+/// A sync alone is not enough: after a sync that failed before the restart, the kernel may consider
+/// the pages clean and never write them. For the same reason, zeros are written even over zeros,
+/// which may come from an earlier recovery whose sync failed and hide an old tail on disk.
 fn make_durable(
     segment: &Segment,
     synced: u64,
     damaged_to: Option<u64>,
-) -> Result<Option<TailCut>, LogError> {
+) -> Result<Option<TornTail>, LogError> {
     let Segment { file, path, end, .. } = segment;
     let failed = |action| move |e| LogError::io(action, path, e);
     let mut at = synced.max(RECORDS_START);
@@ -158,30 +162,30 @@ fn make_durable(
     write_zeros(&|zeros, at| file.write_at(zeros, at), *end, rest_bytes)
         .map_err(failed("write"))?;
     file.sync().map_err(failed("sync"))?;
-    Ok(damaged_to.map(|to| TailCut { file: path.clone(), offset: *end, bytes: to - end }))
+    Ok(damaged_to.map(|to| TornTail { file: path.clone(), offset: *end, bytes: to - end }))
 }
 
-/// The log as far as it is read.
+/// The state of the log that has been replayed so far.
 struct Replay {
     index: LogIndex,
     state: DurableState,
     chosen: Index,
-    /// Where the records of the segment before end; None before the first segment.
+    /// The end offset of the previous segment's records, or `None` for the first segment.
     previous_end: Option<u64>,
 }
 
 impl Replay {
-    /// The reason, when the checkpoint does not continue what was read.
+    /// Applies a checkpoint. Returns the reason if it does not continue the previous segment.
     fn checkpoint(&mut self, body: &[u8]) -> Result<(), String> {
-        let checkpoint = decode_checkpoint(body).ok_or("the checkpoint has an unknown form")?;
+        let checkpoint = decode_checkpoint(body).ok_or("the checkpoint is malformed")?;
         match self.previous_end {
             None => self.index = LogIndex::new(checkpoint.last),
             Some(end) => {
                 let last = self.index.last_position();
                 if (last, end) != (checkpoint.last, checkpoint.previous_end) {
                     return Err(format!(
-                        "the segment before this one ends at byte {end} with {last:?}, but it \
-                         ended at byte {} with {:?}",
+                        "the previous segment ends at byte {end} with {last:?}, but it should \
+                         end at byte {} with {:?}",
                         checkpoint.previous_end, checkpoint.last
                     ));
                 }
@@ -199,7 +203,7 @@ impl Replay {
             count += 1;
             extend_runs(&mut runs, index, ballot);
         })
-        .ok_or("the record has an unknown form")?;
+        .ok_or("the record is malformed")?;
         let length = RECORD_HEADER + body.len() as u64;
         self.index.apply(&Change {
             reset_to: save.reset_to,
@@ -219,23 +223,24 @@ impl Replay {
     }
 }
 
-/// What stands behind the last valid record.
-struct Rest {
+/// A description of the data after the last valid record.
+struct Tail {
     damaged: bool,
     reason: &'static str,
-    /// One past the last byte that is not zero; in a used file, one past the last record that belongs there.
+    /// The offset after the last non-zero byte. In a recycled file, the offset after the last
+    /// record of this segment.
     damaged_to: Option<u64>,
 }
 
-impl Rest {
-    const NONE: Rest = Rest { damaged: false, reason: "nothing is wrong", damaged_to: None };
+impl Tail {
+    const NONE: Tail = Tail { damaged: false, reason: "nothing is wrong", damaged_to: None };
 }
 
-/// Walks over one segment.
+/// Scans one segment.
 struct Scan<'a> {
     segment: &'a Segment,
     id: u64,
-    /// The highest synced offset stated so far.
+    /// The highest synced offset in the records seen so far.
     synced: u64,
     window: Vec<u8>,
     window_start: u64,
@@ -246,7 +251,7 @@ impl<'a> Scan<'a> {
         Scan { segment, id, synced: 0, window: Vec::new(), window_start: 0 }
     }
 
-    /// `length` bytes at `offset`; None past the end of the segment.
+    /// Returns `length` bytes at `offset`, or `None` if they extend past the end of the segment.
     fn get(&mut self, offset: u64, length: usize) -> Result<Option<&[u8]>, LogError> {
         let Segment { file, path, length_bytes, .. } = self.segment;
         if offset + length as u64 > *length_bytes {
@@ -264,7 +269,7 @@ impl<'a> Scan<'a> {
                 return Err(LogError::damaged(
                     path,
                     offset + count as u64,
-                    "the file is cut short",
+                    "the file is truncated",
                 ));
             }
         }
@@ -272,46 +277,46 @@ impl<'a> Scan<'a> {
         Ok(Some(&self.window[at..at + length]))
     }
 
-    fn place(&self, offset: u64) -> RecordPlace {
-        RecordPlace { segment: self.id, seed: self.segment.seed, offset }
+    fn location(&self, offset: u64) -> RecordLocation {
+        RecordLocation { segment: self.id, seed: self.segment.seed, offset }
     }
 
-    /// Takes over all records up to the first that is not whole; returns where they end.
+    /// Replays the records up to the first invalid one, and returns their end offset.
     fn replay_records(&mut self, replay: &mut Replay) -> Result<u64, LogError> {
         let (id, path) = (self.id, &self.segment.path);
         let mut offset = RECORDS_START;
         loop {
-            let place = self.place(offset);
+            let location = self.location(offset);
             let Some(bytes) = self.get(offset, RECORD_HEADER_BYTES)? else { break };
-            let Some(header) = RecordHeader::decode(bytes, place) else { break };
+            let Some(header) = RecordHeader::decode(bytes, location) else { break };
             self.synced = self.synced.max(header.synced_offset);
             let body_start = offset + RECORD_HEADER;
             let Some(body) = self.get(body_start, header.body_bytes)? else { break };
             if !header.matches(body) {
                 break;
             }
-            // The checksum holds, so these bytes were written like this; if they make no sense, it
-            // is not for a lost sync.
+            // The checksum is valid, so the record was written this way. If it is inconsistent,
+            // that is corruption rather than a torn write.
             let is_first = offset == RECORDS_START;
             let taken = match header.kind {
                 RecordKind::Checkpoint if is_first => replay.checkpoint(body),
                 RecordKind::Save if !is_first => replay.save(body, id, offset),
-                _ => Err("a checkpoint must be the first record, and only that".to_owned()),
+                _ => Err("a segment must start with a checkpoint and contain no other".to_owned()),
             };
             taken.map_err(|reason| LogError::damaged(path, offset, reason))?;
             offset = body_start + header.body_bytes as u64;
         }
         if offset == RECORDS_START {
-            // Synced before the segment got its name.
+            // The checkpoint was synced before the segment got its name, so it cannot be torn.
             return Err(LogError::damaged(path, offset, "the checkpoint is not valid"));
         }
         Ok(offset)
     }
 
-    /// Looks through everything behind the last valid record: how far it is not zero, and what
-    /// records found there state about what was synced. A file that is not clean has records of an older
-    /// segment there, too.
-    fn examine_rest(&mut self, end: u64, is_clean: bool) -> Result<Rest, LogError> {
+    /// Examines the region after the last valid record: finds the extent of non-zero data, and
+    /// reads the synced offsets of any records in it. In a recycled file, the region also holds
+    /// records of an older segment.
+    fn examine_tail(&mut self, end: u64, is_zeroed: bool) -> Result<Tail, LogError> {
         let length_bytes = self.segment.length_bytes;
         let mut damaged_to = None;
         let mut first_byte = None;
@@ -319,39 +324,40 @@ impl<'a> Scan<'a> {
         while offset < length_bytes {
             let count = (WINDOW_BYTES - RECORD_HEADER_BYTES).min((length_bytes - offset) as usize);
             let overlap = RECORD_HEADER_BYTES.min((length_bytes - offset) as usize - count);
-            let place = self.place(offset);
+            let location = self.location(offset);
             let Some(bytes) = self.get(offset, count + overlap)? else { break };
-            let mut stated = 0;
+            let mut highest_synced = 0;
             if let Some(last) = bytes[..count].iter().rposition(|byte| *byte != 0) {
-                if is_clean {
+                if is_zeroed {
                     first_byte = first_byte.or(bytes[..count].iter().position(|byte| *byte != 0));
                     damaged_to = Some(offset + last as u64 + 1);
                 }
                 for at in (0..=last).step_by(RECORD_ALIGNMENT) {
                     let Some(header) = bytes.get(at..at + RECORD_HEADER_BYTES) else { break };
-                    if header[16..24] != place.segment.to_le_bytes() {
+                    if header[16..24] != location.segment.to_le_bytes() {
                         continue;
                     }
-                    let place = RecordPlace { offset: place.offset + at as u64, ..place };
-                    if let Some(header) = RecordHeader::decode(header, place) {
-                        stated = stated.max(header.synced_offset);
-                        if !is_clean {
+                    let location =
+                        RecordLocation { offset: location.offset + at as u64, ..location };
+                    if let Some(header) = RecordHeader::decode(header, location) {
+                        highest_synced = highest_synced.max(header.synced_offset);
+                        if !is_zeroed {
                             first_byte = first_byte.or(Some(at));
                             let record_end =
-                                place.offset + RECORD_HEADER + header.body_bytes as u64;
+                                location.offset + RECORD_HEADER + header.body_bytes as u64;
                             damaged_to = damaged_to.max(Some(record_end.min(length_bytes)));
                         }
                     }
                 }
             }
-            self.synced = self.synced.max(stated);
+            self.synced = self.synced.max(highest_synced);
             offset += count as u64;
         }
         let reason = match first_byte {
             None => "nothing is wrong",
             Some(0..RECORD_HEADER_BYTES) => "a record's checksum does not match",
-            Some(_) => "a record is missing before others",
+            Some(_) => "a record is missing, but later data exists",
         };
-        Ok(Rest { damaged: damaged_to.is_some() || !is_clean, reason, damaged_to })
+        Ok(Tail { damaged: damaged_to.is_some() || !is_zeroed, reason, damaged_to })
     }
 }

@@ -1,4 +1,4 @@
-//! Segment files: their names and their header block.
+//! The names and the header block of segment files.
 
 use std::path::{Path, PathBuf};
 
@@ -6,32 +6,33 @@ use super::{Identity, LogError};
 use crate::disk::{Disk, DiskFile};
 use crate::paxos::Incarnation;
 
-/// Bytes of the header block; the first record follows it.
+/// The size of the header block. The first record follows it.
 pub(super) const SEGMENT_HEADER_BYTES: usize = 4096;
-/// The file that becomes the next segment has this name until its first record is synced.
+/// The name of the next segment's file until its checkpoint is synced.
 pub(super) const PREPARING_NAME: &str = "next.preparing";
-/// Files for segments to come after that one have a number and this.
+/// The suffix of spare files, which follows a sequence number.
 const SPARE_SUFFIX: &str = ".spare";
 
 const MAGIC: [u8; 8] = *b"arakolog";
-/// The highest cluster version whose segments this program reads. Each version from 1 on has two format versions:
-/// an odd one for a file that was zeros before its first record, and the next one for a reused file.
+/// The highest cluster version whose segments this program reads. Each cluster version from 1 on
+/// has two format versions: an odd one for a zero-filled file, and the next one for a recycled
+/// file.
 pub const CLUSTER_VERSION_MAX: u16 = 2;
 const FORMAT_MAX: u32 = 2 * CLUSTER_VERSION_MAX as u32;
 const NAME_BYTES_MAX: usize = 1024;
 const CRC: std::ops::Range<usize> = 12..16;
 
-/// What the header block of a segment says.
+/// The contents of a segment's header block.
 #[derive(Clone, Debug)]
 pub(super) struct SegmentHeader {
-    /// From 1, one more than the previous segment's.
+    /// The segment's sequence number, starting at 1.
     pub id: u64,
-    /// Bytes of the whole file.
+    /// The size of the whole file.
     pub length_bytes: u64,
-    /// There are only zeros behind what was written to it; otherwise there may be records of an older
-    /// segment.
-    pub is_clean: bool,
-    /// Only programs that support this cluster version read the segment. At least 1.
+    /// Whether the file was zero-filled. A recycled file may hold records of an older segment after
+    /// its own.
+    pub is_zeroed: bool,
+    /// The cluster version that a program must support to read the segment. At least 1.
     pub cluster_version: u16,
     pub identity: Identity,
 }
@@ -44,7 +45,7 @@ pub(super) fn spare_path(directory: &Path, number: u64) -> PathBuf {
     directory.join(format!("{number}{SPARE_SUFFIX}"))
 }
 
-/// The ids of the segments in a directory, in order. Files with other names are not ours.
+/// Returns the sorted ids of the segments in a directory. Files with other names are ignored.
 pub(super) fn segment_ids(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, LogError> {
     let names = disk.list(directory).map_err(|e| LogError::io("list", directory, e))?;
     let mut ids: Vec<u64> = names
@@ -60,7 +61,7 @@ pub(super) fn segment_ids(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>,
     Ok(ids)
 }
 
-/// Removes what is there for segments to come.
+/// Removes the preallocated and spare files.
 pub(super) fn remove_unfinished(disk: &dyn Disk, directory: &Path) -> Result<(), LogError> {
     let names = disk.list(directory).map_err(|e| LogError::io("list", directory, e))?;
     for name in names {
@@ -74,7 +75,8 @@ pub(super) fn remove_unfinished(disk: &dyn Disk, directory: &Path) -> Result<(),
 }
 
 impl SegmentHeader {
-    /// The block and its checksum, which seeds those of the segment's records.
+    /// Returns the encoded block and its checksum, which seeds the checksums of the segment's
+    /// records.
     pub fn encode(&self) -> Result<(Vec<u8>, u32), LogError> {
         let Identity { cluster_id, node_name, incarnation } = &self.identity;
         if cluster_id.len() > NAME_BYTES_MAX || node_name.len() > NAME_BYTES_MAX {
@@ -82,7 +84,7 @@ impl SegmentHeader {
         }
         let mut block = Vec::with_capacity(SEGMENT_HEADER_BYTES);
         block.extend_from_slice(&MAGIC);
-        let version = 2 * u32::from(self.cluster_version) - u32::from(self.is_clean);
+        let version = 2 * u32::from(self.cluster_version) - u32::from(self.is_zeroed);
         block.extend_from_slice(&version.to_le_bytes());
         block.extend_from_slice(&[0; 4]);
         block.extend_from_slice(&self.id.to_le_bytes());
@@ -92,7 +94,8 @@ impl SegmentHeader {
             block.extend_from_slice(&(name.len() as u16).to_le_bytes());
             block.extend_from_slice(name.as_bytes());
         }
-        // Nobody can guess the seed, and have the log keep what passes for a record.
+        // A random salt makes the seed unpredictable, so a client cannot store a value that looks
+        // like a valid record.
         block.extend_from_slice(&fastrand::u64(..).to_le_bytes());
         block.resize(SEGMENT_HEADER_BYTES, 0);
         let crc = crc32c::crc32c(&block);
@@ -100,12 +103,16 @@ impl SegmentHeader {
         Ok((block, crc))
     }
 
-    /// Reads and checks the header block of `file`; also returns its checksum.
+    /// Reads and verifies the header block of `file`. Returns the header and its checksum.
     pub fn read(file: &dyn DiskFile, path: &Path) -> Result<(SegmentHeader, u32), LogError> {
         let mut block = vec![0; SEGMENT_HEADER_BYTES];
         let count = file.read_at(&mut block, 0).map_err(|e| LogError::io("read", path, e))?;
         if count < SEGMENT_HEADER_BYTES {
-            return Err(LogError::damaged(path, count as u64, "the file ends in its header"));
+            return Err(LogError::damaged(
+                path,
+                count as u64,
+                "the file is truncated within its header",
+            ));
         }
         let crc = u32_at(&block, CRC.start);
         block[CRC].fill(0);
@@ -132,7 +139,7 @@ impl SegmentHeader {
         let header = SegmentHeader {
             id: u64_at(&block, 16),
             length_bytes: u64_at(&block, 24),
-            is_clean: version % 2 == 1,
+            is_zeroed: version % 2 == 1,
             cluster_version: version.div_ceil(2) as u16,
             identity,
         };

@@ -1,4 +1,4 @@
-//! What the log keeps and gives back when nothing breaks. Also the helpers of the other tests.
+//! Tests of the log in normal operation, and helpers for the other test modules.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ pub(super) fn entry(index: u64, round: u64, bytes: usize) -> Entry {
     Entry { index: Index(index), ballot: ballot(round), value }
 }
 
-/// Appends the entries `from..=to` under `round`.
+/// Returns a save that appends the entries `from..=to` in `round`.
 pub(super) fn save(from: u64, to: u64, round: u64, bytes: usize) -> Save {
     let entries = (from..=to).map(|index| entry(index, round, bytes)).collect();
     Save { entries, chosen: Index(from.saturating_sub(1)), ..Save::default() }
@@ -83,7 +83,7 @@ pub(super) fn read_all(log: &TransactionLog) -> Vec<Entry> {
 }
 
 #[test]
-fn everything_saved_is_there_after_reopening() {
+fn all_saves_survive_reopening() {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
     let first = Save { state: Some(state(1)), ..save(1, 3, 1, 100) };
@@ -102,7 +102,7 @@ fn everything_saved_is_there_after_reopening() {
             last: Index(10),
             chosen: Index(9),
             ballots: vec![(Index(1), ballot(1)), (Index(4), ballot(2))],
-            tail_cut: None,
+            torn_tail: None,
         }
     );
     assert_eq!(read_all(&log), entries);
@@ -112,12 +112,12 @@ fn everything_saved_is_there_after_reopening() {
 }
 
 #[test]
-fn a_log_in_use_says_what_opening_it_would_find() {
+fn an_open_log_reports_the_state_that_recovery_finds() {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
     for index in 0..100 {
         assert_eq!(log.recovered(), open(&disk).1, "at {index}");
-        // Opening it has written to it.
+        // Opening the log wrote to it, so the old handle is stale.
         log = open(&disk).0;
         let state = Some(state(1 + index / 10));
         log.append(&Save { state, ..save(index + 1, index + 1, 1 + index / 30, 1000) }).unwrap();
@@ -275,7 +275,8 @@ fn a_wiped_log_is_empty_and_can_be_created_again() {
     assert_eq!((recovered.identity, recovered.last), (new, Index(0)));
 }
 
-/// Appends entries from `first` on until the log has gone on in so many new segments.
+/// Appends entries from `first` until the log has started `count` new segments. Returns the next
+/// index.
 fn fill_segments(disk: &SimulatedDisk, log: &mut TransactionLog, first: u64, count: u64) -> u64 {
     let newest = || segment_ids(disk, Path::new(DIRECTORY)).unwrap().last().copied().unwrap();
     let (end, mut index) = (newest() + count, first);
@@ -287,8 +288,8 @@ fn fill_segments(disk: &SimulatedDisk, log: &mut TransactionLog, first: u64, cou
     index
 }
 
-/// A log of which all segments but the first were others before; and the index after its last.
-pub(super) fn log_in_used_segments(disk: &SimulatedDisk) -> u64 {
+/// Creates a log in which all segments but the first are recycled files. Returns the next index.
+pub(super) fn log_in_recycled_segments(disk: &SimulatedDisk) -> u64 {
     let mut log = create(disk);
     let next = fill_segments(disk, &mut log, 1, 5);
     log.collapse(Index(next - 1)).unwrap();
@@ -298,27 +299,27 @@ pub(super) fn log_in_used_segments(disk: &SimulatedDisk) -> u64 {
 }
 
 #[test]
-fn old_segments_are_used_again() {
+fn old_segments_are_recycled() {
     let disk = SimulatedDisk::new(1);
-    let next = log_in_used_segments(&disk);
+    let next = log_in_recycled_segments(&disk);
     let names = || disk.list(Path::new(DIRECTORY)).unwrap();
     let spares = || names().iter().filter(|name| name.ends_with(".spare")).count();
-    assert_eq!((names().len(), spares()), (6, 2), "no file more than there were");
-    // Behind the last record are those of another segment, which nobody takes for a tail.
+    assert_eq!((names().len(), spares()), (6, 2), "no new file was created");
+    // Stale records follow the last record, and must not be mistaken for a torn tail.
     let (mut log, recovered) = open(&disk);
-    assert_eq!((recovered.last, recovered.tail_cut), (Index(next - 1), None));
+    assert_eq!((recovered.last, recovered.torn_tail), (Index(next - 1), None));
     assert_eq!(spares(), 0);
     let next = fill_segments(&disk, &mut log, next, 2);
     let reader = log.reader();
     log.collapse(Index(next - 1)).unwrap();
     assert!(spares() > 0);
     log.preparer().remove_spares().unwrap();
-    assert_eq!(spares(), 1, "the log may be about to need it");
+    assert_eq!(spares(), 1, "one spare is kept");
     assert_eq!(reader.read(Index(next - 1), Index(next), 1).unwrap().len(), 1);
 }
 
 #[test]
-fn while_nothing_is_appended_segments_are_made_ready() {
+fn segments_are_prepared_while_the_log_is_idle() {
     let disk = SimulatedDisk::new(1);
     let options = Options::with_segment_bytes(64 << 10);
     let disks = Arc::new(disk.clone());
@@ -326,22 +327,22 @@ fn while_nothing_is_appended_segments_are_made_ready() {
         TransactionLog::create(disks, Path::new(DIRECTORY), &options, identity()).unwrap();
     let preparer = log.preparer();
     let files = || disk.list(Path::new(DIRECTORY)).unwrap().len();
-    let prepare = |calm: bool| while preparer.prepare_step(calm).unwrap() {};
+    let prepare = |is_idle: bool| while preparer.prepare_step(is_idle).unwrap() {};
     prepare(true);
-    assert_eq!(files(), 1, "one that may never be needed");
+    assert_eq!(files(), 1, "a nearly empty log prepares no file");
     log.append(&save(1, 2, 1, 9000)).unwrap();
     prepare(false);
     assert_eq!(files(), 1);
     disk.set_capacity(Some(70 << 10));
     prepare(true);
-    assert_eq!(files(), 1, "there is no room, and nobody needs it");
+    assert_eq!(files(), 1, "a full disk skips idle preparation");
     disk.set_capacity(None);
     prepare(true);
-    assert_eq!(files(), 1, "and nobody tries until the log goes on");
+    assert_eq!(files(), 1, "there is no retry before the next rollover");
     let next = fill_segments(&disk, &mut log, 3, 1);
     prepare(true);
     assert_eq!(files(), 4);
-    // Nothing is filled while there are some.
+    // No file is filled while prepared ones exist.
     let changes = disk.changes();
     prepare(false);
     assert_eq!(disk.changes(), changes);
@@ -351,7 +352,7 @@ fn while_nothing_is_appended_segments_are_made_ready() {
 }
 
 #[test]
-fn the_next_segment_is_filled_little_by_little_and_is_there_in_time() {
+fn the_next_segment_is_filled_gradually_and_in_time() {
     const SEGMENT_BYTES: u64 = 8 << 20;
     let disk = SimulatedDisk::new(1);
     let options = Options { segment_bytes: SEGMENT_BYTES, first_segment_bytes: SEGMENT_BYTES };
@@ -372,7 +373,7 @@ fn the_next_segment_is_filled_little_by_little_and_is_there_in_time() {
 }
 
 #[test]
-fn segments_grow_until_they_have_their_length() {
+fn segments_double_until_they_reach_full_size() {
     let disk = SimulatedDisk::new(1);
     let options = Options { segment_bytes: 256 << 10, first_segment_bytes: 32 << 10 };
     let disks = Arc::new(disk.clone());
@@ -400,7 +401,7 @@ fn segments_grow_until_they_have_their_length() {
 }
 
 #[test]
-fn a_full_disk_is_reported_once_half_of_the_segment_in_use_is_gone() {
+fn a_full_disk_is_reported_once_the_active_segment_is_half_full() {
     let disk = SimulatedDisk::new(1);
     let options = Options::with_segment_bytes(64 << 10);
     let disks = Arc::new(disk.clone());
@@ -416,7 +417,7 @@ fn a_full_disk_is_reported_once_half_of_the_segment_in_use_is_gone() {
 }
 
 #[test]
-fn a_full_disk_is_reported_before_the_segment_in_use_is_full() {
+fn a_full_disk_is_reported_before_the_active_segment_is_full() {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
     let preparer = log.preparer();
@@ -426,7 +427,7 @@ fn a_full_disk_is_reported_before_the_segment_in_use_is_full() {
     log.append(&save(2, 2, 1, 5000)).unwrap();
     assert!(matches!(preparer.prepare_if_needed(), Err(LogError::Full { .. })));
     log.append(&save(3, 3, 1, 5000)).unwrap();
-    log.sync().expect("the segment in use has its space");
+    log.sync().expect("the active segment is preallocated");
     disk.set_capacity(None);
     preparer.prepare_if_needed().expect("there is space again");
     disk.set_capacity(Some(32 << 10));
@@ -443,7 +444,7 @@ fn a_full_disk_is_reported_before_the_segment_in_use_is_full() {
 }
 
 #[test]
-fn a_failed_write_or_sync_ends_the_log() {
+fn a_failed_write_or_sync_poisons_the_log() {
     for fail in [SimulatedDisk::fail_next_write, SimulatedDisk::fail_next_sync] {
         let disk = SimulatedDisk::new(1);
         let mut log = create(&disk);
@@ -459,7 +460,7 @@ fn a_failed_write_or_sync_ends_the_log() {
 }
 
 #[test]
-fn readers_and_the_preparer_work_beside_the_writer() {
+fn readers_and_the_preparer_run_concurrently_with_the_writer() {
     let directory = tempfile::tempdir().unwrap();
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let path = directory.path().join("new/log");

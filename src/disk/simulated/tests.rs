@@ -35,7 +35,7 @@ fn a_process_kill_loses_nothing() {
 }
 
 #[test]
-fn a_power_cut_keeps_directory_changes_from_the_start() {
+fn a_power_cut_keeps_a_prefix_of_the_directory_changes() {
     let mut seen = std::collections::BTreeSet::new();
     for seed in 0..50 {
         let disk = SimulatedDisk::new(seed);
@@ -49,7 +49,7 @@ fn a_power_cut_keeps_directory_changes_from_the_start() {
 }
 
 #[test]
-fn a_failed_sync_is_not_made_good_by_the_next_one() {
+fn a_later_sync_does_not_repair_a_failed_one() {
     let mut lost = 0;
     for seed in 0..20 {
         let disk = SimulatedDisk::new(seed);
