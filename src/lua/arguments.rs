@@ -1,15 +1,17 @@
-//! The arguments of libraries' functions, with the conversions and errors of Lua's `luaL_check…`.
+//! Argument handling for library functions, with the conversions and errors of Lua's `luaL_check*`.
 
 use mlua::{Error, Lua, LuaString, MultiValue, Result, Value};
 
 use super::numbers::to_i64;
 
-/// Values that a library may hold at once: Lua's limit for a function of C.
+/// The maximum number of values that a library function may hold, which is Lua's limit for a C
+/// function.
 pub const VALUES_MAX: usize = 8000;
-/// Of the running function as the script called it; what runs at level 0 is wrapped in that.
+/// The stack level of the function that the script called. Level 0 is the Rust function inside that
+/// wrapper.
 const LEVEL: usize = 1;
 
-/// The arguments of one call. Positions begin at 1.
+/// The arguments of one call. Positions start at 1.
 pub struct Arguments<'a> {
     lua: &'a Lua,
     values: MultiValue,
@@ -28,13 +30,13 @@ impl<'a> Arguments<'a> {
         self.values.len()
     }
 
-    /// The value at a position, which is none for other functions from now on.
+    /// Takes the value at `position`, leaving nil in its place.
     pub fn take(&mut self, position: usize) -> Value {
         let value = position.checked_sub(1).and_then(|index| self.values.get_mut(index));
         value.map_or(Value::Nil, std::mem::take)
     }
 
-    /// Has a nil after the last argument, as C functions do that push one.
+    /// Appends a nil, to match C functions that push one after their arguments.
     pub fn end_with_nil(&mut self) {
         self.values.push_back(Value::Nil);
     }
@@ -70,7 +72,7 @@ impl<'a> Arguments<'a> {
         self.number(position).map(to_i64)
     }
 
-    /// An integer that need not be there.
+    /// Returns an optional integer argument, or `default` if it is nil or absent.
     pub fn integer_or(&mut self, position: usize, default: i64) -> Result<i64> {
         if self.is_nil(position) { Ok(default) } else { self.integer(position) }
     }
@@ -80,7 +82,7 @@ impl<'a> Arguments<'a> {
         self.bad(position, &format!("{expected} expected, got {got}"))
     }
 
-    /// The error for an argument that cannot be used.
+    /// Returns Lua's "bad argument" error.
     pub fn bad(&self, position: usize, text: &str) -> Error {
         let name = self.lua.inspect_stack(LEVEL, |debug| {
             let names = debug.names();
@@ -88,7 +90,8 @@ impl<'a> Arguments<'a> {
         });
         let (name, is_method) = name.unwrap_or_default();
         let name = name.unwrap_or_else(|| "?".to_owned());
-        // `library:function()` passes the library itself, which does not count.
+        // A method call passes the library table as `self`, which Lua does not count as an
+        // argument.
         match position.checked_sub(usize::from(is_method)) {
             Some(0) if is_method => self.error(&format!("calling '{name}' on bad self ({text})")),
             counted => {
@@ -98,22 +101,22 @@ impl<'a> Arguments<'a> {
         }
     }
 
-    /// An error with the place of the call.
+    /// Returns an error prefixed with the caller's source location.
     pub fn error(&self, text: &str) -> Error {
         error(self.lua, text)
     }
 }
 
-/// An error of the library's function that runs, with the place of its call.
+/// Returns an error for the running library function, prefixed with the caller's source location.
 pub fn error(lua: &Lua, text: &str) -> Error {
-    let place = lua.inspect_stack(LEVEL + 1, |debug| {
+    let location = lua.inspect_stack(LEVEL + 1, |debug| {
         let line = debug.current_line().filter(|line| *line > 0)?;
         Some(format!("{}:{line}: ", debug.source().short_src?))
     });
-    Error::RuntimeError(format!("{}{text}", place.flatten().unwrap_or_default()))
+    Error::RuntimeError(format!("{}{text}", location.flatten().unwrap_or_default()))
 }
 
-/// The name of a value's type in Lua.
+/// Returns the name of a value's type, as Lua's `type` does.
 pub fn type_name(value: &Value) -> &'static str {
     match value {
         Value::LightUserData(_) => "userdata",

@@ -1,35 +1,35 @@
-//! The library `bit`: Lua BitOp. Numbers are taken modulo 2^32, and results are signed.
+//! The `bit` library (Lua BitOp). Arguments are taken modulo 2^32, and results are signed.
 
 use mlua::{Lua, MultiValue, Result, Table, Value};
 
 use super::arguments::Arguments;
 use super::interpreter::function;
 
-/// 2^52 + 2^51: added to a number, it leaves the nearest integer in the lowest bits.
+/// 2^52 + 2^51. Adding it to a number leaves the nearest integer in the low bits of the mantissa.
 const TO_INTEGER: f64 = 6_755_399_441_055_744.0;
 
-type OfOne = fn(u32) -> u32;
-type OfTwo = fn(u32, u32) -> u32;
+type Unary = fn(u32) -> u32;
+type Binary = fn(u32, u32) -> u32;
 
-/// The library.
+/// Creates the library's table.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
-    let one: [(&str, OfOne); 3] =
+    let unary: [(&str, Unary); 3] =
         [("tobit", |bits| bits), ("bnot", |bits| !bits), ("bswap", u32::swap_bytes)];
-    for (name, compute) in one {
+    for (name, compute) in unary {
         let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             Ok(compute(bits(&mut arguments, 1)?) as i32)
         };
         table.set(name, function(lua, body)?)?;
     }
-    let all: [(&str, OfTwo); 3] =
+    let variadic: [(&str, Binary); 3] =
         [("band", |a, b| a & b), ("bor", |a, b| a | b), ("bxor", |a, b| a ^ b)];
-    for (name, compute) in all {
+    for (name, compute) in variadic {
         let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             let first = bits(&mut arguments, 1)?;
-            // From the last: of several wrong arguments, that is the one that the error names.
+            // Iterate backwards, as Redis does, so that the error names the last invalid argument.
             let result = (2..=arguments.count()).rev().try_fold(first, |result, position| {
                 Ok(compute(result, bits(&mut arguments, position)?))
             });
@@ -37,7 +37,7 @@ pub fn table(lua: &Lua) -> Result<Table> {
         };
         table.set(name, function(lua, body)?)?;
     }
-    let shifts: [(&str, OfTwo); 5] = [
+    let shifts: [(&str, Binary); 5] = [
         ("lshift", |bits, by| bits << by),
         ("rshift", |bits, by| bits >> by),
         ("arshift", |bits, by| (bits as i32 >> by) as u32),
@@ -61,7 +61,7 @@ fn bits(arguments: &mut Arguments, position: usize) -> Result<u32> {
     Ok(if number.is_finite() { (number + TO_INTEGER).to_bits() as u32 } else { 0 })
 }
 
-/// As many of the lowest digits as asked for; a negative number asks for capital letters.
+/// Formats the requested number of low hexadecimal digits. A negative count selects upper case.
 fn to_hex(lua: &Lua, values: MultiValue) -> Result<Value> {
     let mut arguments = Arguments::new(lua, values);
     let number = bits(&mut arguments, 1)?;

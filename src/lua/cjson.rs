@@ -1,4 +1,4 @@
-//! The library `cjson`: JSON as lua-cjson 2.1 writes and reads it.
+//! The `cjson` library, compatible with lua-cjson 2.1.
 
 mod decode;
 mod encode;
@@ -11,28 +11,30 @@ use mlua::{Function, Lua, MultiValue, Result, Table, Value};
 use super::arguments::{Arguments, VALUES_MAX};
 use super::interpreter::{VALUE_COST, function, pay};
 
-/// Tables in tables, whatever a script sets. Each may be held with a key.
+/// The nesting limit that scripts cannot raise. In lua-cjson, each level may hold a table and a key
+/// on the stack.
 const DEPTH_MAX: usize = VALUES_MAX / 2;
 
-/// What a script can set.
+/// The settings that a script can change.
 #[derive(Clone, Copy)]
 pub struct Settings {
     /// Whether an excessively sparse array becomes an object. Otherwise it is an error.
     sparse_convert: bool,
-    /// An array is that if its last index is more than its values times this. 0: never.
+    /// An array is excessively sparse if its highest index exceeds its number of values times this
+    /// ratio. 0 disables the check.
     sparse_ratio: i32,
-    /// Up to this index no array is too sparse.
+    /// An array whose highest index is at most this is never excessively sparse.
     sparse_safe: i32,
     encode_depth_max: i32,
     decode_depth_max: i32,
     number_digits: i32,
     keep_buffer: bool,
     encode_invalid: Invalid,
-    /// Whether infinities, not-a-number and hexadecimal numbers are read.
+    /// Whether infinities, NaN and hexadecimal numbers are accepted.
     decode_invalid: bool,
 }
 
-/// What becomes of infinities and not-a-number.
+/// How infinities and NaN are encoded.
 #[derive(Clone, Copy, PartialEq)]
 enum Invalid {
     Refused,
@@ -56,7 +58,7 @@ impl Default for Settings {
     }
 }
 
-/// The library.
+/// Creates the library's table.
 pub fn table(lua: &Lua, settings: Rc<Cell<Settings>>) -> Result<Table> {
     library(lua, Rc::new(lua.globals().get("next")?), settings)
 }
@@ -68,19 +70,19 @@ fn library(lua: &Lua, next: Rc<Function>, settings: Rc<Cell<Settings>>) -> Resul
         pay(lua, 100 * VALUE_COST)?;
         library(lua, next_of_new.clone(), Rc::default())
     };
-    let of = settings.clone();
+    let shared = settings.clone();
     let encode = move |lua: &Lua, values| {
         let mut arguments = Arguments::new(lua, values);
         one_argument(&arguments)?;
-        encode::encode(lua, &next, of.get(), arguments.take(1))
+        encode::encode(lua, &next, shared.get(), arguments.take(1))
     };
     table.set("encode", function(lua, encode)?)?;
-    let of = settings.clone();
+    let shared = settings.clone();
     let decode = move |lua: &Lua, values| {
         let mut arguments = Arguments::new(lua, values);
         one_argument(&arguments)?;
         let text = arguments.string(1)?;
-        decode::decode(lua, of.get(), &text.as_bytes())
+        decode::decode(lua, shared.get(), &text.as_bytes())
     };
     table.set("decode", function(lua, decode)?)?;
     let setters: [(&str, usize, Setter); 7] = [
@@ -95,24 +97,24 @@ fn library(lua: &Lua, next: Rc<Function>, settings: Rc<Cell<Settings>>) -> Resul
             integer(arguments, 1, &mut settings.number_digits, (1, 14))
         }),
         ("encode_keep_buffer", 1, |arguments, settings| {
-            truth(arguments, 1, &mut settings.keep_buffer)
+            boolean(arguments, 1, &mut settings.keep_buffer)
         }),
         ("encode_invalid_numbers", 1, set_encode_invalid),
         ("decode_invalid_numbers", 1, |arguments, settings| {
-            truth(arguments, 1, &mut settings.decode_invalid)
+            boolean(arguments, 1, &mut settings.decode_invalid)
         }),
     ];
     for (name, arguments_max, set) in setters {
-        let of = settings.clone();
+        let shared = settings.clone();
         let setter = move |lua: &Lua, values: MultiValue| {
             let mut arguments = Arguments::new(lua, values);
             if arguments.count() > arguments_max {
                 return Err(arguments.bad(arguments_max + 1, "found too many arguments"));
             }
-            // What is set before a wrong argument stays.
-            let mut changed = of.get();
+            // Settings changed before an invalid argument stay changed.
+            let mut changed = shared.get();
             let results = set(&mut arguments, &mut changed);
-            of.set(changed);
+            shared.set(changed);
             results
         };
         table.set(name, function(lua, setter)?)?;
@@ -131,7 +133,7 @@ fn one_argument(arguments: &Arguments) -> Result<()> {
     }
 }
 
-/// Changes settings if there are arguments, and answers what is set then.
+/// Updates the settings from the arguments, if any, and returns their current values.
 type Setter = fn(&mut Arguments, &mut Settings) -> Result<MultiValue>;
 
 fn integer(
@@ -143,7 +145,7 @@ fn integer(
     if !arguments.is_nil(position) {
         let value = arguments.integer(position)? as i32;
         if value < min || value > max {
-            // The first argument is named, whichever it is.
+            // As in lua-cjson, the error always names the first argument.
             return Err(arguments.bad(1, &format!("expected integer between {min} and {max}")));
         }
         *setting = value;
@@ -151,18 +153,19 @@ fn integer(
     Ok(MultiValue::from_iter([Value::Integer(i64::from(*setting))]))
 }
 
-fn truth(arguments: &mut Arguments, position: usize, setting: &mut bool) -> Result<MultiValue> {
+fn boolean(arguments: &mut Arguments, position: usize, setting: &mut bool) -> Result<MultiValue> {
     if let Some(chosen) = option(arguments, position, &["off", "on"])? {
         *setting = chosen == 1;
     }
     Ok(MultiValue::from_iter([Value::Boolean(*setting)]))
 }
 
-/// Which of some words is given, if one is. Booleans are the first two.
+/// Returns the index of the argument in `words`, or `None` if it is nil. `false` and `true` select
+/// the first two words.
 fn option(arguments: &mut Arguments, position: usize, words: &[&str]) -> Result<Option<usize>> {
     match arguments.get(position) {
         None | Some(Value::Nil) => return Ok(None),
-        Some(Value::Boolean(truth)) => return Ok(Some(usize::from(*truth))),
+        Some(Value::Boolean(boolean)) => return Ok(Some(usize::from(*boolean))),
         _ => {}
     }
     let given = arguments.string(position)?;
@@ -173,7 +176,7 @@ fn option(arguments: &mut Arguments, position: usize, words: &[&str]) -> Result<
 }
 
 fn set_sparse_array(arguments: &mut Arguments, settings: &mut Settings) -> Result<MultiValue> {
-    let mut results = truth(arguments, 1, &mut settings.sparse_convert)?;
+    let mut results = boolean(arguments, 1, &mut settings.sparse_convert)?;
     results.extend(integer(arguments, 2, &mut settings.sparse_ratio, (0, i32::MAX))?);
     results.extend(integer(arguments, 3, &mut settings.sparse_safe, (0, i32::MAX))?);
     Ok(results)

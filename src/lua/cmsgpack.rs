@@ -1,16 +1,16 @@
-//! The library `cmsgpack`: MessagePack as lua-cmsgpack 0.4 writes and reads it.
+//! The `cmsgpack` library, compatible with lua-cmsgpack 0.4.
 
 use mlua::{Function, Lua, LuaString, MultiValue, Result, Table, Value};
 
 use super::arguments::{Arguments, VALUES_MAX, error};
 use super::interpreter::{VALUE_COST, function, pay};
-use super::numbers::{from_f32, same_bits, to_f32, to_i32, to_i64};
+use super::numbers::{canonical_nan, from_f32, to_f32, to_i32, to_i64};
 use super::output::Output;
 
-/// Tables in tables that are written; those below are nil.
+/// The nesting limit for encoding. Deeper tables are encoded as nil.
 const DEPTH_WRITTEN_MAX: usize = 16;
 
-/// The library.
+/// Creates the library's table.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
     let functions: [(&str, Function); 4] = [
@@ -82,12 +82,12 @@ fn write_number(output: &mut Output, number: f64) -> Result<()> {
         output.push(&short.to_be_bytes())
     } else {
         output.push(&[0xcb])?;
-        output.push(&same_bits(number).to_be_bytes())
+        output.push(&canonical_nan(number).to_be_bytes())
     }
 }
 
 fn write_integer(output: &mut Output, number: i64) -> Result<()> {
-    let (head, length) = match number {
+    let (marker, length) = match number {
         -32..=0x7f => return output.push(&[number as u8]),
         0x80..=0xff => (0xcc, 1),
         0x100..=0xffff => (0xcd, 2),
@@ -98,32 +98,33 @@ fn write_integer(output: &mut Output, number: i64) -> Result<()> {
         -0x8000_0000..=-0x8001 => (0xd2, 4),
         _ => (0xd3, 8),
     };
-    output.push(&[head])?;
+    output.push(&[marker])?;
     output.push(&number.to_be_bytes()[8 - length..])
 }
 
-/// A length: in the first byte if it is at most so much, or behind one of the heads, of which the last is for four
-/// bytes.
+/// Writes a length. Up to `short_max` it is embedded in the marker `short`. Otherwise it follows
+/// one of `markers`, the last of which is for a 32-bit length.
 fn write_length(
     output: &mut Output,
     length: usize,
     (short, short_max): (u8, usize),
-    heads: &[u8],
+    markers: &[u8],
 ) -> Result<()> {
     if length <= short_max {
         return output.push(&[short | length as u8]);
     }
     let bytes = (length as u32).to_be_bytes();
     let (index, count) = match length {
-        0..=0xff if heads.len() == 3 => (0, 1),
-        0..=0xffff => (heads.len() - 2, 2),
-        _ => (heads.len() - 1, 4),
+        0..=0xff if markers.len() == 3 => (0, 1),
+        0..=0xffff => (markers.len() - 2, 2),
+        _ => (markers.len() - 1, 4),
     };
-    output.push(&[heads[index]])?;
+    output.push(&[markers[index]])?;
     output.push(&bytes[4 - count..])
 }
 
-/// An array if the keys are the numbers from 1 on without a gap, and so for an empty table.
+/// Writes a table as an array if its keys are exactly 1 to n or it is empty, and otherwise as a
+/// map.
 fn write_table(lua: &Lua, output: &mut Output, table: &Table, depth: usize) -> Result<()> {
     let (mut count, mut index_max, mut is_array) = (0_usize, 0, true);
     table.for_each(|key: Value, _: bool| {
@@ -147,12 +148,13 @@ fn write_table(lua: &Lua, output: &mut Output, table: &Table, depth: usize) -> R
     })
 }
 
-/// Reads at most so many values from an offset on, and says first where the next begins; or all, if both are 0.
+/// Decodes up to `limit` values from `offset`, and returns the next offset followed by the values.
+/// If both are 0, returns all values and no offset.
 fn unpack(mut arguments: Arguments, limit: i64, offset: i64) -> Result<MultiValue> {
     let data = arguments.string(1)?;
     let data = data.as_bytes();
     if offset < 0 || limit < 0 {
-        // The second number is the length, as in Redis.
+        // As in Redis, the message shows the input's length in place of the limit.
         let (offset, length) = (offset as i32, data.len());
         let text =
             format!("Invalid request to unpack with offset of {offset} and limit of {length}.");
@@ -185,49 +187,50 @@ fn unpack(mut arguments: Arguments, limit: i64, offset: i64) -> Result<MultiValu
 struct Reader<'a> {
     lua: &'a Lua,
     data: &'a [u8],
-    /// Tables whose values are being read.
+    /// The stack of tables that are being decoded.
     open: Vec<Open>,
 }
 
-/// A table that is not complete.
+/// A partly decoded table.
 struct Open {
     table: Table,
-    /// Values that are still to come; of a map, keys with their values.
+    /// The number of remaining array elements or map pairs.
     left: usize,
     key: Key,
 }
 
 enum Key {
-    /// Of an array: the next.
+    /// The next index of an array.
     Index(usize),
-    /// Of a map: the one whose value comes next.
-    Of(Option<Value>),
+    /// The map key that is waiting for its value, if any.
+    Map(Option<Value>),
 }
 
-/// What begins at a place.
-enum Part {
+/// A decoded scalar, or the header of an array or a map.
+enum Item {
     Value(Value),
     Array(usize),
     Map(usize),
 }
 
 impl<'a> Reader<'a> {
-    /// One value with all that is in it, while so many others are held.
+    /// Decodes one complete value. `held` is the number of earlier results, which count towards the
+    /// stack limit.
     fn value(&mut self, held: usize) -> Result<Value> {
         loop {
-            let (left, key) = match self.part()? {
-                Part::Value(value) => {
+            let (left, key) = match self.item()? {
+                Item::Value(value) => {
                     if let Some(value) = self.put(value)? {
                         return Ok(value);
                     }
                     continue;
                 }
-                Part::Array(length) => (length, Key::Index(1)),
-                Part::Map(length) => (length, Key::Of(None)),
+                Item::Array(length) => (length, Key::Index(1)),
+                Item::Map(length) => (length, Key::Map(None)),
             };
             let table = self.lua.create_table()?;
             if left > 0 {
-                // Each may be held with a key.
+                // In lua-cmsgpack, each level may hold a table and a key on the stack.
                 if held + self.open.len() * 2 >= VALUES_MAX {
                     let text = "stack overflow (in function mp_decode_to_lua_array)";
                     return Err(error(self.lua, text));
@@ -239,7 +242,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Puts a value where it belongs, and so each table that is complete with it. The outermost is the result.
+    /// Adds a value to the innermost table, and closes every table that this completes. Returns the
+    /// outermost value once it is complete.
     fn put(&mut self, mut value: Value) -> Result<Option<Value>> {
         loop {
             let Some(open) = self.open.last_mut() else { return Ok(Some(value)) };
@@ -248,11 +252,11 @@ impl<'a> Reader<'a> {
                     open.table.raw_set(*index, value)?;
                     *index += 1;
                 }
-                Key::Of(key @ None) => {
+                Key::Map(key @ None) => {
                     *key = Some(value);
                     return Ok(None);
                 }
-                Key::Of(key) => match key.take().unwrap_or_default() {
+                Key::Map(key) => match key.take().unwrap_or_default() {
                     Value::Nil => return Err(mlua::Error::runtime("table index is nil")),
                     Value::Number(number) if number.is_nan() => {
                         return Err(mlua::Error::runtime("table index is NaN"));
@@ -279,45 +283,45 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// An unsigned number of so many bytes.
+    /// Reads a big-endian unsigned integer of `length` bytes.
     fn number(&mut self, length: usize) -> Result<u64> {
         Ok(self.take(length)?.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
 
-    fn string(&mut self, length: usize) -> Result<Part> {
+    fn string(&mut self, length: usize) -> Result<Item> {
         let bytes = self.take(length)?;
-        Ok(Part::Value(Value::String(self.lua.create_string(bytes)?)))
+        Ok(Item::Value(Value::String(self.lua.create_string(bytes)?)))
     }
 
-    fn part(&mut self) -> Result<Part> {
+    fn item(&mut self) -> Result<Item> {
         pay(self.lua, VALUE_COST)?;
-        let head = self.number(1)? as u8;
-        let value = match head {
-            0x00..=0x7f => Value::Integer(i64::from(head)),
-            0x80..=0x8f => return Ok(Part::Map(usize::from(head & 0xf))),
-            0x90..=0x9f => return Ok(Part::Array(usize::from(head & 0xf))),
-            0xa0..=0xbf => return self.string(usize::from(head & 0x1f)),
+        let marker = self.number(1)? as u8;
+        let value = match marker {
+            0x00..=0x7f => Value::Integer(i64::from(marker)),
+            0x80..=0x8f => return Ok(Item::Map(usize::from(marker & 0xf))),
+            0x90..=0x9f => return Ok(Item::Array(usize::from(marker & 0xf))),
+            0xa0..=0xbf => return self.string(usize::from(marker & 0x1f)),
             0xc0 => Value::Nil,
-            0xc2 | 0xc3 => Value::Boolean(head == 0xc3),
+            0xc2 | 0xc3 => Value::Boolean(marker == 0xc3),
             0xca => Value::Number(from_f32(f32::from_bits(self.number(4)? as u32))),
             0xcb => Value::Number(f64::from_bits(self.number(8)?)),
-            // One of 2^63 or more is negative, as in Redis.
-            0xcc..=0xcf => Value::Integer(self.number(1 << (head - 0xcc))? as i64),
+            // As in Redis, values from 2^63 on become negative.
+            0xcc..=0xcf => Value::Integer(self.number(1 << (marker - 0xcc))? as i64),
             0xd0 => Value::Integer(i64::from(self.number(1)? as i8)),
             0xd1 => Value::Integer(i64::from(self.number(2)? as i16)),
             0xd2 => Value::Integer(i64::from(self.number(4)? as i32)),
             0xd3 => Value::Integer(self.number(8)? as i64),
             0xd9..=0xdb => {
-                let length = self.number(1 << (head - 0xd9))?;
+                let length = self.number(1 << (marker - 0xd9))?;
                 return self.string(length as usize);
             }
-            0xdc | 0xdd => return Ok(Part::Array(self.number(2 << (head - 0xdc))? as usize)),
-            0xde | 0xdf => return Ok(Part::Map(self.number(2 << (head - 0xde))? as usize)),
-            0xe0..=0xff => Value::Integer(i64::from(head as i8)),
+            0xdc | 0xdd => return Ok(Item::Array(self.number(2 << (marker - 0xdc))? as usize)),
+            0xde | 0xdf => return Ok(Item::Map(self.number(2 << (marker - 0xde))? as usize)),
+            0xe0..=0xff => Value::Integer(i64::from(marker as i8)),
             0xc1 | 0xc4..=0xc9 | 0xd4..=0xd8 => {
                 return Err(error(self.lua, "Bad data format in input."));
             }
         };
-        Ok(Part::Value(value))
+        Ok(Item::Value(value))
     }
 }

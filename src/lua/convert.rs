@@ -1,4 +1,4 @@
-//! Replies as Lua values, and back, by the rules of Redis.
+//! Converts between replies and Lua values, following the rules of Redis.
 
 use bytes::Bytes;
 use mlua::{Error, Lua, LuaString, Result, Table, Value};
@@ -8,17 +8,19 @@ use super::interpreter::{Interpreter, VALUE_COST, pay};
 use super::numbers::to_i64;
 use super::print_number;
 
-/// Tables in tables that become a reply.
+/// The nesting limit for tables that are converted to a reply.
 const DEPTH_MAX: usize = 100;
-/// What a part of a reply or command takes beside its strings; the same number on every node.
-const PART_BYTES: usize = 64;
+/// The memory counted for each element of a reply or command, in addition to its strings. It is
+/// fixed so that all nodes agree.
+const ELEMENT_BYTES: usize = 64;
 
-/// With the capacity that it would grow to by itself, as in Redis: the length of a table with holes depends on it.
+/// Creates an array with the capacity that it would reach by growing, as in Redis. The length of a
+/// table with holes depends on its capacity.
 pub fn new_array(lua: &Lua, length: usize) -> Result<Table> {
     lua.create_table_with_capacity(if length == 0 { 0 } else { length.next_power_of_two() }, 0)
 }
 
-/// A reply for a script, that asked for RESP3 or did not.
+/// Converts a command's reply to a Lua value. `resp3` is the protocol that the script selected.
 pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     pay(lua, VALUE_COST)?;
     let string = |bytes: &[u8]| lua.create_string(bytes).map(Value::String);
@@ -39,12 +41,12 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
         Reply::Bulk(bytes) => string(&bytes),
         Reply::Simple(text) => field("ok", string(text.as_bytes())?),
         Reply::Error(text) => field("err", string(text.as_bytes())?),
-        // In an array nil would be its end.
+        // RESP2 uses `false`, because nil would terminate an array.
         Reply::Null | Reply::NullArray if resp3 => Ok(Value::Nil),
         Reply::Null | Reply::NullArray => Ok(Value::Boolean(false)),
         Reply::Array(replies) | Reply::Push(replies) => array(replies),
         Reply::Set(replies) if resp3 => {
-            // A table that grows by itself has its keys in the order that it has in Redis.
+            // Do not preallocate, so that the iteration order matches that of Redis.
             let set = lua.create_table()?;
             for reply in replies {
                 set.raw_set(to_lua(lua, reply, true)?, true)?;
@@ -88,14 +90,15 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     }
 }
 
-/// Memory for copies of a script's values: in Lua one string or table may be in many places at no cost.
-pub struct Room {
+/// A memory budget for copying values out of Lua, where one string or table can be referenced many
+/// times at no cost.
+pub struct MemoryBudget {
     pub bytes: usize,
 }
 
-impl Room {
-    pub fn take_part(&mut self) -> Result<()> {
-        self.take(PART_BYTES)
+impl MemoryBudget {
+    pub fn take_element(&mut self) -> Result<()> {
+        self.take(ELEMENT_BYTES)
     }
 
     pub fn take(&mut self, bytes: usize) -> Result<()> {
@@ -111,25 +114,26 @@ impl Room {
     }
 }
 
-/// What a script returned. Only one that asked for RESP3 answers booleans as such.
+/// Converts a script's return value to a reply. Booleans stay booleans only if the script selected
+/// RESP3.
 pub fn from_lua(interpreter: &Interpreter, value: Value, resp3: bool) -> Result<Reply> {
-    Returned { interpreter, resp3, room: Room { bytes: interpreter.memory_bytes() } }
+    ReplyBuilder { interpreter, resp3, budget: MemoryBudget { bytes: interpreter.memory_bytes() } }
         .value(value, 0)
 }
 
-struct Returned<'a> {
+struct ReplyBuilder<'a> {
     interpreter: &'a Interpreter,
     resp3: bool,
-    room: Room,
+    budget: MemoryBudget,
 }
 
-impl Returned<'_> {
+impl ReplyBuilder<'_> {
     fn value(&mut self, value: Value, depth: usize) -> Result<Reply> {
-        self.room.take_part()?;
+        self.budget.take_element()?;
         self.interpreter.pay(VALUE_COST)?;
         Ok(match value {
             _ if depth > DEPTH_MAX => Reply::error("ERR reached lua stack limit"),
-            Value::String(string) => Reply::Bulk(self.room.copy(&string)?),
+            Value::String(string) => Reply::Bulk(self.budget.copy(&string)?),
             Value::Number(number) => Reply::Integer(to_i64(number)),
             Value::Integer(number) => Reply::Integer(number),
             Value::Boolean(truth) if self.resp3 => Reply::Boolean(truth),
@@ -139,10 +143,10 @@ impl Returned<'_> {
         })
     }
 
-    /// A field that is a string, as one line.
+    /// Returns a string field with its line breaks replaced by spaces.
     fn line(&mut self, table: &Table, field: &str) -> Result<Option<String>> {
         let Value::String(string) = table.raw_get(field)? else { return Ok(None) };
-        Ok(Some(String::from_utf8_lossy(&self.room.copy(&string)?).replace(['\r', '\n'], " ")))
+        Ok(Some(String::from_utf8_lossy(&self.budget.copy(&string)?).replace(['\r', '\n'], " ")))
     }
 
     fn table(&mut self, table: &Table, depth: usize) -> Result<Reply> {
@@ -166,7 +170,7 @@ impl Returned<'_> {
         {
             let format = format.as_bytes();
             let format = std::array::from_fn(|at| format.get(at).copied().unwrap_or(b' '));
-            return Ok(Reply::Verbatim(format, self.room.copy(&string)?));
+            return Ok(Reply::Verbatim(format, self.budget.copy(&string)?));
         }
         if let Value::Table(map) = table.raw_get("map")? {
             let pairs = map.pairs::<Value, Value>().map(|pair| {

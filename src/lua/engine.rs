@@ -1,4 +1,4 @@
-//! One state of Lua, which compiles and runs one script after the other.
+//! A Lua state that compiles, caches and runs scripts one at a time.
 
 use std::rc::Rc;
 
@@ -8,24 +8,26 @@ use mlua::{Function, Lua, Table};
 use resp::Reply;
 
 use super::globals::{self, Settings};
-use super::interpreter::{Interpreter, Reading, Surroundings, answer, message_of};
+use super::interpreter::{Interpreter, RunContext, Usage, message_of, to_lua_result};
 use super::libraries::{Loader, Registered};
 use super::{Host, Limits, Program, Stop, convert, redis};
 use crate::planted::{Bug, noise};
 
-/// A state that holds more after a script is replaced.
+/// A state that uses more memory than this after a script is replaced by a new one.
 const KEPT_BYTES_MAX: usize = 32 << 20;
-/// So is one with more compiled texts: each collection goes through all.
+/// A state with more compiled chunks is also replaced, because every garbage collection traverses
+/// them.
 pub(super) const COMPILED_MAX: usize = 1000;
-/// For compiling, where a byte costs four instructions and more. That bounds the memory as well.
+/// The limits for compiling. Each source byte costs at least four instructions, which also bounds
+/// the memory.
 const COMPILING: Limits = Limits::new(200_000_000, usize::MAX);
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
-/// What [`Bug::ScriptOrderOfNode`] puts before a script.
+/// The prelude that [`Bug::ScriptOrderOfNode`] prepends to a script.
 const PAIRS_BACKWARDS: &[u8] = b"local function pairs(t) \
     local keys = {} for key in next, t do keys[#keys + 1] = key end \
     return function() local key = table.remove(keys) return key, t[key] end end ";
 
-/// What a text is.
+/// The kind of source code.
 #[derive(Clone, Copy)]
 enum Source {
     Script,
@@ -33,7 +35,7 @@ enum Source {
 }
 
 impl Source {
-    /// In the places of errors.
+    /// Returns the chunk name that appears in error locations.
     fn name(self) -> &'static str {
         match self {
             Source::Script => "@user_script",
@@ -49,14 +51,15 @@ impl Source {
     }
 }
 
-/// One state.
+/// A Lua state with its cache of compiled chunks.
 pub struct Engine {
     lua: Lua,
     interpreter: Rc<Interpreter>,
     globals: Table,
     settings: Settings,
     loader: Loader,
-    /// For each [`Source`], by their texts: two may have the same SHA1.
+    /// The compiled chunks of each [`Source`], keyed by source text because SHA-1 digests can
+    /// collide.
     compiled: [foldhash::HashMap<Box<[u8]>, Function>; 2],
     text_bytes: usize,
     instructions_used: u64,
@@ -69,9 +72,9 @@ impl Default for Engine {
 }
 
 impl Engine {
-    /// A new state.
+    /// Creates a new Lua state.
     pub fn new() -> Engine {
-        Engine::build().expect("nothing of a client's goes into a new state")
+        Engine::build().expect("creating a state uses no client input")
     }
 
     fn build() -> mlua::Result<Engine> {
@@ -94,7 +97,8 @@ impl Engine {
         })
     }
 
-    /// Compiles a text, unless it is. The inner error is the reply.
+    /// Compiles source code or returns its cached chunk. The inner error is the reply for the
+    /// client.
     fn compile(
         &mut self,
         source: Source,
@@ -104,16 +108,16 @@ impl Engine {
         if let Some(compiled) = self.compiled[source as usize].get(text) {
             return Ok(Ok(compiled.clone()));
         }
-        self.shed_memory();
-        let is_brief = limits.is_brief && limits.instructions < COMPILING.instructions;
-        let instructions = if is_brief { limits.instructions } else { COMPILING.instructions };
+        self.reset_if_too_large();
+        let is_trial = limits.is_trial && limits.instructions < COMPILING.instructions;
+        let instructions = if is_trial { limits.instructions } else { COMPILING.instructions };
         let chunk = self.lua.load(text).set_name(source.name()).set_mode(ChunkMode::Text);
         let limits = Limits { instructions, ..COMPILING };
-        let (compiled, reading) =
+        let (compiled, usage) =
             self.interpreter
-                .metered(&self.lua, limits, Surroundings::default(), || chunk.into_function());
-        let cause = match (reading.stop, compiled) {
-            (Some(stop), _) if is_brief => return Err(stop),
+                .metered(&self.lua, limits, RunContext::default(), || chunk.into_function());
+        let cause = match (usage.stop, compiled) {
+            (Some(stop), _) if is_trial => return Err(stop),
             (Some(_), _) => format!("it takes more than {instructions} instructions to compile"),
             (None, Err(error)) => message_of(&error),
             (None, Ok(compiled)) => {
@@ -125,26 +129,27 @@ impl Engine {
         Ok(Err(source.refusal(&cause)))
     }
 
-    fn shed_memory(&mut self) {
+    fn reset_if_too_large(&mut self) {
         let is_full = self.compiled.iter().any(|compiled| compiled.len() > COMPILED_MAX);
         if is_full || self.lua.used_memory() + self.text_bytes > KEPT_BYTES_MAX {
             *self = Engine { instructions_used: self.instructions_used, ..Engine::new() };
         }
     }
 
-    /// Whether a script can be compiled; the error is the reply.
+    /// Checks that a script compiles. The error is the reply for the client.
     pub fn check(&mut self, script: &[u8]) -> Result<(), Reply> {
         self.compile(Source::Script, script, COMPILING)
-            .expect("only a brief try is stopped")
+            .expect("only a trial run is aborted while compiling")
             .map(drop)
     }
 
-    /// By the last run, as they count towards the limit.
+    /// Returns the number of instructions that the last run counted against its limit.
     pub fn instructions_used(&self) -> u64 {
         self.instructions_used
     }
 
-    /// Runs a library's code and answers the functions that it registers, in their order. The error is the reply.
+    /// Runs a library's code and returns the functions that it registers, in order. The inner error
+    /// is the reply for the client.
     pub fn load_library(
         &mut self,
         code: &[u8],
@@ -155,15 +160,15 @@ impl Engine {
             Err(reply) => return Ok(Err(reply)),
         };
         let load = || Ok(self.loader.load(&self.lua, &compiled)?.functions);
-        let (functions, reading) =
-            self.interpreter.metered(&self.lua, limits, Surroundings::default(), load);
-        self.shed_memory();
+        let (functions, usage) =
+            self.interpreter.metered(&self.lua, limits, RunContext::default(), load);
+        self.reset_if_too_large();
         let refusal =
             |cause| error(&format!("ERR Error registering functions: {}", message_of(&cause)));
-        reading.stop.map_or(Ok(functions.map_err(refusal)), Err)
+        usage.stop.map_or(Ok(functions.map_err(refusal)), Err)
     }
 
-    /// Runs a program. An error of it is a reply as well.
+    /// Runs a script or function. Errors that it raises are returned as error replies.
     pub fn run(
         &mut self,
         program: Program,
@@ -185,17 +190,17 @@ impl Engine {
             Err(reply) => return Ok(reply),
         };
         self.settings.reset(host.seed() ^ noise(Bug::ScriptSeedOfNode));
-        let (result, reading) = self
+        let (result, usage) = self
             .run_compiled(program, &compiled, (keys, arguments), limits, host)
-            .expect("strings and tables can be made");
-        self.instructions_used = limits.instructions - reading.instructions_left;
-        let ended = match (reading.stop, result) {
+            .expect("KEYS and ARGV can be allocated");
+        self.instructions_used = limits.instructions - usage.instructions_left;
+        let ended = match (usage.stop, result) {
             (Some(stop), _) => Err(stop),
-            _ if reading.is_killed => Ok(error_in(program, KILLED, &reading)),
+            _ if usage.is_killed => Ok(error_in(program, KILLED, &usage)),
             (None, Ok(reply)) => Ok(reply),
-            (None, Err(cause)) => Ok(error_in(program, &message_of(&cause), &reading)),
+            (None, Err(cause)) => Ok(error_in(program, &message_of(&cause), &usage)),
         };
-        self.shed_memory();
+        self.reset_if_too_large();
         ended
     }
 
@@ -206,7 +211,7 @@ impl Engine {
         (keys, arguments): (&[Bytes], &[Bytes]),
         limits: Limits,
         host: &mut dyn Host,
-    ) -> mlua::Result<(mlua::Result<Reply>, Reading)> {
+    ) -> mlua::Result<(mlua::Result<Reply>, Usage)> {
         let Engine { lua, interpreter, settings: Settings { resp3, .. }, .. } = self;
         let given = (self.list(keys)?, self.list(arguments)?);
         let globals = matches!(program, Program::Script { .. }).then(|| given.clone());
@@ -224,10 +229,11 @@ impl Engine {
             convert::from_lua(interpreter, value, resp3.get())
         };
         lua.scope(|scope| {
-            let command =
-                |lua: &Lua, values| answer(lua, redis::command(lua, host, resp3.get(), values));
+            let command = |lua: &Lua, values| {
+                to_lua_result(lua, redis::command(lua, host, resp3.get(), values))
+            };
             let command = Some(scope.create_function_mut(command)?);
-            Ok(interpreter.metered(lua, limits, Surroundings { globals, command, killed }, run))
+            Ok(interpreter.metered(lua, limits, RunContext { globals, command, killed }, run))
         })
     }
 
@@ -244,11 +250,11 @@ fn error(text: &str) -> Reply {
     Reply::error(text.replace(['\r', '\n'], " "))
 }
 
-fn error_in(program: Program, text: &str, reading: &Reading) -> Reply {
-    let Some(place) = &reading.place else { return error(text) };
+fn error_in(program: Program, text: &str, usage: &Usage) -> Reply {
+    let Some(location) = &usage.location else { return error(text) };
     let name = match program {
         Program::Script { name, .. } => String::from_utf8_lossy(name),
         Program::Function { name, .. } => name.into(),
     };
-    error(&format!("{text} script: {name}, on {}.", place.display()))
+    error(&format!("{text} script: {name}, on {}.", location.display()))
 }

@@ -1,4 +1,4 @@
-//! The globals of scripts. All of them are read-only, so nothing that one script does is there for the next.
+//! The global environment of scripts. It is read-only, so that no script can affect a later one.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -10,7 +10,7 @@ use super::interpreter::function;
 use super::mathematics::{self, Random};
 use super::{bits, cjson, cmsgpack, redis, structs};
 
-/// What scripts can set in their libraries.
+/// The library settings that a script can change.
 #[derive(Default)]
 pub struct Settings {
     random: Random,
@@ -19,7 +19,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// As each script finds them.
+    /// Restores the defaults before a run.
     pub fn reset(&self, seed: u64) {
         self.random.begin(seed);
         self.resp3.set(false);
@@ -27,7 +27,7 @@ impl Settings {
     }
 }
 
-/// Makes the globals of a new state those of Redis.
+/// Sets up the globals of a new state to match those of Redis.
 pub fn prepare(lua: &Lua, settings: &Settings) -> Result<Table> {
     let globals = lua.globals();
     mathematics::replace(lua, &globals.get("math")?, &settings.random)?;
@@ -38,7 +38,7 @@ pub fn prepare(lua: &Lua, settings: &Settings) -> Result<Table> {
     globals.set("cjson", cjson::table(lua, settings.cjson.clone())?)?;
     globals.set("cmsgpack", cmsgpack::table(lua)?)?;
     globals.set("struct", structs::table(lua)?)?;
-    // They have their places in the table from the start, so its order never changes.
+    // Create these keys in advance, so that the table's iteration order never changes.
     globals.set("KEYS", false)?;
     globals.set("ARGV", false)?;
     for name in ["dofile", "loadfile", "print"] {
@@ -47,7 +47,7 @@ pub fn prepare(lua: &Lua, settings: &Settings) -> Result<Table> {
     strict(lua, globals)
 }
 
-/// Makes it an error to read what the table does not have.
+/// Makes reading a missing key of `table` an error.
 pub fn strict(lua: &Lua, table: Table) -> Result<Table> {
     table.set_metatable(Some(lua.create_table_from([("__index", function(lua, missing)?)])?))?;
     Ok(table)

@@ -1,6 +1,8 @@
-//! Libraries of functions: their code registers functions, before each call anew.
+//! Loads function libraries. A library's code registers its functions, and runs again before every
+//! call.
 //!
-//! While it runs it sees little more than `redis.register_function`. Its functions see what scripts do.
+//! During loading, the code can access little more than `redis.register_function`. The registered
+//! functions have the same globals as scripts.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -12,38 +14,40 @@ use super::globals::strict;
 use super::interpreter::{Interpreter, VALUE_COST, function, pay};
 use super::redis::{self, refuse};
 
-/// In the order of their bits.
+/// The names of the function flags, in bit order.
 const FLAGS: [&str; 5] =
     ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
-/// A function that a library's code has registered.
+/// A function that a library registered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Registered {
-    /// Letters, digits and underscores.
+    /// The name, which consists of letters, digits and underscores.
     pub name: String,
-    /// What its author says of it.
+    /// The optional description.
     pub description: Option<Vec<u8>>,
-    /// By bits: `no-writes`, `allow-oom`, `allow-stale`, `no-cluster`, `allow-cross-slot-keys`.
+    /// Flag bits, from the lowest: `no-writes`, `allow-oom`, `allow-stale`, `no-cluster`,
+    /// `allow-cross-slot-keys`.
     pub flags: u8,
 }
 
 /// The functions of one library.
 #[derive(Default)]
 pub struct Loaded {
-    /// In the order of their registration.
+    /// In registration order.
     pub functions: Vec<Registered>,
     pub callbacks: Vec<Function>,
-    /// By names in lower case.
+    /// The index of each function, by lower-case name.
     pub positions: HashMap<String, usize>,
 }
 
-/// Runs the code of libraries.
+/// Runs library code and collects the functions that it registers.
 pub struct Loader {
-    /// Of all libraries: an empty table, whose metatable shows `while_loading` or the globals.
+    /// The environment of all libraries: an empty table whose `__index` is either `while_loading`
+    /// or the globals.
     pub environment: Table,
     metatable: Table,
     while_loading: Table,
-    /// `None` unless a library's code runs.
+    /// The functions registered so far, or `None` if no library is being loaded.
     loading: Rc<RefCell<Option<Loaded>>>,
 }
 
@@ -150,7 +154,8 @@ fn bits_of(lua: &Lua, flags: &Value) -> Result<u8> {
     })
 }
 
-/// Of a string or a number. A byte costs an instruction, which also bounds the memory of these copies.
+/// Converts a string or number to bytes. Each byte costs an instruction, which also bounds the
+/// memory of these copies.
 fn bytes(lua: &Lua, value: &Value, otherwise: &str) -> Result<Vec<u8>> {
     let bytes = lua.coerce_string(value.clone())?.ok_or_else(|| refuse(otherwise))?.as_bytes();
     pay(lua, VALUE_COST + bytes.len())?;

@@ -1,47 +1,52 @@
-//! What a script may use.
+//! The resource limits of a script.
 
-/// How a script ended that has no reply.
+/// The reason why a script was aborted without a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// The host stopped it.
+    /// The host aborted it.
     Host,
-    /// It took too many instructions.
+    /// It exceeded the instruction limit.
     Instructions,
-    /// It took too much memory.
+    /// It exceeded the memory limit.
     Memory,
 }
 
-/// What a script may use.
+/// The instruction and memory limits of one run.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub(super) instructions: u64,
     pub(super) memory_bytes: usize,
-    pub(super) is_cautious: bool,
-    pub(super) is_brief: bool,
+    pub(super) is_conservative: bool,
+    pub(super) is_trial: bool,
 }
 
 impl Limits {
-    /// Memory includes garbage until it is collected, so it is the same on all nodes only in a new state.
+    /// Creates limits for a new Lua state. Memory use includes uncollected garbage, so it is the
+    /// same on all nodes only in a new state.
     pub const fn new(instructions: u64, memory_bytes: usize) -> Limits {
-        Limits { instructions, memory_bytes, is_cautious: false, is_brief: false }
+        Limits { instructions, memory_bytes, is_conservative: false, is_trial: false }
     }
 
-    /// For a state that has been used: a script ends there as it would in a new one, or with [`Stop::Memory`], and then
-    /// a new one decides.
+    /// Returns conservative limits for a reused state. The script either ends exactly as it would
+    /// in a new state, or stops with [`Stop::Memory`] and must be run again in a new state.
     pub const fn cautious(self) -> Limits {
-        Limits { is_cautious: true, ..self }
+        Limits { is_conservative: true, ..self }
     }
 
-    /// For a try that can be repeated with more: compiling may take no more instructions either.
+    /// Returns limits for a trial run that can be repeated with higher limits. The instruction
+    /// limit then also applies to compiling.
     pub const fn brief(self) -> Limits {
-        Limits { is_brief: true, ..self }
+        Limits { is_trial: true, ..self }
     }
 
-    /// With caution nothing that is freed is credited. In a new state the script then holds no more than it allocates
-    /// here and finds here (strings, stack, buffers), or twice that where sizes are doubled from another start; and
-    /// it asks in advance for room for a string that is at most as long.
+    /// Returns the number of bytes that the script may allocate.
+    ///
+    /// A conservative run gets no credit for freed memory and only a quarter of the limit. In a new
+    /// state, the script holds at most what it allocates here plus what it finds here (strings,
+    /// stack, buffers). That can double where buffers grow from a different initial size, and
+    /// double again because space for a string of up to that size is reserved in advance.
     pub(super) fn allocated_bytes_max(self, used_bytes: usize) -> usize {
-        match self.is_cautious {
+        match self.is_conservative {
             true => (self.memory_bytes / 4).saturating_sub(used_bytes),
             false => self.memory_bytes,
         }

@@ -1,5 +1,6 @@
-//! Lua's `math` where the C library's results depend on processor and version, and its random numbers as Redis has
-//! them: from the host's seed, unless the script gives one.
+//! Deterministic replacements for the functions of Lua's `math` whose results depend on the CPU or
+//! the C library. Random numbers use Redis' generator, seeded by the host unless the script sets a
+//! seed.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,27 +12,27 @@ use super::arguments::Arguments;
 use super::interpreter::function;
 use crate::planted::{Bug, noise};
 
-/// Of one number.
-type OfOne = fn(f64) -> f64;
-type OfTwo = fn(f64, f64) -> f64;
+type Unary = fn(f64) -> f64;
+type Binary = fn(f64, f64) -> f64;
 
-/// The generator of `lrand48`, 48 bits.
+/// The 48-bit generator of `lrand48`.
 #[derive(Clone, Default)]
 pub struct Random {
     state: Rc<Cell<u64>>,
 }
 
 const MASK: u64 = (1 << 48) - 1;
-/// Numbers are from 0 to this.
+/// The largest number that the generator returns.
 const RANDOM_MAX: f64 = 2_147_483_647.0;
 
 impl Random {
-    /// Begins a run. Seeds that are close give first numbers that are not.
+    /// Seeds the generator for a run. The seed is hashed, so that consecutive seeds give unrelated
+    /// first numbers.
     pub fn begin(&self, seed: u64) {
         self.seed(xxh3_64(&seed.to_le_bytes()) as i32);
     }
 
-    /// As `srand48` does.
+    /// Seeds the generator as `srand48` does.
     fn seed(&self, seed: i32) {
         self.state.set((u64::from(seed as u32) << 16 | 0x330e) & MASK);
     }
@@ -43,9 +44,9 @@ impl Random {
     }
 }
 
-/// Replaces functions in `math`.
+/// Installs the deterministic functions in the `math` table.
 pub fn replace(lua: &Lua, table: &Table, random: &Random) -> Result<()> {
-    let one: [(&str, OfOne); 13] = [
+    let unary: [(&str, Unary); 13] = [
         ("acos", libm::acos),
         ("asin", libm::asin),
         ("atan", libm::atan),
@@ -60,14 +61,14 @@ pub fn replace(lua: &Lua, table: &Table, random: &Random) -> Result<()> {
         ("tan", libm::tan),
         ("tanh", libm::tanh),
     ];
-    for (name, compute) in one {
+    for (name, compute) in unary {
         table.set(
             name,
             function(lua, move |lua, values| Arguments::new(lua, values).number(1).map(compute))?,
         )?;
     }
-    let two: [(&str, OfTwo); 2] = [("atan2", libm::atan2), ("pow", power)];
-    for (name, compute) in two {
+    let binary: [(&str, Binary); 2] = [("atan2", libm::atan2), ("pow", power)];
+    for (name, compute) in binary {
         let body = move |lua: &Lua, values| {
             let mut arguments = Arguments::new(lua, values);
             Ok(compute(arguments.number(1)?, arguments.number(2)?))
@@ -92,9 +93,9 @@ fn power(base: f64, exponent: f64) -> f64 {
 fn random_function(lua: &Lua, random: Random) -> Result<Function> {
     function(lua, move |lua, values| {
         let mut arguments = Arguments::new(lua, values);
-        let part = (random.next() % RANDOM_MAX as u64) as f64 / RANDOM_MAX;
+        let fraction = (random.next() % RANDOM_MAX as u64) as f64 / RANDOM_MAX;
         let (low, high) = match arguments.count() {
-            0 => return Ok(part),
+            0 => return Ok(fraction),
             1 => (1.0, arguments.number(1)?.trunc()),
             2 => (arguments.number(1)?.trunc(), arguments.number(2)?.trunc()),
             _ => return Err(arguments.error("wrong number of arguments")),
@@ -102,6 +103,6 @@ fn random_function(lua: &Lua, random: Random) -> Result<Function> {
         if low > high {
             return Err(arguments.bad(arguments.count(), "interval is empty"));
         }
-        Ok((part * (high - low + 1.0)).floor() + low)
+        Ok((fraction * (high - low + 1.0)).floor() + low)
     })
 }

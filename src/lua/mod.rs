@@ -1,8 +1,9 @@
-//! Lua 5.1 as Redis' scripts have it, with the same result on every node, whatever processor, library or restart.
+//! Lua 5.1 for Redis scripts and functions, with the same result on every node regardless of CPU, C
+//! library or restarts.
 //!
-//! A state lives as long as its thread and runs one script after the other; nothing that one does is there for the
-//! next (`globals`). What a script may use is counted: instructions, so that all nodes stop it at the same
-//! place, and memory (`interpreter`). Commands are the [`Host`]'s business.
+//! A Lua state lives as long as its thread and runs one script at a time. No script can affect a
+//! later one (see `globals`). Instructions and memory are metered, so that all nodes abort a script
+//! at the same point (see `interpreter`). The [`Host`] executes the commands that a script calls.
 
 mod arguments;
 mod bits;
@@ -31,57 +32,60 @@ pub use self::engine::Engine;
 pub use self::libraries::Registered;
 pub use self::limits::{Limits, Stop};
 
-/// The name of a script: the SHA1 of its text, in 40 hexadecimal digits.
+/// A script's name: the SHA-1 digest of its source, as 40 hexadecimal digits.
 pub type Name = [u8; 40];
 
-/// Runs the commands of a script.
+/// Executes the commands that a script calls.
 pub trait Host {
-    /// An error is a reply, which the script may catch. [`Stopped`]: the script ends here, whatever it does; the host
-    /// knows why.
+    /// Executes a command. An error reply can be caught by the script. [`Stopped`] aborts the
+    /// script unconditionally, and the host keeps the reason.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped>;
 
-    /// What the commands since the last call have taken beyond their arguments and replies, in instructions.
+    /// Returns and resets the cost, in instructions, of the commands executed since the last call.
+    /// It excludes the cost of their arguments and replies.
     fn take_instructions(&mut self) -> usize {
         0
     }
 
-    /// Whether there is such a command.
+    /// Returns whether the command exists.
     fn knows(&self, args: &[Bytes]) -> bool;
 
-    /// What `math.random` begins with: another one for each run, the same on every node.
+    /// Returns the seed for `math.random`. It must differ between runs and be the same on all
+    /// nodes.
     fn seed(&self) -> u64;
 
-    /// The script ends with an error once this is true. None that runs on all nodes has one.
+    /// Returns a flag that aborts the script with an error once it is set. A replicated script must
+    /// not have one.
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
         None
     }
 }
 
-/// A script must not go on.
+/// The host's request to abort the script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stopped;
 
-/// What can be run.
+/// A script or function to run.
 #[derive(Clone, Copy, Debug)]
 pub enum Program<'a> {
-    /// A script.
+    /// An EVAL script.
     Script {
-        /// What errors call it.
+        /// The name that appears in error messages.
         name: &'a Name,
-        /// Its text.
+        /// The source code.
         text: &'a [u8],
     },
-    /// A function of a library, which is loaded anew: what earlier calls have left in its variables differs between
-    /// nodes.
+    /// A library function. The library is reloaded for each call, because state left by earlier
+    /// calls would differ between nodes.
     Function {
-        /// As it was registered.
+        /// The name under which the function was registered.
         name: &'a str,
-        /// The library's code.
+        /// The library's source code.
         library: &'a [u8],
     },
 }
 
-/// The name of a script.
+/// Returns the SHA-1 name of a script.
 pub fn name_of(script: &[u8]) -> Name {
     let mut name = [0; 40];
     for (digits, byte) in name.chunks_mut(2).zip(Sha1::digest(script)) {
@@ -91,8 +95,8 @@ pub fn name_of(script: &[u8]) -> Name {
     name
 }
 
-/// A number as a command gets it, or as text in a reply: whole ones without a point, others with as few digits as tell
-/// them from all others.
+/// Formats a number for a command argument or a reply. Integers have no decimal point, and other
+/// numbers use the shortest form that round-trips.
 pub(crate) fn print_number(number: f64) -> String {
     resp::format_double(number).to_string()
 }

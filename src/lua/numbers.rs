@@ -1,12 +1,11 @@
-//! Numbers as C's programs convert, print and read them, the same on every processor.
+//! Converts, prints and parses numbers as C does, with the same results on every CPU.
 //!
-//! Where C leaves a conversion undefined, because no integer holds the number, the result is that of x86-64.
+//! Where C leaves an out-of-range conversion to an integer undefined, the result is that of x86-64.
 
-/// 2^63.
-const HALF: f64 = 9_223_372_036_854_775_808.0;
+const TWO_POW_63: f64 = 9_223_372_036_854_775_808.0;
 
 pub fn to_i64(number: f64) -> i64 {
-    if number < HALF { number as i64 } else { i64::MIN }
+    if number < TWO_POW_63 { number as i64 } else { i64::MIN }
 }
 
 pub fn to_i32(number: f64) -> i32 {
@@ -16,11 +15,15 @@ pub fn to_i32(number: f64) -> i32 {
 }
 
 pub fn to_u64(number: f64) -> u64 {
-    if number >= HALF { to_i64(number - HALF) as u64 ^ 1 << 63 } else { to_i64(number) as u64 }
+    if number >= TWO_POW_63 {
+        to_i64(number - TWO_POW_63) as u64 ^ 1 << 63
+    } else {
+        to_i64(number) as u64
+    }
 }
 
-/// The number, or the not-a-number that x86-64 computes: other processors have another sign.
-pub fn same_bits(number: f64) -> f64 {
+/// Replaces any NaN with the one that x86-64 produces. Other CPUs produce a different sign.
+pub fn canonical_nan(number: f64) -> f64 {
     if number.is_nan() { f64::from_bits(0xfff8_0000_0000_0000) } else { number }
 }
 
@@ -35,13 +38,14 @@ pub fn from_f32(number: f32) -> f64 {
     f64::from(number)
 }
 
-/// A number as `printf` prints it with `%.{digits}g`, of 1 to 14 digits.
+/// Formats a number as `printf` does with `%.{digits}g`, for 1 to 14 digits.
 pub fn print(number: f64, digits: usize) -> String {
     if !number.is_finite() {
         let sign = if number.is_sign_negative() { "-" } else { "" };
         return format!("{sign}{}", if number.is_nan() { "nan" } else { "inf" });
     }
-    // Most are whole numbers that have no more digits. Negative zero has a sign, and is none of them.
+    // Fast path for integers that fit in the precision. Zero is excluded because it may be
+    // negative.
     let whole = number as i64;
     if whole != 0 && whole as f64 == number && whole.unsigned_abs() < 10_u64.pow(digits as u32) {
         return whole.to_string();
@@ -70,12 +74,12 @@ pub fn print(number: f64, digits: usize) -> String {
     }
 }
 
-/// The number at the beginning of a text as `strtod` reads it, and its length.
+/// Parses a number at the start of `text` as `strtod` does. Returns the number and its length.
 pub fn read(text: &[u8]) -> Option<(f64, usize)> {
     let sign = usize::from(matches!(text.first(), Some(b'-' | b'+')));
     let (number, length) = read_unsigned(&text[sign..])?;
     let number = if text[0] == b'-' { -number } else { number };
-    // Negation need not keep the sign of not-a-number.
+    // Negation is not guaranteed to set the sign of a NaN.
     let number = if number.is_nan() {
         f64::NAN.copysign(if text[0] == b'-' { -1.0 } else { 1.0 })
     } else {
@@ -94,7 +98,7 @@ fn read_unsigned(text: &[u8]) -> Option<(f64, usize)> {
         return Some((f64::INFINITY, 3));
     }
     if starts(b"nan") {
-        // `nan(…)`, with letters, digits and underscores.
+        // `nan` may be followed by letters, digits and underscores in parentheses.
         let inner = text.get(4..).unwrap_or_default();
         let inner =
             inner.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count();
@@ -112,7 +116,8 @@ fn read_unsigned(text: &[u8]) -> Option<(f64, usize)> {
     Some((number, length))
 }
 
-/// The digits with one point, if there is a digit: how many are before the point, and the length of all.
+/// Scans digits with an optional point. Returns the number of digits before the point and the total
+/// length, or `None` if there is no digit.
 fn mantissa(text: &[u8], is_digit: fn(&u8) -> bool) -> Option<(usize, usize)> {
     let count = |text: &[u8]| text.iter().take_while(|byte| is_digit(byte)).count();
     let whole = count(text);
@@ -124,7 +129,7 @@ fn mantissa(text: &[u8], is_digit: fn(&u8) -> bool) -> Option<(usize, usize)> {
     (whole + fraction.unwrap_or(0) > 0).then_some((whole, length))
 }
 
-/// An exponent and its length, which are 0 if there is none.
+/// Parses an exponent and returns it with its length. Both are 0 if there is none.
 fn exponent(text: &[u8], letter: u8) -> (i64, usize) {
     if !text.first().is_some_and(|byte| byte.eq_ignore_ascii_case(&letter)) {
         return (0, 0);
@@ -147,7 +152,7 @@ fn read_hexadecimal(text: &[u8]) -> Option<(f64, usize)> {
         if bits >> 60 == 0 {
             bits = bits << 4 | u64::from(digit);
         } else {
-            // Of what does not fit, only whether it is zero counts for the rounding.
+            // Excess digits affect rounding only through a sticky bit.
             bits |= u64::from(digit != 0);
             dropped += 1;
         }
@@ -159,7 +164,7 @@ fn read_hexadecimal(text: &[u8]) -> Option<(f64, usize)> {
 }
 
 #[test]
-fn numbers_without_an_integer_become_what_x86_makes_of_them() {
+fn out_of_range_conversions_match_x86() {
     for (number, signed, unsigned, short) in [
         (-1.9, -1, u64::MAX, -1),
         (2f64.powi(31), 1 << 31, 1 << 31, i32::MIN),

@@ -1,4 +1,4 @@
-//! The library `redis`.
+//! The `redis` library, through which scripts call commands.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -7,24 +7,25 @@ use bytes::Bytes;
 use mlua::{Error, Lua, LuaString, MultiValue, Result, Table, Value};
 use resp::Reply;
 
-use super::convert::{Room, to_lua};
+use super::convert::{MemoryBudget, to_lua};
 use super::interpreter::{ErrorReply, Interpreter, function, pay};
 use super::numbers::to_i32;
 use super::{Host, Stop, Stopped, name_of, print_number};
 
-/// What a command or a line of the node's log counts as, and so many bytes of it: they take about as long.
+/// The fixed cost of a command or a log line, in instructions. It approximates their running time.
 const COMMAND_COST: usize = 200;
-const BYTES_OF_INSTRUCTION: usize = 8;
+/// The number of bytes of data that cost one instruction.
+const BYTES_PER_INSTRUCTION: usize = 8;
 const LOG_LEVELS: [&str; 4] = ["LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"];
 const LOG_WARNING: i32 = 3;
 const REPLICATION: [(&str, i32); 5] =
     [("REPL_NONE", 0), ("REPL_AOF", 1), ("REPL_SLAVE", 2), ("REPL_REPLICA", 2), ("REPL_ALL", 3)];
-/// The functions that need the host.
+/// The selectors of the functions that need the host.
 const CALL: i64 = 0;
 const PCALL: i64 = 1;
 const ACL_CHECK_CMD: i64 = 2;
 
-/// What a library's code has of it while it registers functions.
+/// Creates the part of the library that is also available while a function library is loading.
 pub fn common_table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table_from(LOG_LEVELS.into_iter().zip(0..))?;
     table.set("log", function(lua, log)?)?;
@@ -33,7 +34,7 @@ pub fn common_table(lua: &Lua) -> Result<Table> {
     Ok(table)
 }
 
-/// The library.
+/// Creates the library's table.
 pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
     let table = common_table(lua)?;
     for (name, flags) in REPLICATION {
@@ -44,7 +45,7 @@ pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
     }
     let setresp = move |lua: &Lua, values| match integer(
         lua,
-        only(values, "redis.setresp() requires one argument.")?,
+        single_argument(values, "redis.setresp() requires one argument.")?,
     )? {
         Some(version @ (2 | 3)) => {
             resp3.set(version == 3);
@@ -66,12 +67,12 @@ pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
     Ok(table)
 }
 
-/// The error of one of this library's functions.
+/// Returns an `ERR` error reply for a function of this library.
 pub fn refuse(text: &str) -> Error {
     Error::external(ErrorReply(format!("ERR {text}")))
 }
 
-/// `call`, `pcall` or `acl_check_cmd`, as the last of the values says.
+/// Implements `call`, `pcall` and `acl_check_cmd`. The last value selects which one.
 pub fn command(
     lua: &Lua,
     host: &mut dyn Host,
@@ -80,10 +81,10 @@ pub fn command(
 ) -> Result<Value> {
     let interpreter = Interpreter::of(lua);
     let which = values.pop_back().and_then(|which| which.as_integer());
-    let mut room = Room { bytes: interpreter.memory_bytes() };
-    let args = arguments_of(values, &mut room)?;
+    let mut budget = MemoryBudget { bytes: interpreter.memory_bytes() };
+    let args = arguments_of(values, &mut budget)?;
     interpreter
-        .pay(COMMAND_COST + (interpreter.memory_bytes() - room.bytes) / BYTES_OF_INSTRUCTION)?;
+        .pay(COMMAND_COST + (interpreter.memory_bytes() - budget.bytes) / BYTES_PER_INSTRUCTION)?;
     let reply = match args {
         Err(text) => Reply::error(text),
         Ok(args) if which != Some(ACL_CHECK_CMD) => {
@@ -100,20 +101,21 @@ pub fn command(
     }
 }
 
-/// Strings, and numbers as text. The inner error is the command's.
+/// Converts strings and numbers to command arguments. The inner error becomes the command's error
+/// reply.
 fn arguments_of(
     values: MultiValue,
-    room: &mut Room,
+    budget: &mut MemoryBudget,
 ) -> Result<std::result::Result<Vec<Bytes>, &'static str>> {
     if values.is_empty() {
         return Ok(Err("ERR Please specify at least one argument for this redis lib call"));
     }
     let mut args = Vec::with_capacity(values.len());
     for value in values {
-        room.take_part()?;
+        budget.take_element()?;
         args.push(match value {
-            Value::String(string) => room.copy(&string)?,
-            // The sum has no negative zero.
+            Value::String(string) => budget.copy(&string)?,
+            // Adding zero turns negative zero into zero.
             Value::Number(number) => Bytes::from(print_number(number + 0.0)),
             Value::Integer(number) => Bytes::from(number.to_string()),
             _ => return Ok(Err("ERR Lua redis lib command arguments must be strings or integers")),
@@ -122,7 +124,7 @@ fn arguments_of(
     Ok(Ok(args))
 }
 
-fn only(mut values: MultiValue, otherwise: &str) -> Result<Value> {
+fn single_argument(mut values: MultiValue, otherwise: &str) -> Result<Value> {
     values.pop_front().filter(|_| values.is_empty()).ok_or_else(|| refuse(otherwise))
 }
 
@@ -140,11 +142,12 @@ fn reply(
         return lua.create_table_from([("err", "ERR wrong number or type of arguments")]);
     };
     let text = text.as_bytes();
-    pay(lua, text.len() / BYTES_OF_INSTRUCTION)?;
+    pay(lua, text.len() / BYTES_PER_INSTRUCTION)?;
     lua.create_table_from([(field, lua.create_string(text_of(&text))?)])
 }
 
-/// An error's first word is its code, unless it is the only one. As in Redis it ends at a zero byte.
+/// Normalizes an error message. Its first word is the error code; a single word gets the code
+/// `ERR`. As in Redis, a zero byte ends the message.
 fn with_code(text: &[u8]) -> Vec<u8> {
     let text = &text[..memchr::memchr(0, text).unwrap_or(text.len())];
     let text = text.strip_prefix(b"-").unwrap_or(text);
@@ -159,16 +162,16 @@ fn with_code(text: &[u8]) -> Vec<u8> {
 }
 
 fn sha1hex(lua: &Lua, values: MultiValue) -> Result<LuaString> {
-    let text = lua.coerce_string(only(values, "wrong number of arguments")?)?;
+    let text = lua.coerce_string(single_argument(values, "wrong number of arguments")?)?;
     let text = text.map(|text| text.as_bytes());
     let text = text.as_deref().unwrap_or_default();
-    pay(lua, text.len() / BYTES_OF_INSTRUCTION)?;
+    pay(lua, text.len() / BYTES_PER_INSTRUCTION)?;
     lua.create_string(name_of(text))
 }
 
-/// Every write is on every node, whatever is asked for.
+/// Validates the flags and otherwise ignores them, because every write is replicated to all nodes.
 fn set_repl(lua: &Lua, values: MultiValue) -> Result<()> {
-    match integer(lua, only(values, "redis.set_repl() requires one argument.")?)? {
+    match integer(lua, single_argument(values, "redis.set_repl() requires one argument.")?)? {
         None | Some(0..=3) => Ok(()),
         _ => Err(refuse(
             "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
@@ -184,9 +187,10 @@ fn log(lua: &Lua, mut values: MultiValue) -> Result<()> {
         Some(_) => return Err(refuse("Invalid debug level.")),
         None => return Err(refuse("First argument must be a number (log level).")),
     };
-    let (mut words, mut room) = (Vec::new(), Room { bytes: Interpreter::of(lua).memory_bytes() });
+    let (mut words, mut budget) =
+        (Vec::new(), MemoryBudget { bytes: Interpreter::of(lua).memory_bytes() });
     for value in values {
-        words.extend(lua.coerce_string(value)?.map(|word| room.copy(&word)).transpose()?);
+        words.extend(lua.coerce_string(value)?.map(|word| budget.copy(&word)).transpose()?);
     }
     let line = words.join(&b' ');
     pay(lua, COMMAND_COST + line.len())?;

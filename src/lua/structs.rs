@@ -1,18 +1,18 @@
-//! The library `struct`: numbers and strings as the bytes of C's structures.
+//! The `struct` library, which packs and unpacks binary data in the layout of C structures.
 
 use mlua::{Lua, LuaString, MultiValue, Result, Table, Value};
 
 use super::arguments::{Arguments, VALUES_MAX};
 use super::interpreter::{VALUE_COST, function, pay};
-use super::numbers::{from_f32, same_bits, to_f32, to_u64};
+use super::numbers::{canonical_nan, from_f32, to_f32, to_u64};
 use super::output::Output;
 
-/// Bytes of the longest integer.
+/// The maximum size of an integer, in bytes.
 const INTEGER_MAX: usize = 32;
-/// What `!` alone aligns to.
+/// The default alignment of the `!` option.
 const ALIGNMENT: usize = 8;
 
-/// The library.
+/// Creates the library's table.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
     table.set("pack", function(lua, pack)?)?;
@@ -21,7 +21,8 @@ pub fn table(lua: &Lua) -> Result<Table> {
     Ok(table)
 }
 
-/// A format that is being read, up to a zero byte, with what its options have set.
+/// A parser for a format string, which ends at a zero byte. It tracks the current byte order and
+/// alignment.
 struct Format<'a> {
     text: &'a [u8],
     big_endian: bool,
@@ -35,7 +36,7 @@ impl<'a> Format<'a> {
         Ok(Format { text: &text[..end], big_endian: false, align_max: 1 })
     }
 
-    /// The next option, and the size that it has in itself.
+    /// Returns the next option and its size, which is 0 if it has no fixed size.
     fn next(&mut self, arguments: &Arguments) -> Result<Option<(u8, usize)>> {
         let Some((option, rest)) = self.text.split_first() else { return Ok(None) };
         self.text = rest;
@@ -59,7 +60,7 @@ impl<'a> Format<'a> {
         Ok(Some((*option, size)))
     }
 
-    /// The number after an option, at most that of C's `int`.
+    /// Parses the number after an option. It must fit in a C `int`.
     fn number(&mut self, arguments: &Arguments, default: usize) -> Result<usize> {
         let digits = self.text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         if digits == 0 {
@@ -74,7 +75,8 @@ impl<'a> Format<'a> {
         Ok(number as usize)
     }
 
-    /// Bytes before an element, for its alignment. Sizes need not be powers of two, and give what the formula gives.
+    /// Returns the alignment padding before an element. As in the C library, the formula is also
+    /// applied to sizes that are not powers of two.
     fn padding(&self, position: usize, option: u8, size: usize) -> usize {
         if size == 0 || option == b'c' {
             return 0;
@@ -83,7 +85,7 @@ impl<'a> Format<'a> {
         size.wrapping_sub(position & (size - 1)) & (size - 1)
     }
 
-    /// An option that is no element.
+    /// Applies an option that does not describe an element.
     fn control(&mut self, arguments: &Arguments, option: u8) -> Result<()> {
         match option {
             b' ' => {}
@@ -104,7 +106,7 @@ impl<'a> Format<'a> {
         Ok(())
     }
 
-    /// An element's bytes, the least first, in the order that was asked for; or back.
+    /// Converts between little-endian and the selected byte order.
     fn ordered<const N: usize>(&self, mut bytes: [u8; N]) -> [u8; N] {
         if self.big_endian {
             bytes.reverse();
@@ -118,7 +120,7 @@ fn pack(lua: &Lua, values: MultiValue) -> Result<LuaString> {
     let format = arguments.string(1)?;
     let format = format.as_bytes();
     let mut format = Format::new(lua, &format)?;
-    // The error for an argument that is missing says nil.
+    // As in Redis, the error for a missing argument reports nil.
     arguments.end_with_nil();
     let mut output = Output::new(lua);
     let mut position = 2;
@@ -141,14 +143,14 @@ fn pack(lua: &Lua, values: MultiValue) -> Result<LuaString> {
                 output.push(&format.ordered(number.to_le_bytes()))?;
             }
             b'd' => {
-                let number = same_bits(arguments.number(position)?);
+                let number = canonical_nan(arguments.number(position)?);
                 output.push(&format.ordered(number.to_le_bytes()))?;
             }
             b'c' | b's' => {
                 let string = arguments.string(position)?;
                 let string = string.as_bytes();
                 let size = if size == 0 { string.len() } else { size };
-                // The position is that of the next argument, as in Redis.
+                // As in Redis, the error names the next argument.
                 let part = string.get(..size);
                 output
                     .push(part.ok_or_else(|| arguments.bad(position + 1, "string too short"))?)?;
@@ -175,7 +177,7 @@ fn unpack(lua: &Lua, values: MultiValue) -> Result<MultiValue> {
     if start == 0 {
         return Err(arguments.bad(3, "offset must be 1 or greater"));
     }
-    // A negative one is beyond all data.
+    // A negative offset wraps to a position beyond the data.
     let mut at = (start as usize).wrapping_sub(1);
     let mut results = MultiValue::new();
     let too_short = |arguments: &Arguments| arguments.bad(2, "data string too short");
@@ -240,7 +242,7 @@ fn size(lua: &Lua, values: MultiValue) -> Result<f64> {
         match option {
             b's' => return Err(arguments.bad(1, "option 's' has no fixed size")),
             b'c' if size == 0 => return Err(arguments.bad(1, "option 'c0' has no fixed size")),
-            // A letter that is no option counts nothing here.
+            // As in Redis, `size` ignores unknown letters and digits.
             _ if option.is_ascii_alphanumeric() => {}
             _ => format.control(&arguments, option)?,
         }
@@ -249,14 +251,14 @@ fn size(lua: &Lua, values: MultiValue) -> Result<f64> {
     Ok(position as f64)
 }
 
-/// The first bytes of data whose length was checked.
+/// Returns the first `N` bytes. The caller has checked the length.
 fn array<const N: usize>(data: &[u8]) -> [u8; N] {
     let mut array = [0; N];
     array.copy_from_slice(&data[..N]);
     array
 }
 
-/// An integer of any size, of which the lowest 64 bits count.
+/// Decodes an integer of any size from its lowest 64 bits.
 fn integer(bytes: &[u8], big_endian: bool, is_signed: bool) -> f64 {
     let add = |number: u64, byte: &u8| number << 8 | u64::from(*byte);
     let number =
@@ -264,7 +266,8 @@ fn integer(bytes: &[u8], big_endian: bool, is_signed: bool) -> f64 {
     if !is_signed {
         return number as f64;
     }
-    // For sizes above 8 the sign is looked for at the size modulo 8, as x86-64 shifts.
+    // For sizes above 8, the shift wraps as on x86-64, so the sign bit is taken from the size
+    // modulo 8.
     let sign = u64::MAX.wrapping_shl((bytes.len() as u32 * 8).wrapping_sub(1));
     let number = if number & sign == 0 { number } else { number | sign };
     number as i64 as f64

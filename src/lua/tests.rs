@@ -4,7 +4,7 @@ mod isolation;
 mod libraries;
 mod limits;
 
-/// Answers what tests ask for.
+/// A host with a few canned replies, which echoes any other command.
 struct Echo;
 
 impl Host for Echo {
@@ -39,7 +39,7 @@ fn run_in(engine: &mut Engine, script: &str) -> Result<Reply, Stop> {
 }
 
 fn run(script: &str) -> Reply {
-    run_in(&mut Engine::new(), script).expect("it ends")
+    run_in(&mut Engine::new(), script).expect("the script is not aborted")
 }
 
 fn error(script: &str) -> String {
@@ -109,7 +109,7 @@ fn values_are_converted_as_in_redis() {
 }
 
 #[test]
-fn errors_say_where_they_come_from() {
+fn errors_include_their_source_location() {
     let name = |script: &str| String::from_utf8(name_of(script.as_bytes()).to_vec()).unwrap();
     for (script, text, line) in [
         ("return redis.call('fail')", "WRONGTYPE no", 1),
@@ -159,7 +159,7 @@ fn errors_say_where_they_come_from() {
 }
 
 #[test]
-fn nothing_is_left_for_the_next_script_and_random_numbers_begin_anew() {
+fn each_script_starts_with_clean_globals_and_a_reseeded_generator() {
     let mut engine = Engine::new();
     let random = "return tostring(math.random()) .. math.random(10)";
     let first = run_in(&mut engine, random).unwrap();
@@ -172,7 +172,7 @@ fn nothing_is_left_for_the_next_script_and_random_numbers_begin_anew() {
 }
 
 #[test]
-fn a_script_that_is_stopped_cannot_go_on() {
+fn a_script_cannot_catch_an_abort() {
     let mut engine = Engine::new();
     for script in [
         "while true do end",
@@ -204,7 +204,7 @@ fn a_script_cannot_leave_anything_in_an_environment() {
 }
 
 #[test]
-fn texts_are_compiled_as_scripts_are() {
+fn loadstring_compiles_like_a_script() {
     let mut engine = Engine::new();
     for (script, reply) in [
         ("return loadstring('return 2^3')()", Reply::Integer(8)),

@@ -1,7 +1,7 @@
-//! Libraries of functions, as FUNCTION DUMP answers and FUNCTION RESTORE takes them.
+//! The payload of FUNCTION DUMP and FUNCTION RESTORE.
 //!
 //! ```text
-//! dump:  for each library 0xf5 and its code as a string; then what ends every dump
+//! dump:  for each library, 0xf5 and its source code as a string; then the usual footer
 //! ```
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -11,7 +11,7 @@ use super::{Checksum, DecodeError, Dump, VERSION_7_0, sealed};
 
 const LIBRARY: u8 = 0xf5;
 
-/// Writes the codes of libraries.
+/// Encodes the source code of function libraries.
 pub fn encode_libraries<'a>(codes: impl IntoIterator<Item = &'a Bytes>) -> Bytes {
     let mut out = BytesMut::new();
     for code in codes {
@@ -21,7 +21,7 @@ pub fn encode_libraries<'a>(codes: impl IntoIterator<Item = &'a Bytes>) -> Bytes
     sealed(out, VERSION_7_0)
 }
 
-/// Reads the codes of libraries.
+/// Decodes the source code of function libraries.
 pub fn decode_libraries(dump: &Bytes) -> Result<Vec<Bytes>, DecodeError> {
     let dump = Dump::open(dump).filter(|dump| dump.checksum == Checksum::Right);
     let mut rest = Reader::new(dump.ok_or(DecodeError::Checksum)?.body);

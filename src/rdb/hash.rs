@@ -1,20 +1,21 @@
-//! Hashes, also with deadlines of their fields.
+//! The encodings of hashes, including those with field expiry times.
 //!
 //! ```text
-//! plain (type 4):            length, fields: name, value
-//! Redis 7.4 (type 24):       u64 least deadline, length, fields: lifetime as a length, name, value;
-//!                            a lifetime of n ends n - 1 ms after the least deadline, 0 never
-//!   before its release (22): length, fields: deadline or 0 as a length, name, value
-//!   packed (25):             u64 least deadline, listpack: name, value, deadline or 0
-//!   likewise before (23):    listpack: name, value, deadline or 0
-//! Valkey 9 (22):             length, fields: name, value, i64 deadline or -1
-//! Redis 8.10 (29):           names, listpack: number of the names, values
-//!   not packed (31):         names, values
-//! names:                     0 as a length, listpack      or
-//!                            1 as a length, length, strings
+//! plain (type 4):          length, fields: name, value
+//! Redis 7.4 (type 24):     u64 minimum expiry, length, fields: TTL as a length, name, value;
+//!                          TTL n expires n - 1 ms after the minimum expiry, TTL 0 never
+//!   pre-release (22):      length, fields: expiry or 0 as a length, name, value
+//!   packed (25):           u64 minimum expiry, listpack: name, value, expiry or 0
+//!   packed pre-release (23):  listpack: name, value, expiry or 0
+//! Valkey 9 (22):           length, fields: name, value, i64 expiry or -1
+//! Redis 8.10 (29):         names, listpack: id of the name list, values
+//!   not packed (31):       names, values
+//! names:                   0 as a length, listpack      or
+//!                          1 as a length, length, strings
 //! ```
 //!
-//! Names, values and listpacks are strings here; deadlines are ms since the epoch, little-endian.
+//! Names, values and listpacks are encoded as strings. Expiry times are milliseconds since the
+//! epoch, little-endian.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -22,7 +23,7 @@ use super::DecodeError::{Format, Invalid};
 use super::strings::{Reader, put_length, put_string};
 use super::{DecodeError, Field, listpack};
 
-/// Redis refuses fields with later deadlines.
+/// Redis rejects fields with a later expiry time.
 const DEADLINE_MS_MAX: u64 = (1 << 48) - 1;
 
 const NAMES_PACKED: u64 = 0;
@@ -38,25 +39,25 @@ fn field(rest: &mut Reader, deadline_ms: u64) -> Result<Field, DecodeError> {
     Ok(Field { name: rest.string()?, value: rest.string()?, deadline_ms })
 }
 
-pub(super) fn with_lifetimes(rest: &mut Reader) -> Fields {
-    let least_ms = u64::from_le_bytes(rest.array()?);
+pub(super) fn with_ttls(rest: &mut Reader) -> Fields {
+    let min_ms = u64::from_le_bytes(rest.array()?);
     rest.repeated(|rest| {
         let deadline_ms = match rest.length()? {
             0 => 0,
-            lifetime => least_ms.checked_add(lifetime - 1).ok_or(Format)?,
+            ttl => min_ms.checked_add(ttl - 1).ok_or(Format)?,
         };
-        field(rest, possible(deadline_ms)?)
+        field(rest, checked_deadline(deadline_ms)?)
     })
 }
 
 pub(super) fn with_deadlines(rest: &mut Reader) -> Fields {
     rest.repeated(|rest| {
-        let deadline_ms = possible(rest.length()?)?;
+        let deadline_ms = checked_deadline(rest.length()?)?;
         field(rest, deadline_ms)
     })
 }
 
-fn possible(deadline_ms: u64) -> Result<u64, DecodeError> {
+fn checked_deadline(deadline_ms: u64) -> Result<u64, DecodeError> {
     if deadline_ms <= DEADLINE_MS_MAX {
         Ok(deadline_ms)
     } else {
@@ -64,12 +65,12 @@ fn possible(deadline_ms: u64) -> Result<u64, DecodeError> {
     }
 }
 
-pub(super) fn of_valkey(rest: &mut Reader) -> Fields {
+pub(super) fn from_valkey(rest: &mut Reader) -> Fields {
     rest.repeated(|rest| {
         let field = field(rest, 0)?;
         let deadline_ms = match i64::from_le_bytes(rest.array()?) {
             -1 => 0,
-            // Long past, while 0 means none here.
+            // Valkey's 0 is a time in the past, whereas 0 in [`Field`] means no expiry.
             0 => 1,
             deadline_ms => u64::try_from(deadline_ms).map_err(|_| Format)?,
         };
@@ -77,8 +78,8 @@ pub(super) fn of_valkey(rest: &mut Reader) -> Fields {
     })
 }
 
-/// From names and values in turn.
-pub(super) fn of_pairs(elements: Vec<Bytes>) -> Fields {
+/// Builds fields from alternating names and values.
+pub(super) fn from_pairs(elements: Vec<Bytes>) -> Fields {
     let mut elements = elements.into_iter();
     let mut fields = Vec::new();
     while let Some(name) = elements.next() {
@@ -95,21 +96,21 @@ pub(super) fn packed_with_deadlines(rest: &mut Reader) -> Fields {
         let value = elements.next().ok_or(Format)?;
         let deadline = elements.next().ok_or(Format)?;
         let deadline_ms = std::str::from_utf8(&deadline).ok().and_then(|text| text.parse().ok());
-        let deadline_ms = possible(deadline_ms.ok_or(Format)?)?;
+        let deadline_ms = checked_deadline(deadline_ms.ok_or(Format)?)?;
         fields.push(Field { name, value, deadline_ms });
     }
     Ok(fields)
 }
 
-/// The least deadline is there for servers that do not read the rest at once.
-pub(super) fn packed_behind_least(rest: &mut Reader) -> Fields {
+/// Skips the minimum expiry time, which only servers that load lazily need.
+pub(super) fn packed_with_min_deadline(rest: &mut Reader) -> Fields {
     rest.array::<8>()?;
     packed_with_deadlines(rest)
 }
 
-pub(super) fn packed_behind_names(rest: &mut Reader) -> Fields {
+pub(super) fn packed_with_name_list(rest: &mut Reader) -> Fields {
     let names = names(rest)?;
-    // The first is the names' number in the server that wrote this.
+    // The first element is the id of the name list in the server that wrote the dump.
     let mut values = rest.unpacked(listpack::unpack)?.into_iter().skip(1);
     if values.len() != names.len() {
         return Err(Format);
@@ -118,7 +119,7 @@ pub(super) fn packed_behind_names(rest: &mut Reader) -> Fields {
     Ok(names.into_iter().map_while(field).collect())
 }
 
-pub(super) fn behind_names(rest: &mut Reader) -> Fields {
+pub(super) fn with_name_list(rest: &mut Reader) -> Fields {
     let names = names(rest)?;
     let field = |name| Ok(Field { name, value: rest.string()?, deadline_ms: 0 });
     names.into_iter().map(field).collect()
@@ -140,18 +141,18 @@ pub(super) fn put_plain(out: &mut BytesMut, fields: &[Field]) {
     }
 }
 
-pub(super) fn put_with_lifetimes(out: &mut BytesMut, fields: &[Field]) {
+pub(super) fn put_with_ttls(out: &mut BytesMut, fields: &[Field]) {
     let deadline_ms = |field: &Field| field.deadline_ms.min(DEADLINE_MS_MAX);
-    let least_ms = fields.iter().map(deadline_ms).filter(|deadline_ms| *deadline_ms > 0).min();
-    let least_ms = least_ms.unwrap_or(0);
-    out.put_u64_le(least_ms);
+    let min_ms = fields.iter().map(deadline_ms).filter(|deadline_ms| *deadline_ms > 0).min();
+    let min_ms = min_ms.unwrap_or(0);
+    out.put_u64_le(min_ms);
     put_length(out, fields.len() as u64);
     for field in fields {
-        let lifetime = match deadline_ms(field) {
+        let ttl = match deadline_ms(field) {
             0 => 0,
-            deadline_ms => deadline_ms - least_ms + 1,
+            deadline_ms => deadline_ms - min_ms + 1,
         };
-        put_length(out, lifetime);
+        put_length(out, ttl);
         put_string(out, &field.name);
         put_string(out, &field.value);
     }

@@ -1,10 +1,10 @@
-//! Intsets: small sets of numbers.
+//! Decodes intsets, Redis' encoding of small sets of integers.
 //!
 //! ```text
-//! intset:  u32 bytes of each number (2, 4 or 8), u32 numbers, numbers in ascending order
+//! intset:  u32 width of each integer (2, 4 or 8 bytes), u32 count, integers in ascending order
 //! ```
 //!
-//! All is little-endian, and numbers have a sign.
+//! All fields are little-endian, and the integers are signed.
 
 use super::DecodeError;
 use super::DecodeError::Format;

@@ -1,4 +1,4 @@
-//! Quicklists: lists in nodes of some elements each.
+//! Decodes quicklists, Redis' encoding of a list as a sequence of multi-element nodes.
 //!
 //! ```text
 //! of ziplists (type 14):  length, ziplists
@@ -7,7 +7,7 @@
 //!                         2 as a length, a listpack
 //! ```
 //!
-//! Ziplists and listpacks are strings here.
+//! Ziplists and listpacks are encoded as strings.
 
 use bytes::Bytes;
 
@@ -19,7 +19,7 @@ use super::{listpack, ziplist};
 const NODE_PLAIN: u64 = 1;
 const NODE_PACKED: u64 = 2;
 
-pub(super) fn of_ziplists(rest: &mut Reader) -> Result<Vec<Bytes>, DecodeError> {
+pub(super) fn from_ziplists(rest: &mut Reader) -> Result<Vec<Bytes>, DecodeError> {
     Packed::elements(&rest.repeated(|rest| rest.packed(ziplist::unpack))?)
 }
 

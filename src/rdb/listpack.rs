@@ -1,17 +1,17 @@
-//! Listpacks: small collections since Redis 7.0.
+//! Encodes and decodes listpacks, the encoding of small collections since Redis 7.0.
 //!
 //! ```text
-//! listpack:  u32 bytes of all this, u16 entries (0xffff: not known), entries, 0xff
+//! listpack:  u32 total size, u16 entry count (0xffff: unknown), entries, 0xff
 //! entry:     element, length of the element's encoding in groups of 7 bits
-//! element:   0xxxxxxx               a number of 7 bits, without sign
+//! element:   0xxxxxxx               an unsigned 7-bit integer
 //!            10xxxxxx, bytes        a string, its length in 6 bits
-//!            110xxxxx and a byte    a number of 13 bits, with sign
+//!            110xxxxx and a byte    a signed 13-bit integer
 //!            1110xxxx, byte, bytes  a string, its length in 12 bits
 //!            0xf0, u32, bytes       a string
 //!            0xf1, i16              also 0xf2: i24, 0xf3: i32, 0xf4: i64
 //! ```
 //!
-//! What spans bytes by itself is little-endian; what begins in the first byte goes on big-endian.
+//! Fields that start within the first byte are big-endian. All others are little-endian.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -21,7 +21,7 @@ use super::strings::{Reader, Visit, decimal, number};
 
 const END: u8 = 0xff;
 const COUNT_UNKNOWN: u16 = 0xffff;
-const HEAD_BYTES: usize = 4 + 2;
+const HEADER_BYTES: usize = 4 + 2;
 
 pub(super) fn unpack(mut listpack: Reader, visit: &mut Visit) -> Result<(), DecodeError> {
     let bytes = listpack.len();
@@ -41,8 +41,8 @@ pub(super) fn unpack(mut listpack: Reader, visit: &mut Visit) -> Result<(), Deco
         let element_bytes = before - listpack.len();
         skip_length(&mut listpack, element_bytes)?;
     }
-    let counted = count == COUNT_UNKNOWN || usize::from(count) == elements;
-    if !counted || !listpack.is_empty() { Err(Format) } else { Ok(()) }
+    let count_matches = count == COUNT_UNKNOWN || usize::from(count) == elements;
+    if !count_matches || !listpack.is_empty() { Err(Format) } else { Ok(()) }
 }
 
 fn element(first: u8, rest: &mut Reader) -> Result<Bytes, DecodeError> {
@@ -50,7 +50,7 @@ fn element(first: u8, rest: &mut Reader) -> Result<Bytes, DecodeError> {
         0x00..0x80 => decimal(first),
         0x80..0xc0 => rest.take(usize::from(first & 0x3f))?,
         0xc0..0xe0 => {
-            // Shifted up and down again to spread the sign.
+            // Shift left and back to extend the sign.
             let number = i16::from_be_bytes([first & 0x1f, rest.u8()?]);
             decimal(number << 3 >> 3)
         }
@@ -70,13 +70,13 @@ fn element(first: u8, rest: &mut Reader) -> Result<Bytes, DecodeError> {
     })
 }
 
-/// The number in three bytes, little-endian.
+/// Decodes a signed 24-bit little-endian integer.
 pub(super) fn i24([low, middle, high]: [u8; 3]) -> i32 {
     i32::from_le_bytes([0, low, middle, high]) >> 8
 }
 
-/// The length behind an element, by which lists are read backwards. Its first group is the highest
-/// and may be 0.
+/// Skips and verifies the length that follows an element, which Redis uses to traverse backwards.
+/// Its first 7-bit group is the most significant and may be 0.
 fn skip_length(rest: &mut Reader, expected: usize) -> Result<(), DecodeError> {
     let mut length = 0;
     while length < expected {
@@ -85,7 +85,7 @@ fn skip_length(rest: &mut Reader, expected: usize) -> Result<(), DecodeError> {
     if length == expected { Ok(()) } else { Err(Format) }
 }
 
-/// Writes one.
+/// Builds a listpack.
 pub(super) struct Packer {
     out: BytesMut,
     count: usize,
@@ -93,10 +93,10 @@ pub(super) struct Packer {
 
 impl Packer {
     pub fn new() -> Packer {
-        Packer { out: BytesMut::zeroed(HEAD_BYTES), count: 0 }
+        Packer { out: BytesMut::zeroed(HEADER_BYTES), count: 0 }
     }
 
-    /// Elements so far.
+    /// Returns the number of elements written so far.
     pub fn count(&self) -> usize {
         self.count
     }
@@ -135,8 +135,10 @@ impl Packer {
         self.end_element(begin);
     }
 
-    /// Its length, the highest group first: all but that one have their highest bit set. Redis finds the next element
-    /// by how many groups it would write itself: from two on one more for the highest number that they hold.
+    /// Appends the element's length in 7-bit groups, most significant first. All groups but the
+    /// first have their top bit set. The number of groups must match what Redis would write,
+    /// because Redis uses it to find the next element: from two groups on, the largest value that
+    /// fits gets one more group.
     fn end_element(&mut self, begin: usize) {
         let length = self.out.len() - begin;
         let highest = length + usize::from(length > 0x7f);
@@ -153,7 +155,7 @@ impl Packer {
         let bytes = self.out.len() as u32;
         self.out[..4].copy_from_slice(&bytes.to_le_bytes());
         let count = u16::try_from(self.count).unwrap_or(COUNT_UNKNOWN);
-        self.out[4..HEAD_BYTES].copy_from_slice(&count.to_le_bytes());
+        self.out[4..HEADER_BYTES].copy_from_slice(&count.to_le_bytes());
         self.out.freeze()
     }
 }

@@ -1,28 +1,28 @@
-//! Values as Redis writes them to its own files, which DUMP answers and RESTORE takes.
+//! Redis' RDB encoding of values, which is the payload of DUMP and RESTORE.
 //!
 //! ```text
-//! dump:  u8 type, value, u16 version, CRC-64 of all before (Jones' polynomial); little-endian
+//! dump:  u8 type, value, u16 version, CRC-64 (Jones) of all preceding bytes; little-endian
 //! ```
 //!
-//! Read are the strings, lists, sets, hashes, sorted sets and streams of Redis 2.6 to 8 and Valkey 7 to 9.
-//! What follows the value is not looked at, as in Redis.
+//! The decoder reads the strings, lists, sets, hashes, sorted sets and streams of Redis 2.6 to 8
+//! and Valkey 7 to 9. Like Redis, it ignores any bytes between the value and the footer.
 //!
-//! Each type is written in one plain form, with the oldest version that has it, so that the oldest
-//! servers read it too:
+//! The encoder writes each type in one plain form with the oldest possible version, so that old
+//! servers can read it:
 //!
-//! | Value | Type | Version | Read since |
+//! | Value | Type | Version | Readable since |
 //! |---|---|---|---|
 //! | string | 0 | 6 | Redis 2.6 |
 //! | list, set | 1, 2 | 6 | Redis 2.6 |
 //! | hash | 4 | 6 | Redis 2.6 |
-//! | hash with deadlines of fields | 24 | 12 | Redis 7.4; Valkey has another form |
+//! | hash with field expiry | 24 | 12 | Redis 7.4; Valkey uses another encoding |
 //! | sorted set | 5 | 8 | Redis 4.0, the first with binary scores |
-//! | stream | 19 | 10 | Redis 7.0, the first that counts entries |
-//! | stream with a consumer that got nothing when it was last seen | 21 | 11 | Redis 7.2 |
+//! | stream | 19 | 10 | Redis 7.0, the first with entry counters |
+//! | stream with a consumer whose active and seen times differ | 21 | 11 | Redis 7.2 |
 //!
-//! Reading never panics, and reserves memory only for what is there. Elements are counted against
-//! [`Rules::elements_max`] before they are stored. The parts of a value share the
-//! dump's memory, or that of what was compressed in it.
+//! Decoding never panics, and does not allocate on the basis of an unchecked length. Elements are
+//! counted against [`Rules::elements_max`] before they are stored. Decoded strings share the dump's
+//! buffer, or the buffer into which they were decompressed.
 
 mod functions;
 mod hash;
@@ -49,108 +49,110 @@ use strings::{Reader, put_length, put_string};
 const CRC: Crc<u64> = Crc::<u64>::new(&CRC_64_REDIS);
 const FOOTER_BYTES: usize = 2 + 8;
 
-/// The formats' versions, by the oldest Redis that reads them.
+/// RDB format versions, named after the oldest Redis that reads them.
 const VERSION_2_6: u16 = 6;
 const VERSION_4_0: u16 = 8;
 const VERSION_7_0: u16 = 10;
 const VERSION_7_2: u16 = 11;
 const VERSION_7_4: u16 = 12;
 
-/// A value of any type. Collections are never empty, but for streams, and name nothing twice.
+/// A decoded value. Collections have no duplicate members, and only streams may be empty.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// Bytes.
+    /// A byte string.
     String(Bytes),
-    /// Elements from left to right.
+    /// The elements from left to right.
     List(Vec<Bytes>),
-    /// Members in no order.
+    /// The members, unordered.
     Set(Vec<Bytes>),
-    /// Fields in no order.
+    /// The fields, unordered.
     Hash(Vec<Field>),
-    /// Members with their scores, which are numbers or infinite, in no order.
+    /// The members with their scores, unordered. A score is never NaN.
     SortedSet(Vec<(Bytes, f64)>),
-    /// Entries, and who has read them.
+    /// The entries and consumer groups.
     Stream(Stream),
 }
 
 /// A field of a hash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Field {
-    /// What it is found by.
+    /// The field's name.
     pub name: Bytes,
-    /// What it holds.
+    /// The field's value.
     pub value: Bytes,
-    /// When it goes, in ms since the epoch; 0: never.
+    /// The expiry time in milliseconds since the epoch, or 0 for none.
     pub deadline_ms: u64,
 }
 
-/// A dump has no value that can be restored.
+/// The reason why a dump cannot be restored. Scripts can see these texts, so they are replicated
+/// state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// Cut short or changed.
+    /// The dump is truncated or its checksum does not match.
     #[error("DUMP payload version or checksum are wrong")]
     Checksum,
     /// The bytes are truncated or malformed.
     #[error("Bad data format")]
     Format,
-    /// The bytes are well-formed, but no server has such a value.
+    /// The bytes are well-formed, but describe a value that no server can hold.
     #[error("{0}")]
     Invalid(&'static str),
-    /// The value has more elements than this limit.
+    /// The value has more elements than the given limit.
     #[error("the payload has more than {0} elements")]
     TooMany(u64),
-    /// A compressed string is longer than any value may be.
+    /// A compressed string exceeds the maximum length of a value.
     #[error("the payload has a string of more than 16 MiB")]
     TooLong,
     /// No supported server writes this type.
     #[error("type {0} is unknown")]
     UnknownType(u8),
-    /// Compressed parts that are too long together.
+    /// The total decompressed size exceeds the limit.
     #[error("DUMP payload is too large when decompressed")]
     TooLarge,
-    /// A type that is known, but not here.
+    /// The type is known but not supported.
     #[error("DUMP payload is of a type that is not supported: {0}")]
     Unsupported(&'static str),
 }
 
-/// What a reader accepts.
+/// The decoder's limits and features, which depend on the cluster version.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
-    /// The most elements in a value. Each string and number in a packed form counts as one.
+    /// The maximum number of elements in a value. Each string and integer in a packed encoding
+    /// counts as one.
     pub elements_max: u64,
-    /// Whether the stream types of Redis 8.6 and 8.8 are read.
+    /// Whether the stream types of Redis 8.6 and 8.8 are accepted.
     pub reads_new_streams: bool,
 }
 
 impl Rules {
-    /// The rules of the newest cluster version. A decoded element takes about 40 bytes in addition to its own.
+    /// The rules of the newest cluster version. A decoded element has about 40 bytes of overhead.
     pub const NEWEST: Rules = Rules { elements_max: 10_000_000, reads_new_streams: true };
 }
 
-/// Whether a dump's checksum is that of its bytes.
+/// The result of verifying a dump's checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Checksum {
-    /// It is.
+    /// The checksum matches.
     Right,
-    /// It is not; it was set to 0.
+    /// The checksum field is 0 and does not match.
     Zero,
-    /// It is not.
+    /// The checksum does not match.
     Wrong,
 }
 
-/// A dump whose value has not been read yet.
+/// A dump whose footer has been parsed, but whose value has not been decoded.
 #[derive(Clone, Debug)]
 pub struct Dump {
-    /// Type and value.
+    /// The type byte and the value.
     body: Bytes,
-    /// Of the format that it was written in.
+    /// The RDB version in the footer.
     pub version: u16,
-    /// Whether it is undamaged.
+    /// The result of verifying the checksum.
     pub checksum: Checksum,
 }
 
 impl Dump {
-    /// `None`: too short for a dump.
+    /// Parses the footer. Returns `None` if the dump is too short to have one.
     pub fn open(dump: &Bytes) -> Option<Dump> {
         let body = dump.len().checked_sub(FOOTER_BYTES)?;
         let mut footer = &dump[body..];
@@ -163,14 +165,14 @@ impl Dump {
         Some(Dump { body: dump.slice(..body), version, checksum })
     }
 
-    /// Reads the value, whatever the checksum.
+    /// Decodes the value, regardless of the checksum.
     pub fn value(&self, rules: Rules) -> Result<Value, DecodeError> {
         let mut rest = Reader::new(self.body.clone()).limited_to(rules.elements_max);
         types::read(&mut rest, self.version, rules)
     }
 }
 
-/// Reads an undamaged dump.
+/// Verifies the checksum and decodes the value.
 pub fn decode(dump: &Bytes) -> Result<Value, DecodeError> {
     match Dump::open(dump) {
         Some(dump) if dump.checksum == Checksum::Right => dump.value(Rules::NEWEST),
@@ -178,7 +180,7 @@ pub fn decode(dump: &Bytes) -> Result<Value, DecodeError> {
     }
 }
 
-/// Writes a dump.
+/// Encodes a value as a dump.
 pub fn encode(value: &Value) -> Bytes {
     let mut out = BytesMut::new();
     let version = match value {
@@ -204,8 +206,8 @@ pub fn encode(value: &Value) -> Bytes {
             VERSION_2_6
         }
         Value::Hash(fields) => {
-            out.put_u8(types::HASH_LIFETIMES);
-            hash::put_with_lifetimes(&mut out, fields);
+            out.put_u8(types::HASH_TTLS);
+            hash::put_with_ttls(&mut out, fields);
             VERSION_7_4
         }
         Value::SortedSet(members) => {
@@ -227,7 +229,7 @@ pub fn encode(value: &Value) -> Bytes {
     sealed(out, version)
 }
 
-/// A dump of this type and value.
+/// Appends the version and the checksum to an encoded type and value.
 pub(crate) fn sealed(mut body: BytesMut, version: u16) -> Bytes {
     body.put_u16_le(version);
     let checksum = CRC.checksum(&body);

@@ -1,10 +1,10 @@
-//! Sorted sets.
+//! The encodings of sorted sets.
 //!
 //! ```text
-//! type 3:  length, members: name, u8 bytes of text, the score as text
+//! type 3:  length, members: name, u8 text length, the score as text
 //!                           0xfe instead of both: infinity, 0xff: -infinity
 //! type 5:  length, members: name, f64 little-endian
-//! packed:  names and scores in turn, a score as a number or as text
+//! packed:  alternating names and scores; a score is an integer or text
 //! ```
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -32,7 +32,7 @@ pub(super) fn with_doubles(rest: &mut Reader) -> Members {
     rest.repeated(|rest| Ok((rest.string()?, number(f64::from_le_bytes(rest.array()?))?)))
 }
 
-pub(super) fn of_pairs(elements: Vec<Bytes>) -> Members {
+pub(super) fn from_pairs(elements: Vec<Bytes>) -> Members {
     let mut elements = elements.into_iter();
     let mut members = Vec::new();
     while let Some(name) = elements.next() {

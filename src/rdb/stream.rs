@@ -1,35 +1,35 @@
-//! Streams: entries, and groups of consumers who share them.
+//! The encodings of streams and their consumer groups.
 //!
 //! ```text
-//! types 15 to 27:    length, pieces: raw id of the first entry, listpack
-//!                    length, number of the entries; last id
-//!   since 19:        first id, highest id that was deleted, number of all that were ever added
+//! types 15 to 27:    length, nodes: raw id of the first entry, listpack
+//!                    number of entries, last id
+//!   since 19:        first id, highest deleted id, number of entries ever added
 //!                    length, groups
-//!   since 26:        seconds and number of ids that are kept for idempotent XADD
+//!   since 26:        retention of ids for idempotent XADD: seconds, count
 //!                    length, producers: name, length, messages: name, id
-//!                    number of messages that were added, and of duplicates
-//! group:             name, id of the last entry that was delivered
-//!   since 19:        how many entries were delivered, or -1
+//!                    number of added messages, number of duplicates
+//! group:             name, id of the last delivered entry
+//!   since 19:        number of entries read, or -1
 //!                    length, pending: raw id, i64 time of delivery, number of deliveries
 //!                    length, consumers
-//!   since 27:        length, raw ids of what is pending for no consumer, after XNACK
-//! consumer:          name, i64 time when it was last seen
-//!   since 21:        i64 time when it last got something, or -1
-//!                    length, raw ids of what is pending for it
+//!   since 27:        length, raw ids of pending entries without an owner, after XNACK
+//! consumer:          name, i64 seen time
+//!   since 21:        i64 active time, or -1
+//!                    length, raw ids of its pending entries
 //! raw id:            u64 ms, u64 sequence, big-endian
 //!
-//! listpack:          number of entries, of deleted ones, of fields; their names; 0; entries, deleted ones too
-//! entry:             flags, ms and sequence less those of the first entry
-//!   names as above:  values
-//!   other names:     number of fields, names and values in turn
-//!                    number of the elements of all this
+//! listpack:          live count, deleted count, field count, shared field names, 0, all entries
+//! entry:             flags, ms and sequence as deltas from the node's first id
+//!   shared names:    values
+//!   own names:       field count, alternating names and values
+//!                    number of listpack elements in the entry
 //! ```
 //!
-//! Ids are two lengths, ms and sequence, where they are not raw; other numbers are lengths. Times are ms since the
-//! epoch, little-endian.
+//! An id that is not raw is two lengths, ms and sequence. Other numbers are encoded as lengths.
+//! Times are milliseconds since the epoch, little-endian.
 //!
-//! The state for idempotent XADD is dropped. Entries that are pending for no consumer are given to a consumer with the
-//! empty name, which is the name that Redis shows for them.
+//! The state for idempotent XADD is dropped. Pending entries without an owner are assigned to a
+//! consumer with an empty name, which is how Redis displays them.
 
 use std::collections::BTreeMap;
 
@@ -40,62 +40,64 @@ use super::DecodeError::{Format, Invalid};
 use super::listpack::{self, Packer};
 use super::strings::{Packed, Reader, put_length, put_string};
 
-/// A stream. The ids of its entries ascend, and none is above the last id.
+/// A stream. Its entry ids are ascending, and none exceeds `last`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stream {
-    /// Each with fields and values in turn.
+    /// Each entry's id with its alternating field names and values.
     pub entries: Vec<(Id, Vec<Bytes>)>,
-    /// No entry had a higher id.
+    /// The highest id ever added.
     pub last: Id,
-    /// The highest id of an entry that was deleted, not trimmed; 0: none was, as far as is known.
+    /// The highest id removed by XDEL, as opposed to trimming. 0 if there is none or it is unknown.
     pub deleted: Id,
-    /// Entries that there ever were, as far as is known.
+    /// The number of entries ever added, or the current number if that is unknown.
     pub added: u64,
-    /// In no order.
+    /// The consumer groups, unordered.
     pub groups: Vec<Group>,
 }
 
-/// Of an entry: its ms above, its sequence in the low 64 bits. Never 0.
+/// An entry id: milliseconds in the high 64 bits and the sequence number in the low 64 bits. No
+/// entry has the id 0.
 pub type Id = u128;
 
-/// Consumers who share the entries among them.
+/// A consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// What it is found by.
+    /// The group's name.
     pub name: Bytes,
-    /// Entries up to here were delivered.
+    /// The id of the last delivered entry.
     pub last: Id,
-    /// How many entries that were, if it is known.
+    /// The number of entries that the group has read, if known.
     pub read: Option<u64>,
-    /// In no order.
+    /// The group's consumers, unordered.
     pub consumers: Vec<Consumer>,
 }
 
-/// One of a group.
+/// A consumer in a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consumer {
-    /// What it is found by.
+    /// The consumer's name.
     pub name: Bytes,
-    /// When it last asked for something, in ms since the epoch.
+    /// The time of its last attempted read, in milliseconds since the epoch.
     pub seen_ms: u64,
-    /// When it last got something, likewise.
+    /// The time of its last successful read, if any, in milliseconds since the epoch.
     pub active_ms: Option<u64>,
-    /// What nobody else of the group has.
+    /// The pending entries that this consumer owns.
     pub pending: Vec<Pending>,
 }
 
-/// An entry that was delivered and is not acknowledged. It may be deleted.
+/// An entry that was delivered but not acknowledged. It may since have been deleted from the
+/// stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pending {
-    /// Of the entry.
+    /// The entry's id.
     pub id: Id,
-    /// When, in ms since the epoch.
+    /// The time of the last delivery, in milliseconds since the epoch.
     pub delivered_ms: u64,
-    /// How often.
+    /// The number of deliveries.
     pub deliveries: u64,
 }
 
-/// What is there, by the oldest type that has it.
+/// A revision of the stream encoding. Each one extends the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Form {
     /// Type 15.
@@ -104,33 +106,33 @@ pub(super) enum Form {
     Counted,
     /// Type 21.
     Active,
-    /// Type 26, which is only read.
+    /// Type 26, which is decoded but never written.
     Idempotent,
-    /// Type 27, which is only read.
+    /// Type 27, which is decoded but never written.
     Released,
 }
 
 const DELETED: i64 = 1;
 const SAME_NAMES: i64 = 2;
 
-/// Redis fills its pieces so far, and works on a piece as a whole.
-const PIECE_ENTRIES_MAX: usize = 100;
-const PIECE_BYTES_MAX: usize = 4096;
+/// Redis' default size limits for a stream node, which it always processes as a whole.
+const NODE_ENTRIES_MAX: usize = 100;
+const NODE_BYTES_MAX: usize = 4096;
 
-/// Stands for what is not known, and for what never was.
+/// The encoding of an unknown counter or an absent time.
 const NONE: u64 = u64::MAX;
 
 const UNOWNED: DecodeError =
     Invalid("a group's pending entries differ from those of its consumers");
 
 pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError> {
-    let pieces = rest.repeated(|rest| {
+    let nodes = rest.repeated(|rest| {
         let first = rest.string()?[..].try_into().map_err(|_| Format)?;
         Ok((Id::from_be_bytes(first), rest.packed(listpack::unpack)?))
     })?;
     let mut entries = Vec::new();
-    for (first, piece) in pieces {
-        read_piece(first, Packed::elements(&[piece])?, &mut entries)?;
+    for (first, node) in nodes {
+        read_node(first, Packed::elements(&[node])?, &mut entries)?;
     }
     let count = rest.length()?;
     let last = id(rest)?;
@@ -156,7 +158,7 @@ pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError>
     Ok(stream)
 }
 
-/// Reads past the state for idempotent XADD.
+/// Skips the state for idempotent XADD.
 fn skip_producers(rest: &mut Reader) -> Result<(), DecodeError> {
     let (_seconds, _kept) = (rest.length()?, rest.length()?);
     rest.repeated(|rest| {
@@ -167,14 +169,14 @@ fn skip_producers(rest: &mut Reader) -> Result<(), DecodeError> {
     Ok(())
 }
 
-/// Adds the entries of a piece that are not deleted.
-fn read_piece(
+/// Appends the entries of one node, except those flagged as deleted.
+fn read_node(
     first: Id,
     elements: Vec<Bytes>,
     entries: &mut Vec<(Id, Vec<Bytes>)>,
 ) -> Result<(), DecodeError> {
     let mut rest = Elements(elements.into_iter());
-    let (there, deleted) = (rest.count()?, rest.count()?);
+    let (live, deleted) = (rest.count()?, rest.count()?);
     let fields = rest.count()?;
     let names = rest.take(fields)?;
     if rest.number()? != 0 {
@@ -204,13 +206,13 @@ fn read_piece(
             found_deleted += 1;
         } else {
             found += 1;
-            entries.push((joined(ms, sequence), strings));
+            entries.push((make_id(ms, sequence), strings));
         }
     }
-    if (found, found_deleted) == (there, deleted) { Ok(()) } else { Err(Format) }
+    if (found, found_deleted) == (live, deleted) { Ok(()) } else { Err(Format) }
 }
 
-/// What is left of a listpack.
+/// The remaining elements of a listpack.
 struct Elements(std::vec::IntoIter<Bytes>);
 
 impl Elements {
@@ -234,7 +236,7 @@ fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, Decode
         Form::Plain => read_up_to(last, stream),
         _ => match rest.length()? {
             NONE => None,
-            read => Some(possible(read)?),
+            read => Some(checked_range(read)?),
         },
     };
     let mut pending = BTreeMap::new();
@@ -259,11 +261,12 @@ fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, Decode
         let name = Bytes::new();
         consumers.push(Consumer { name, seen_ms: 0, active_ms: None, pending: released });
     }
-    // What is left is nobody's.
+    // Any remaining pending entry has no owner, which is invalid.
     if pending.is_empty() { Ok(Group { name, last, read, consumers }) } else { Err(UNOWNED) }
 }
 
-/// How many entries there are up to this id, where the stream did not count them: only what Redis concludes as well.
+/// Infers the number of entries up to `id` for a stream without counters. Returns a number only in
+/// the cases where Redis does.
 fn read_up_to(id: Id, stream: &Stream) -> Option<u64> {
     match stream.entries.first() {
         None => Some(0),
@@ -274,24 +277,24 @@ fn read_up_to(id: Id, stream: &Stream) -> Option<u64> {
     }
 }
 
-fn joined(ms: u64, sequence: u64) -> Id {
+fn make_id(ms: u64, sequence: u64) -> Id {
     Id::from(ms) << 64 | Id::from(sequence)
 }
 
 fn id(rest: &mut Reader) -> Result<Id, DecodeError> {
-    Ok(joined(rest.length()?, rest.length()?))
+    Ok(make_id(rest.length()?, rest.length()?))
 }
 
 fn raw_id(rest: &mut Reader) -> Result<Id, DecodeError> {
     rest.array().map(Id::from_be_bytes)
 }
 
-/// Servers count with signs.
+/// Reads a counter, which must fit in the signed integer that Redis uses.
 fn number(rest: &mut Reader) -> Result<u64, DecodeError> {
-    possible(rest.length()?)
+    checked_range(rest.length()?)
 }
 
-fn possible(number: u64) -> Result<u64, DecodeError> {
+fn checked_range(number: u64) -> Result<u64, DecodeError> {
     if i64::try_from(number).is_ok() {
         Ok(number)
     } else {
@@ -302,12 +305,12 @@ fn possible(number: u64) -> Result<u64, DecodeError> {
 fn time_ms(rest: &mut Reader) -> Result<Option<u64>, DecodeError> {
     match u64::from_le_bytes(rest.array()?) {
         NONE => Ok(None),
-        time_ms => possible(time_ms).map(Some),
+        time_ms => checked_range(time_ms).map(Some),
     }
 }
 
-/// The oldest form that keeps everything. Who reads one without the time when a consumer last got something takes the
-/// time when it last asked.
+/// Returns the oldest encoding that loses no data. If an encoding has no active time, readers use
+/// the seen time instead.
 pub(super) fn form_of(stream: &Stream) -> Form {
     let mut consumers = stream.groups.iter().flat_map(|group| &group.consumers);
     match consumers.all(|consumer| consumer.active_ms == Some(consumer.seen_ms)) {
@@ -316,13 +319,13 @@ pub(super) fn form_of(stream: &Stream) -> Form {
     }
 }
 
-/// Writes it in a form that counts entries.
+/// Encodes a stream. `form` must be [`Form::Counted`] or [`Form::Active`].
 pub(super) fn put(out: &mut BytesMut, stream: &Stream, form: Form) {
-    let pieces = pieces(&stream.entries);
-    put_length(out, pieces.len() as u64);
-    for piece in pieces {
-        put_string(out, &piece[0].0.to_be_bytes());
-        put_string(out, &packed(piece));
+    let nodes = nodes(&stream.entries);
+    put_length(out, nodes.len() as u64);
+    for node in nodes {
+        put_string(out, &node[0].0.to_be_bytes());
+        put_string(out, &packed(node));
     }
     put_length(out, stream.entries.len() as u64);
     put_id(out, stream.last);
@@ -335,33 +338,33 @@ pub(super) fn put(out: &mut BytesMut, stream: &Stream, form: Form) {
     }
 }
 
-fn pieces(mut entries: &[(Id, Vec<Bytes>)]) -> Vec<&[(Id, Vec<Bytes>)]> {
-    let mut pieces = Vec::new();
+fn nodes(mut entries: &[(Id, Vec<Bytes>)]) -> Vec<&[(Id, Vec<Bytes>)]> {
+    let mut nodes = Vec::new();
     while !entries.is_empty() {
         let mut bytes = 0;
         let fits = |(_, strings): &&(Id, Vec<Bytes>)| {
             bytes += strings.iter().map(Bytes::len).sum::<usize>();
-            bytes <= PIECE_BYTES_MAX
+            bytes <= NODE_BYTES_MAX
         };
-        let count = entries.iter().take(PIECE_ENTRIES_MAX).take_while(fits).count();
-        let (piece, rest) = entries.split_at(count.max(1));
-        pieces.push(piece);
+        let count = entries.iter().take(NODE_ENTRIES_MAX).take_while(fits).count();
+        let (node, rest) = entries.split_at(count.max(1));
+        nodes.push(node);
         entries = rest;
     }
-    pieces
+    nodes
 }
 
-/// A piece that has all names of its first entry before the entries.
-fn packed(piece: &[(Id, Vec<Bytes>)]) -> Bytes {
-    let (first, strings) = &piece[0];
+/// Encodes one node, using the field names of its first entry as the node's shared names.
+fn packed(node: &[(Id, Vec<Bytes>)]) -> Bytes {
+    let (first, strings) = &node[0];
     let names = || strings.iter().step_by(2);
     let mut out = Packer::new();
-    for number in [piece.len(), 0, names().len()] {
+    for number in [node.len(), 0, names().len()] {
         out.put_number(number as i64);
     }
     names().for_each(|name| out.put_string(name));
     out.put_number(0);
-    for (id, strings) in piece {
+    for (id, strings) in node {
         let before = out.count();
         let same = strings.iter().step_by(2).eq(names());
         out.put_number(if same { SAME_NAMES } else { 0 });

@@ -1,59 +1,60 @@
-//! Lengths and strings, which all forms of values are made of.
+//! The encodings of lengths and strings, on which all value encodings build.
 //!
 //! ```text
 //! string:  length, bytes            or one of
-//!          0xc0, i8                 a number in decimal
+//!          0xc0, i8                 an integer, decoded as decimal text
 //!          0xc1, i16 little-endian  likewise
 //!          0xc2, i32 little-endian  likewise
-//!          0xc3, length of what follows, length of the string, LZF-compressed bytes
+//!          0xc3, compressed length, decompressed length, LZF-compressed bytes
 //! length:  00xxxxxx                 6 bits
 //!          01xxxxxx and a byte      14 bits, big-endian
 //!          0x80, u32 big-endian
 //!          0x81, u64 big-endian
 //! ```
 //!
-//! Strings are written plain or as numbers, never compressed.
+//! The encoder writes strings as plain bytes or as integers, and never compresses them.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::DecodeError;
 use super::DecodeError::{Format, TooLarge, TooLong, TooMany};
 
-/// Longer compressed strings are refused. All nodes must have the same number.
+/// The maximum decompressed length of a string. It must be the same on all nodes.
 const TEXT_BYTES_MAX: usize = 16 << 20;
-/// What the compressed strings of one value may be together, since a few bytes can stand for many.
-/// All nodes must have the same number.
+/// The maximum decompressed size of all strings in one value, which guards against compression
+/// bombs. It must be the same on all nodes.
 const INFLATED_BYTES_MAX: usize = 64 << 20;
 
-/// A compressed string begins with it.
+/// The first byte of a compressed string.
 const LZF: u8 = 0xc3;
-/// What LZF makes of a byte at most: 264 bytes of 3.
+/// The maximum expansion of LZF: 3 bytes can encode 264.
 const LZF_FACTOR: usize = 88;
 pub(super) const LENGTH_BYTES_MAX: usize = 9;
-/// Longest text that is tried as a number.
+/// The longest string that may be encoded as an integer.
 const NUMBER_BYTES_MAX: usize = 11;
 
-/// How long the string in a dump can be; 0: no longer than the dump.
+/// Returns an upper bound on the decompressed length of the string in a dump, or 0 if it is not
+/// compressed.
 pub fn string_bytes_max(dump: &[u8]) -> usize {
     if dump.get(1) == Some(&LZF) { dump.len().saturating_mul(LZF_FACTOR) } else { 0 }
 }
 
-/// Reads from the front. Strings share the memory that they are read from.
+/// A cursor over encoded bytes. Returned strings share its buffer.
 pub(super) struct Reader {
     rest: Bytes,
-    /// Bytes that further compressed strings may come to.
+    /// The remaining budget for decompressed bytes.
     inflatable: usize,
-    /// The elements that were counted so far, and their limit.
+    /// The number of elements counted so far.
     elements: u64,
     elements_max: u64,
 }
 
-/// Takes each element of a packed form.
+/// A callback that receives each element of a packed encoding.
 pub(super) type Visit<'f> = dyn FnMut(Bytes) -> Result<(), DecodeError> + 'f;
-/// Reads a packed form, such as a listpack.
+/// A decoder for a packed encoding, such as a listpack.
 pub(super) type Unpack = fn(Reader, &mut Visit) -> Result<(), DecodeError>;
 
-/// A packed form whose elements are counted but not stored yet.
+/// A packed encoding whose elements have been counted but not yet stored.
 pub(super) struct Packed {
     bytes: Bytes,
     unpack: Unpack,
@@ -98,7 +99,7 @@ impl Reader {
         self.rest.is_empty()
     }
 
-    /// Bytes that are left.
+    /// Returns the number of remaining bytes.
     pub fn len(&self) -> usize {
         self.rest.len()
     }
@@ -110,7 +111,7 @@ impl Reader {
         Ok(self.rest.split_to(length))
     }
 
-    /// The next bytes, for a number of fixed width.
+    /// Reads the next `N` bytes.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let bytes = *self.rest.first_chunk().ok_or(Format)?;
         self.rest.advance(N);
@@ -136,8 +137,8 @@ impl Reader {
         })
     }
 
-    /// As many items as the length before them says. No memory is reserved for those, since there
-    /// may be fewer.
+    /// Reads a length and then that many items. No capacity is reserved, because the length is
+    /// untrusted.
     pub fn repeated<T>(
         &mut self,
         mut item: impl FnMut(&mut Reader) -> Result<T, DecodeError>,
@@ -158,14 +159,15 @@ impl Reader {
         self.string_up_to(TEXT_BYTES_MAX)
     }
 
-    /// A string that holds many elements, and so may be longer than each of them.
+    /// Reads a string that holds a packed encoding, and counts its elements. It may exceed the
+    /// length limit of a single string.
     pub fn packed(&mut self, unpack: Unpack) -> Result<Packed, DecodeError> {
         let (bytes, before) = (self.string_up_to(usize::MAX)?, self.elements);
         unpack(Reader::new(bytes.clone()), &mut |_| self.count(1))?;
         Ok(Packed { bytes, unpack, count: (self.elements - before) as usize })
     }
 
-    /// Returns the elements of such a string.
+    /// Reads a string that holds a packed encoding, and returns its elements.
     pub fn unpacked(&mut self, unpack: Unpack) -> Result<Vec<Bytes>, DecodeError> {
         Packed::elements(&[self.packed(unpack)?])
     }
@@ -179,7 +181,7 @@ impl Reader {
                 let stored = to_usize(self.length()?)?;
                 let length = to_usize(self.length()?)?;
                 let stored = self.take(stored)?;
-                // Memory for the whole length is reserved, so it must be one that can be right.
+                // Decompression allocates the full length, so reject an impossible one first.
                 if length == 0 || length > stored.len() * LZF_FACTOR {
                     return Err(Format);
                 }
@@ -205,7 +207,7 @@ fn to_usize(length: u64) -> Result<usize, DecodeError> {
     usize::try_from(length).map_err(|_| Format)
 }
 
-/// A number as text.
+/// Formats an integer in decimal.
 pub(super) fn decimal(number: impl Into<i64>) -> Bytes {
     let number: i64 = number.into();
     let (mut text, mut rest) = ([b'-'; 20], number.unsigned_abs());
@@ -228,7 +230,7 @@ pub(super) fn put_string(out: &mut BytesMut, text: &[u8]) {
     }
 }
 
-/// The number that would be printed as exactly this text.
+/// Parses `text` as an integer, but only if it is that integer's canonical form.
 pub(super) fn number(text: &[u8]) -> Option<i32> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
     let printed = matches!(digits, [b'1'..=b'9', ..]) || text == b"0";
@@ -259,7 +261,7 @@ pub(super) fn put_length(out: &mut BytesMut, length: u64) {
             out.put_u8(0x80);
             out.put_u32(length as u32);
         }
-        // Since Redis 4.0; only lifetimes are that long.
+        // This form needs Redis 4.0. Only large counters, ids and TTLs use it.
         _ => {
             out.put_u8(0x81);
             out.put_u64(length);
@@ -273,8 +275,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_are_those_of_redis_2_6() {
-        // "foo" set to 10.
+    fn strings_match_redis_2_6() {
+        // The dump of the value 10.
         let ten = b"\x00\xc0\n\x06\x00\xf8r?\xc5\xfb\xfb_(";
         assert_eq!(encode(&Value::String("10".into())), &ten[..]);
         assert_eq!(decode(&Bytes::from_static(ten)), Ok(Value::String("10".into())));
@@ -288,7 +290,7 @@ mod tests {
             (b"\x00\x40\x03abc", "abc"),
             (b"\x00\x03abc", "abc"),
             (b"\x00\xc1\x2e\xfb", "-1234"),
-            // LZF: a literal, then a copy of eight bytes from one back.
+            // LZF: one literal byte, then a back-reference that repeats it.
             (b"\x00\xc3\x05\x0a\x00a\xe0\x00\x00", "aaaaaaaaaa"),
         ] {
             assert_eq!(decode(&sealed(body.into(), 9)), Ok(Value::String(text.into())), "{body:?}");
@@ -296,8 +298,8 @@ mod tests {
     }
 
     #[test]
-    fn little_is_not_inflated_to_much() {
-        // A byte, then copies of 264 bytes: 70 MB.
+    fn a_compression_bomb_is_rejected() {
+        // One literal byte, then back-references of 264 bytes each: 70 MB in total.
         let mut compressed = vec![0, 0];
         compressed.extend([0xe0, 0xff, 0].repeat(265_152));
         let mut body = BytesMut::from(&[10, 0xc3][..]);

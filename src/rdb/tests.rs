@@ -1,11 +1,11 @@
-//! Dumps of servers, old forms that they still read, and what is refused.
+//! Tests with dumps from real servers, legacy encodings and invalid payloads.
 
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::prelude::*;
 
 use super::*;
 
-/// A dump of this body, with a right footer.
+/// Returns a dump of this body with a valid footer.
 fn dump(body: &[u8], version: u16) -> Bytes {
     sealed(BytesMut::from(body), version)
 }
@@ -36,7 +36,7 @@ fn members(members: &[(&str, f64)]) -> Value {
     Value::SortedSet(members.iter().map(member).collect())
 }
 
-/// A short string of this content.
+/// Encodes a string without compression or integer encoding.
 fn string(content: &[u8]) -> Vec<u8> {
     let mut out = BytesMut::new();
     put_length(&mut out, content.len() as u64);
@@ -44,7 +44,7 @@ fn string(content: &[u8]) -> Vec<u8> {
     out.to_vec()
 }
 
-/// A ziplist of these elements, each in its encoding.
+/// Builds a ziplist from encoded elements.
 fn ziplist(elements: &[&[u8]]) -> Vec<u8> {
     let mut entries = BytesMut::new();
     let (mut last, mut last_bytes) = (0, 0);
@@ -69,7 +69,7 @@ fn ziplist(elements: &[&[u8]]) -> Vec<u8> {
     out.to_vec()
 }
 
-/// A listpack of these elements, each in its encoding and below 127 bytes.
+/// Builds a listpack from encoded elements, each shorter than 127 bytes.
 fn listpack(elements: &[&[u8]]) -> Vec<u8> {
     let mut entries = BytesMut::new();
     for element in elements {
@@ -87,7 +87,7 @@ fn listpack(elements: &[&[u8]]) -> Vec<u8> {
 #[test]
 fn dumps_of_redis_are_read() {
     let long = "b".repeat(70);
-    // The last is empty.
+    // The last element is the empty string.
     let elements = "0 63 127 -1 -4096 4095 4096 -32768 8388607 -8388608 2147483647 \
                     -9223372036854775808 a ";
     let elements: Vec<&str> = elements.split(' ').collect();
@@ -151,7 +151,7 @@ fn dumps_of_redis_are_read() {
     }
 }
 
-/// Type and value in forms that Redis 7.0 reads and no longer writes, with what they hold.
+/// Returns encodings that Redis 7.0 reads but no longer writes, with their decoded values.
 fn old_forms() -> Vec<(Vec<u8>, Value)> {
     let long = "c".repeat(300);
     let list: [&[u8]; 12] = [
@@ -212,7 +212,7 @@ fn old_forms_are_read() {
 }
 
 #[test]
-fn deadlines_of_fields_are_read() {
+fn field_expiry_times_are_read() {
     let later = [("a", "1", 0), ("b", "2", 4_000_000_000_000), ("c", "x", 4_000_000_000_005)];
     let written = "1800409452a303000003010162c0020601630178000161c0010c0017420b63a5728c10";
     for (dump, value) in [
@@ -235,20 +235,20 @@ fn deadlines_of_fields_are_read() {
     assert_eq!(encode(&fields(&[later[1], later[2], later[0]])), from_hex(written));
 }
 
-/// Forms that only some versions of Redis have written, with what they hold.
+/// Returns encodings that only some Redis versions wrote, with their decoded values.
 fn rare_forms() -> Vec<(Vec<u8>, Value)> {
     let triples = listpack(&[b"\x81b", b"\x02", b"\xf1\xe8\x03", b"\x81a", b"\x01", b"\x00"]);
     let names = string(&listpack(&[b"\x81a", b"\x81b"]));
     let values = string(&listpack(&[b"\x07", b"\x01", b"\x02"]));
     let plain = fields(&[("a", "1", 0), ("b", "2", 0)]);
     vec![
-        // Before 7.4 was released.
+        // Pre-release versions of Redis 7.4.
         (
             b"\x16\x02\x00\x01a\xc0\x01\x43\xe8\x01b\xc0\x02".into(),
             fields(&[("a", "1", 0), ("b", "2", 1000)]),
         ),
         ([&[23][..], &string(&triples)].concat(), fields(&[("b", "2", 1000), ("a", "1", 0)])),
-        // 8.10, by descriptions of its format.
+        // Redis 8.10, built from descriptions of its format.
         ([&[29, 0][..], &names, &values].concat(), plain.clone()),
         (b"\x1f\x01\x02\x01a\x01b\x011\xc0\x02".into(), plain),
     ]
@@ -261,9 +261,9 @@ fn rare_forms_are_read() {
     }
 }
 
-/// Servers with `sanitize-dump-payload yes` refuse the same.
+/// Redis with `sanitize-dump-payload yes` rejects the same payloads.
 #[test]
-fn what_no_server_writes_is_refused() {
+fn malformed_payloads_are_rejected() {
     let packed = |kind: u8, packed: &[u8]| [&[kind], &string(packed)[..]].concat();
     let changed = |kind: u8, mut bytes: Vec<u8>, at: usize| {
         bytes[at] ^= 1;
@@ -272,29 +272,29 @@ fn what_no_server_writes_is_refused() {
     let pair: [&[u8]; 2] = [b"\x01a", b"\x01b"];
     let packed_pair: [&[u8]; 2] = [b"\x81a", b"\x81b"];
     let mut bodies = vec![
-        // Empty.
+        // Empty collections.
         packed(10, &ziplist(&[])),
         packed(16, &listpack(&[])),
         packed(11, b"\x02\0\0\0\0\0\0\0"),
         packed(9, b"\x00\xff"),
         [&[14, 1][..], &string(&ziplist(&[]))].concat(),
-        // Named twice, also once as a number.
+        // Duplicate members, including one that is encoded once as an integer and once as a string.
         packed(16, &listpack(&[b"\x01", b"\x81a", b"\x811", b"\x81a"])),
         packed(13, &ziplist(&[b"\x01a", b"\x01b", b"\x01a", b"\x01b"])),
         packed(11, b"\x02\0\0\0\x02\0\0\0\x01\0\x01\0"),
         // A name without a value.
         packed(13, &ziplist(&[b"\x01a"])),
         packed(17, &listpack(&[b"\x81a", b"\x01", b"\x81b"])),
-        // Wrong width; more numbers than there are.
+        // An invalid integer width, and a count that exceeds the data.
         packed(11, b"\x03\0\0\0\x01\0\0\0\x01\0\0"),
         packed(11, b"\x08\0\0\0\0\0\0\x20"),
-        // A zipmap without its end, and one that counts wrongly.
+        // A zipmap without a terminator, and one with a wrong count.
         packed(9, b"\x01\x01a\x01\x00b"),
         packed(9, b"\x02\x01a\x01\x00b\xff"),
     ];
-    // Total, last, count; length of the entry before.
+    // Corrupt the total size, the tail offset, the count and a previous-entry length.
     bodies.extend([0, 4, 8, 13].map(|at| changed(10, ziplist(&pair), at)));
-    // Total, count; length of the entry.
+    // Corrupt the total size, the count and an entry's length.
     bodies.extend([0, 4, 8].map(|at| changed(16, listpack(&packed_pair), at)));
     let plain: [&[u8]; 20] = [
         b"",
@@ -326,13 +326,13 @@ fn what_no_server_writes_is_refused() {
 }
 
 #[test]
-fn deadlines_and_types_that_cannot_be_are_refused() {
-    // A deadline past the last one, and one that wraps.
+fn invalid_expiry_times_and_types_are_rejected() {
+    // An expiry time above the maximum, and one that overflows.
     for least in [b"\xff\xff\xff\xff\xff\xff\0\0", &[0xff; 8]] {
         let body = [&[24], &least[..], b"\x01\x02\x01a\x01b"].concat();
         assert!(matches!(read(&body, 12), Err(DecodeError::Format | DecodeError::Invalid(_))));
     }
-    // Valkey's type 24 is not that of Redis.
+    // Type 24 has a different meaning in Valkey.
     let ours = encode(&fields(&[("a", "b", 1)]));
     let body = &ours[..ours.len() - FOOTER_BYTES];
     assert_eq!(read(body, 12), Ok(fields(&[("a", "b", 1)])));
@@ -391,27 +391,27 @@ fn a_stream_of_redis_is_read() {
     assert_eq!(decode(&from_hex(dump)), Ok(Value::Stream(stream)));
 }
 
-/// Three entries, the second deleted, and the elements that say how many are there.
-fn piece(there: u8, deleted: u8) -> Vec<u8> {
+/// Returns a stream node with three entries, the second deleted, and the given header counts.
+fn node(live: u8, deleted: u8) -> Vec<u8> {
     let entries: [&[u8]; 21] = [
-        &[there],
+        &[live],
         &[deleted],
         b"\x01",
         b"\x81a",
         b"\x00",
-        // Names as above.
+        // An entry with the node's shared field names.
         b"\x02",
         b"\x00",
         b"\x00",
         b"\x81x",
         b"\x04",
-        // Likewise, and deleted.
+        // A deleted entry with the shared field names.
         b"\x03",
         b"\x01",
         b"\x00",
         b"\x81y",
         b"\x04",
-        // Other names; a lower sequence than that of the first entry.
+        // An entry with its own field names and a negative sequence delta.
         b"\x00",
         b"\x02",
         b"\xdf\xff",
@@ -422,13 +422,13 @@ fn piece(there: u8, deleted: u8) -> Vec<u8> {
     listpack(&[&entries[..], &[b"\x06"]].concat())
 }
 
-/// What comes before the groups: entries 1-1 and 3-0.
-fn head(kind: u8, piece: &[u8], counts: &[u8]) -> Vec<u8> {
+/// Returns a stream's encoding up to its groups, with the entries 1-1 and 3-0.
+fn stream_prefix(kind: u8, node: &[u8], counts: &[u8]) -> Vec<u8> {
     let first = id(1, 1).to_be_bytes();
-    [&[kind, 1][..], &string(&first), &string(piece), counts].concat()
+    [&[kind, 1][..], &string(&first), &string(node), counts].concat()
 }
 
-/// A group that has read the first entry, and the consumer that has it, who was seen at 9.
+/// Returns a group in which the first entry is pending for a consumer that was seen at time 9.
 fn reader(read: &[u8], active: &[u8]) -> Vec<u8> {
     let id = id(1, 1).to_be_bytes();
     let pending = [&b"\x01"[..], &id, b"\x05\0\0\0\0\0\0\0\x02"].concat();
@@ -436,7 +436,7 @@ fn reader(read: &[u8], active: &[u8]) -> Vec<u8> {
     [b"\x01\x01g\x01\x01", read, &pending, &consumer].concat()
 }
 
-/// One stream in the forms of Redis 5, 7.0 and 7.2, and as what it is read.
+/// Returns one stream in the encodings of Redis 5, 7.0 and 7.2, with the decoded values.
 fn forms_of_streams() -> Vec<(Vec<u8>, Value)> {
     let stream = |deleted, added, read, active_ms| {
         let pending = vec![Pending { id: id(1, 1), delivered_ms: 5, deliveries: 2 }];
@@ -446,29 +446,29 @@ fn forms_of_streams() -> Vec<(Vec<u8>, Value)> {
         Value::Stream(Stream { entries, last: id(4, 0), deleted, added, groups })
     };
     let counts = b"\x02\x04\x00\x01\x01\x02\x01\x07";
-    let (piece, never) = (piece(2, 1), [0xff; 8]);
+    let (node, never) = (node(2, 1), [0xff; 8]);
     vec![
         (
-            [head(15, &piece, b"\x02\x04\x00"), reader(b"", b"")].concat(),
+            [stream_prefix(15, &node, b"\x02\x04\x00"), reader(b"", b"")].concat(),
             stream(0, 2, Some(1), Some(9)),
         ),
         (
-            [head(19, &piece, counts), reader(b"\x06", b"")].concat(),
+            [stream_prefix(19, &node, counts), reader(b"\x06", b"")].concat(),
             stream(id(2, 1), 7, Some(6), Some(9)),
         ),
         (
-            [head(21, &piece, counts), reader(b"\x06", &never)].concat(),
+            [stream_prefix(21, &node, counts), reader(b"\x06", &never)].concat(),
             stream(id(2, 1), 7, Some(6), None),
         ),
     ]
 }
 
 #[test]
-fn every_form_of_a_stream_is_read_and_the_oldest_that_keeps_all_is_written() {
+fn all_stream_encodings_are_read_and_the_oldest_lossless_one_is_written() {
     for (body, value) in forms_of_streams() {
         assert_eq!(read(&body, 11), Ok(value.clone()), "{body:x?}");
         for end in 0..body.len() {
-            assert!(read(&body[..end], 11).is_err(), "cut short at {end}: {body:x?}");
+            assert!(read(&body[..end], 11).is_err(), "truncated at {end}: {body:x?}");
         }
         let written = encode(&value);
         let active = body[0] == 21;
@@ -479,37 +479,39 @@ fn every_form_of_a_stream_is_read_and_the_oldest_that_keeps_all_is_written() {
 }
 
 #[test]
-fn streams_that_cannot_be_are_refused() {
-    let piece = |there, deleted| self::piece(there, deleted);
+fn inconsistent_streams_are_rejected() {
+    let node = |live, deleted| self::node(live, deleted);
     let counts = b"\x02\x04\x00\x01\x01\x02\x01\x07";
     let changed = |at: usize, to: u8| {
         let mut counts = *counts;
         counts[at] = to;
-        [&head(19, &piece(2, 1), &counts)[..], b"\x00"].concat()
+        [&stream_prefix(19, &node(2, 1), &counts)[..], b"\x00"].concat()
     };
-    assert!(read(&changed(0, 2), 10).is_ok(), "as it was");
+    assert!(read(&changed(0, 2), 10).is_ok(), "the unmodified stream is valid");
     let group = reader(b"\x06", b"");
-    let with_group = |group: &[u8]| [&head(19, &piece(2, 1), counts)[..], group].concat();
+    let with_group = |group: &[u8]| [&stream_prefix(19, &node(2, 1), counts)[..], group].concat();
     let twice = [b"\x02", &group[1..], &group[1..]].concat();
-    let (mut unknown, mut nobodys) = (group.clone(), group[..group.len() - 17].to_vec());
+    let (mut unknown, mut unowned) = (group.clone(), group[..group.len() - 17].to_vec());
     *unknown.last_mut().expect("an id") ^= 1;
-    nobodys.push(0);
+    unowned.push(0);
     for body in [
-        // Fewer or more entries than were counted.
+        // The counters disagree with the number of entries.
         changed(0, 1),
         changed(0, 3),
-        [&head(19, &piece(1, 2), counts)[..], b"\x00"].concat(),
-        // A last id below that of the last entry, and one below that of a deleted one.
+        [&stream_prefix(19, &node(1, 2), counts)[..], b"\x00"].concat(),
+        // The last id is below that of the last entry, or below that of a deleted entry.
         changed(1, 2),
         changed(5, 5),
-        // Fewer ever than now.
+        // The number of entries ever added is below the current length.
         changed(7, 1),
         // The same entries twice.
-        [&[19, 2][..], &[&head(19, &piece(2, 1), b"")[2..]; 2].concat(), counts, b"\x00"].concat(),
-        // Two groups of a name; an entry that a consumer has and the group has not, and the reverse.
+        [&[19, 2][..], &[&stream_prefix(19, &node(2, 1), b"")[2..]; 2].concat(), counts, b"\x00"]
+            .concat(),
+        // A duplicate group name, and pending entries known only to the consumer or only to the
+        // group.
         with_group(&twice),
         with_group(&unknown),
-        with_group(&nobodys),
+        with_group(&unowned),
     ] {
         let refusal = read(&body, 10);
         assert!(matches!(refusal, Err(DecodeError::Format | DecodeError::Invalid(_))), "{body:x?}");
@@ -521,7 +523,7 @@ fn text() -> impl Strategy<Value = Bytes> {
     prop_oneof![vec(any::<u8>(), 0..100).prop_map(Bytes::from), number]
 }
 
-/// Of ids, and strings that are often the same.
+/// Generates streams with arbitrary ids and frequently repeated field names.
 fn stream() -> impl Strategy<Value = Stream> {
     let known = |number: u64| number.checked_sub(1);
     let number = || prop_oneof![0..9u64, 0..1u64 << 62];
@@ -578,7 +580,7 @@ fn value() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn reads_what_was_written(value in value()) {
+    fn values_round_trip(value in value()) {
         prop_assert_eq!(decode(&encode(&value)), Ok(value));
     }
 
@@ -592,7 +594,7 @@ proptest! {
         let forms = [old_forms(), rare_forms(), forms_of_streams()].concat();
         let (mut body, _) = forms[form].clone();
         let at = at % body.len();
-        prop_assert!(read(&body[..at], 12).is_err(), "cut short");
+        prop_assert!(read(&body[..at], 12).is_err(), "truncated");
         body[at] = byte;
         let _ = read(&body, 12);
     }

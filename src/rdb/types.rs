@@ -1,4 +1,4 @@
-//! The number that a dump begins with, and how what follows it is read.
+//! The RDB type codes, and the dispatch from a type code to its decoder.
 
 use bytes::Bytes;
 use foldhash::{HashSet, HashSetExt};
@@ -33,21 +33,21 @@ pub(super) const STREAM_3: u8 = 21;
 
 const HASH_DEADLINES: u8 = 22;
 const HASH_LISTPACK_DEADLINES: u8 = 23;
-pub(super) const HASH_LIFETIMES: u8 = 24;
-const HASH_LISTPACK_LEAST: u8 = 25;
+pub(super) const HASH_TTLS: u8 = 24;
+const HASH_LISTPACK_MIN_DEADLINE: u8 = 25;
 const STREAM_4: u8 = 26;
 const STREAM_5: u8 = 27;
 const ARRAY: u8 = 28;
 const HASH_NAMES_LISTPACK: u8 = 29;
 const HASH_NAMES: u8 = 31;
-/// What a module keeps beside a value.
+/// The opcode for metadata that a module attaches to a value.
 const MODULE_METADATA: u8 = 243;
 
-/// Valkey's versions begin here. Its types from 22 on are others than those of Redis.
+/// The first RDB version of Valkey. Its type codes from 22 on differ from those of Redis.
 const VERSION_VALKEY: u16 = 80;
 const VALKEY_HASH_DEADLINES: u8 = 22;
 
-/// Reads a type and a value of it, in the format of this version.
+/// Decodes a type code and its value, in the format of the given RDB version.
 pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Value, DecodeError> {
     let kind = rest.u8()?;
     let value = match kind {
@@ -55,7 +55,7 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
 
         LIST => Value::List(rest.repeated(Reader::string)?),
         LIST_ZIPLIST => Value::List(rest.unpacked(ziplist::unpack)?),
-        LIST_OF_ZIPLISTS => Value::List(list::of_ziplists(rest)?),
+        LIST_OF_ZIPLISTS => Value::List(list::from_ziplists(rest)?),
         LIST_QUICKLIST => Value::List(list::quicklist(rest)?),
 
         SET => Value::Set(rest.repeated(Reader::string)?),
@@ -65,16 +65,16 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
         SORTED_SET_TEXTS => Value::SortedSet(sorted_set::with_texts(rest)?),
         SORTED_SET => Value::SortedSet(sorted_set::with_doubles(rest)?),
         SORTED_SET_ZIPLIST => {
-            Value::SortedSet(sorted_set::of_pairs(rest.unpacked(ziplist::unpack)?)?)
+            Value::SortedSet(sorted_set::from_pairs(rest.unpacked(ziplist::unpack)?)?)
         }
         SORTED_SET_LISTPACK => {
-            Value::SortedSet(sorted_set::of_pairs(rest.unpacked(listpack::unpack)?)?)
+            Value::SortedSet(sorted_set::from_pairs(rest.unpacked(listpack::unpack)?)?)
         }
 
         HASH => Value::Hash(hash::plain(rest)?),
-        HASH_ZIPMAP => Value::Hash(hash::of_pairs(rest.unpacked(zipmap::unpack)?)?),
-        HASH_ZIPLIST => Value::Hash(hash::of_pairs(rest.unpacked(ziplist::unpack)?)?),
-        HASH_LISTPACK => Value::Hash(hash::of_pairs(rest.unpacked(listpack::unpack)?)?),
+        HASH_ZIPMAP => Value::Hash(hash::from_pairs(rest.unpacked(zipmap::unpack)?)?),
+        HASH_ZIPLIST => Value::Hash(hash::from_pairs(rest.unpacked(ziplist::unpack)?)?),
+        HASH_LISTPACK => Value::Hash(hash::from_pairs(rest.unpacked(listpack::unpack)?)?),
 
         STREAM => Value::Stream(stream::read(rest, Form::Plain)?),
         STREAM_2 => Value::Stream(stream::read(rest, Form::Counted)?),
@@ -82,15 +82,15 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
 
         MODULE | MODULE_BEFORE_RELEASE => return Err(Unsupported("module")),
 
-        VALKEY_HASH_DEADLINES if version >= VERSION_VALKEY => Value::Hash(hash::of_valkey(rest)?),
+        VALKEY_HASH_DEADLINES if version >= VERSION_VALKEY => Value::Hash(hash::from_valkey(rest)?),
         _ if version >= VERSION_VALKEY => return Err(UnknownType(kind)),
 
         HASH_DEADLINES => Value::Hash(hash::with_deadlines(rest)?),
         HASH_LISTPACK_DEADLINES => Value::Hash(hash::packed_with_deadlines(rest)?),
-        HASH_LIFETIMES => Value::Hash(hash::with_lifetimes(rest)?),
-        HASH_LISTPACK_LEAST => Value::Hash(hash::packed_behind_least(rest)?),
-        HASH_NAMES_LISTPACK => Value::Hash(hash::packed_behind_names(rest)?),
-        HASH_NAMES => Value::Hash(hash::behind_names(rest)?),
+        HASH_TTLS => Value::Hash(hash::with_ttls(rest)?),
+        HASH_LISTPACK_MIN_DEADLINE => Value::Hash(hash::packed_with_min_deadline(rest)?),
+        HASH_NAMES_LISTPACK => Value::Hash(hash::packed_with_name_list(rest)?),
+        HASH_NAMES => Value::Hash(hash::with_name_list(rest)?),
 
         STREAM_4 if rules.reads_new_streams => Value::Stream(stream::read(rest, Form::Idempotent)?),
         STREAM_5 if rules.reads_new_streams => Value::Stream(stream::read(rest, Form::Released)?),
@@ -103,7 +103,7 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
     Ok(value)
 }
 
-/// Collections are not empty, but for streams, and name nothing twice.
+/// Checks that a collection has no duplicates and, unless it is a stream, is not empty.
 fn check(value: &Value) -> Result<(), DecodeError> {
     let (is_empty, is_distinct) = match value {
         Value::String(_) => (false, true),

@@ -1,9 +1,9 @@
-//! Ziplists: small collections before Redis 7.0.
+//! Decodes ziplists, the encoding of small collections before Redis 7.0.
 //!
 //! ```text
-//! ziplist:  u32 bytes of all this, u32 offset of the last entry, u16 entries (0xffff: not known),
+//! ziplist:  u32 total size, u32 offset of the last entry, u16 entry count (0xffff: unknown),
 //!           entries, 0xff
-//! entry:    bytes of the entry before (u8, or 0xfe and u32), element
+//! entry:    size of the previous entry (u8, or 0xfe and u32), element
 //! element:  00xxxxxx, bytes        a string, its length in 6 bits
 //!           01xxxxxx, byte, bytes  a string, its length in 14 bits, big-endian
 //!           0x80, u32, bytes       a string, its length big-endian
@@ -11,7 +11,7 @@
 //!           0xf1 to 0xfd           the numbers 0 to 12
 //! ```
 //!
-//! All else is little-endian.
+//! All other fields are little-endian.
 
 use bytes::Bytes;
 
@@ -47,10 +47,10 @@ pub(super) fn unpack(mut ziplist: Reader, visit: &mut Visit) -> Result<(), Decod
         elements += 1;
         entry_bytes = before - ziplist.len();
     }
-    let counted = count == COUNT_UNKNOWN || usize::from(count) == elements;
-    // Of an empty list the offset is that of the end.
-    let found = last + entry_bytes + 1 == bytes;
-    if !counted || !found || !ziplist.is_empty() { Err(Format) } else { Ok(()) }
+    let count_matches = count == COUNT_UNKNOWN || usize::from(count) == elements;
+    // In an empty ziplist, the tail offset points to the terminator.
+    let tail_matches = last + entry_bytes + 1 == bytes;
+    if !count_matches || !tail_matches || !ziplist.is_empty() { Err(Format) } else { Ok(()) }
 }
 
 fn element(rest: &mut Reader) -> Result<Bytes, DecodeError> {

@@ -1,8 +1,8 @@
-//! Zipmaps: small hashes before Redis 2.6.
+//! Decodes zipmaps, the encoding of small hashes before Redis 2.6.
 //!
 //! ```text
-//! zipmap:  u8 fields (0xfe: not known), fields, 0xff
-//! field:   length, name, length, u8 unused bytes, value, unused bytes
+//! zipmap:  u8 field count (0xfe: unknown), fields, 0xff
+//! field:   length, name, length, u8 padding length, value, padding
 //! length:  u8 below 0xfe, or 0xfe and u32 little-endian
 //! ```
 
@@ -13,7 +13,7 @@ use super::strings::{Reader, Visit};
 const END: u8 = 0xff;
 const LONG: u8 = 0xfe;
 
-/// Names and values in turn.
+/// Visits the alternating names and values.
 pub(super) fn unpack(mut zipmap: Reader, visit: &mut Visit) -> Result<(), DecodeError> {
     let count = zipmap.u8()?;
     let mut fields = 0;
@@ -31,8 +31,8 @@ pub(super) fn unpack(mut zipmap: Reader, visit: &mut Visit) -> Result<(), Decode
         fields += 1;
         zipmap.take(usize::from(unused))?;
     }
-    let counted = count == LONG || usize::from(count) == fields;
-    if !counted || !zipmap.is_empty() { Err(Format) } else { Ok(()) }
+    let count_matches = count == LONG || usize::from(count) == fields;
+    if !count_matches || !zipmap.is_empty() { Err(Format) } else { Ok(()) }
 }
 
 fn length(first: u8, rest: &mut Reader) -> Result<usize, DecodeError> {

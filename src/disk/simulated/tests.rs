@@ -1,3 +1,5 @@
+//! Tests of the simulated disk.
+
 use super::*;
 
 fn file(disk: &SimulatedDisk, path: &str) -> Arc<dyn DiskFile> {

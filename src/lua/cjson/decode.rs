@@ -1,4 +1,4 @@
-//! JSON as Lua values.
+//! Decodes JSON into Lua values.
 
 use mlua::{Error, Lua, LuaString, Result, Table, Value};
 
@@ -7,7 +7,7 @@ use crate::lua::arguments::error;
 use crate::lua::interpreter::{VALUE_COST, pay};
 use crate::lua::numbers;
 
-/// Reads a text, up to a zero byte.
+/// Decodes `text`, which ends at the first zero byte.
 pub fn decode(lua: &Lua, settings: Settings, text: &[u8]) -> Result<Value> {
     if text.len() >= 2 && text[..2].contains(&0) {
         return Err(error(lua, "JSON parser does not support UTF-16 or UTF-32"));
@@ -25,11 +25,11 @@ struct Decoder<'a> {
     lua: &'a Lua,
     settings: Settings,
     text: &'a [u8],
-    /// Where the next token is looked for.
+    /// The offset at which the next token is scanned.
     at: usize,
-    /// Where the last token began, or what is wrong with it.
+    /// The offset of the last token, or of the error within it.
     token_at: usize,
-    /// The last token's, if it is a string.
+    /// The contents of the last token, if it was a string.
     string: Vec<u8>,
 }
 
@@ -46,17 +46,17 @@ enum Token {
     Colon,
     Comma,
     End,
-    Wrong(&'static str),
+    Invalid(&'static str),
 }
 
-/// A table that is not complete.
+/// A partly decoded table.
 enum Open {
     Array { table: Table, index: usize },
     Object { table: Table, key: LuaString },
 }
 
 impl Decoder<'_> {
-    /// One value with all that is in it.
+    /// Decodes one complete value, without recursion.
     fn value(&mut self) -> Result<Value> {
         let mut open: Vec<Open> = Vec::new();
         let mut token = self.next();
@@ -89,7 +89,7 @@ impl Decoder<'_> {
                 }
                 other => return Err(self.unexpected("value", &other)),
             };
-            // The value goes where it belongs, and so does each table that is complete with it.
+            // Add the value to the innermost table, and close every table that this completes.
             loop {
                 let Some(inner) = open.pop() else { return Ok(value) };
                 match &inner {
@@ -122,7 +122,7 @@ impl Decoder<'_> {
         }
     }
 
-    /// A table at a depth.
+    /// Creates a table after checking the nesting depth.
     fn begin(&self, depth: usize) -> Result<Table> {
         if depth > DEPTH_MAX.min(self.settings.decode_depth_max as usize) {
             let text = "Found too many nested data structures";
@@ -131,7 +131,7 @@ impl Decoder<'_> {
         self.lua.create_table()
     }
 
-    /// The key that a token is, with the colon behind it.
+    /// Converts `token` to an object key and consumes the following colon.
     fn key(&mut self, token: &Token) -> Result<LuaString> {
         if *token != Token::String {
             return Err(self.unexpected("object key string", token));
@@ -156,13 +156,13 @@ impl Decoder<'_> {
             Token::Colon => "T_COLON",
             Token::Comma => "T_COMMA",
             Token::End => "T_END",
-            Token::Wrong(text) => text,
+            Token::Invalid(text) => text,
         };
-        let place = self.token_at + 1;
-        error(self.lua, &format!("Expected {expected} but found {found} at character {place}"))
+        let column = self.token_at + 1;
+        error(self.lua, &format!("Expected {expected} but found {found} at character {column}"))
     }
 
-    /// The byte so far ahead. The end is a zero byte.
+    /// Returns the byte `ahead` positions further on, or 0 past the end.
     fn peek(&self, ahead: usize) -> u8 {
         self.text.get(self.at + ahead).copied().unwrap_or(0)
     }
@@ -191,7 +191,7 @@ impl Decoder<'_> {
             {
                 return self.number_token(rest);
             }
-            _ => (Token::Wrong("invalid token"), 0),
+            _ => (Token::Invalid("invalid token"), 0),
         };
         self.at += length;
         token
@@ -199,10 +199,10 @@ impl Decoder<'_> {
 
     fn number_token(&mut self, rest: &[u8]) -> Token {
         if !self.settings.decode_invalid && is_invalid_number(rest) {
-            return Token::Wrong("invalid number");
+            return Token::Invalid("invalid number");
         }
         let Some((number, length)) = numbers::read(rest) else {
-            return Token::Wrong("invalid number");
+            return Token::Invalid("invalid number");
         };
         self.at += length;
         Token::Number(number)
@@ -212,7 +212,7 @@ impl Decoder<'_> {
         self.at += 1;
         self.string.clear();
         loop {
-            let wrong = match self.peek(0) {
+            let problem = match self.peek(0) {
                 b'"' => {
                     self.at += 1;
                     return Token::String;
@@ -228,9 +228,9 @@ impl Decoder<'_> {
                     None
                 }
             };
-            if let Some(wrong) = wrong {
+            if let Some(problem) = problem {
                 self.token_at = self.at;
-                return Token::Wrong(wrong);
+                return Token::Invalid(problem);
             }
         }
     }
@@ -256,7 +256,8 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    /// The character of `\u….` or of two that are a surrogate pair, and their length.
+    /// Decodes a `\uXXXX` escape or a surrogate pair. Returns the character and the escape's
+    /// length.
     fn unicode(&self) -> Option<(char, usize)> {
         let unit = |ahead: usize| {
             (ahead..ahead + 4).try_fold(0, |unit, ahead| {
@@ -276,7 +277,7 @@ impl Decoder<'_> {
     }
 }
 
-/// Whether what `strtod` may read as a number is none in JSON.
+/// Returns whether the text starts with a number that `strtod` accepts but JSON does not.
 fn is_invalid_number(text: &[u8]) -> bool {
     let text = match text {
         [b'+', ..] => return true,

@@ -1,4 +1,4 @@
-//! Lua values as JSON.
+//! Encodes Lua values as JSON.
 
 use mlua::{Function, Lua, LuaString, Result, Table, Value};
 
@@ -8,7 +8,7 @@ use crate::lua::interpreter::{VALUE_COST, pay};
 use crate::lua::numbers::{print, to_i32};
 use crate::lua::output::Output;
 
-/// Writes a value. `next` is Lua's.
+/// Encodes a value. `next` is Lua's `next` function.
 pub fn encode(lua: &Lua, next: &Function, settings: Settings, value: Value) -> Result<LuaString> {
     let mut encoder = Encoder { lua, next, settings, output: Output::new(lua), open: Vec::new() };
     encoder.write_all(value)?;
@@ -20,7 +20,7 @@ struct Encoder<'a> {
     next: &'a Function,
     settings: Settings,
     output: Output<'a>,
-    /// Tables of which a part is written, the outermost first.
+    /// The stack of partly written tables, outermost first.
     open: Vec<Open>,
 }
 
@@ -29,13 +29,13 @@ struct Open {
     at: At,
 }
 
-/// What of a table was written last.
+/// The position of the last written element in a table.
 enum At {
     Index {
         written: i32,
         length: i32,
     },
-    /// Nil is before the first.
+    /// The last written key, or nil before the first.
     Key(Value),
 }
 
@@ -80,7 +80,7 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    /// Writes a value, of a table only the beginning.
+    /// Writes a scalar, or opens a table.
     fn begin(&mut self, value: Value) -> Result<()> {
         let table = match value {
             Value::String(string) => return write_string(&mut self.output, &string.as_bytes()),
@@ -107,9 +107,10 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    /// The last index of an array; none for an object, which an empty table is as well.
+    /// Returns the highest index if the table is an array, or `None` if it is an object. An empty
+    /// table is an object.
     fn array_length(&self, table: &Table) -> Result<Option<i32>> {
-        // Most objects are known by their first key.
+        // The first key identifies most objects without a full traversal.
         let first: Value = self.next.call(table)?;
         if index(&first).is_none() {
             return Ok(None);
@@ -135,14 +136,14 @@ impl Encoder<'_> {
             }
             return Err(refuse_kind(self.lua, "table", "excessively sparse array"));
         }
-        // Indexes beyond those of C's `int` make an object.
+        // An index beyond the range of a C `int` makes the table an object.
         Ok(Some(index_max).filter(|length| *length > 0))
     }
 }
 
 const WRONG_KEY: &str = "table key must be a number or string";
 
-/// A key as an index of an array.
+/// Returns the key as an array index, if it is a positive integer.
 fn index(key: &Value) -> Option<f64> {
     let number = match key {
         Value::Integer(number) => *number as f64,

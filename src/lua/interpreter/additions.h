@@ -1,4 +1,4 @@
-/* What edits.txt makes Lua's sources call. lua.h includes this. */
+/* Declarations for the code that edits.txt inserts into Lua's sources. lua.h includes this file. */
 
 #ifndef ADDITIONS_H
 #define ADDITIONS_H
@@ -10,20 +10,20 @@ _Static_assert(sizeof(void *) == 8 && sizeof(long) == 8 && __BYTE_ORDER__ == __O
 
 /* meter.c */
 
-/* Why a script must not go on; mod.rs has the same numbers. */
+/* The reason for aborting a script. mod.rs uses the same numbers. */
 enum Stop { STOP_NONE, STOP_INSTRUCTIONS, STOP_MEMORY, STOP_HOST, STOP_KILLED, STOP_PANIC };
 
-/* Of the one script that a thread runs. */
+/* The resource accounting of the script that runs on this thread. */
 struct Meter {
     /* Instructions until the next check; always negative once the script is stopped. */
     int64_t slice;
-    /* Instructions after those. */
+    /* Instructions left after the current slice. */
     int64_t reserve;
     int64_t bytes_left;
     enum Stop stop;
     int is_running;
     int is_killable;
-    /* Whether memory that is freed may be used again. */
+    /* Whether freed memory is added back to `bytes_left`. */
     int credits_freed;
     int pattern_depth;
     unsigned last_ordinal;
@@ -31,26 +31,26 @@ struct Meter {
 
 extern _Thread_local struct Meter meter __attribute__((tls_model("initial-exec")));
 
-/* What it takes to allocate and collect something, in instructions. */
+/* The cost of allocating and collecting an object, in instructions. */
 #define OBJECT_COST 4
 
-/* Never raises: Rust may be the caller. */
+/* `pay` never raises an error, because Rust may be the caller. */
 #define pay(instructions) (meter.slice -= (int64_t)(instructions))
 #define is_spent() (meter.slice + meter.reserve < 0)
 #define pay_and_check(L, instructions) (pay(instructions) < 0 ? meter_check(L) : (void)0)
-/* For keys that collide. Short chains are free, since those of the registry depend on addresses. */
+/* The cost of following a collision chain. Short chains are free, because the registry's chains depend on addresses. */
 #define pay_for_link(links) (++(links) > 32 ? (void)pay(1) : (void)0)
 
-/* Every loop of the library `table` reads an element. */
+/* Meters the `table` library, in which every loop reads an element. */
 #ifdef ltablib_c
 #define lua_rawgeti(L, table, index) (pay_and_check(L, 1), lua_rawgeti(L, table, index))
 #endif
 
-/* Of a chunk's name, which each of its errors reads. */
+/* The maximum length of a chunk's name, which is read for every error in the chunk. */
 #define SOURCE_BYTES_MAX 256
 
 #define PATTERN_DEPTH_MAX 500
-/* An error leaves without counting down. No match runs within another, so each begins by `match_from_top`. */
+/* An error skips the decrement of the depth. Matches never nest, so `match_from_top` resets it for each one. */
 #define match_from_top(ms, s, p) (meter.pattern_depth = 0, match(ms, s, p))
 #define MATCH_WITHIN_DEPTH(outer, inner) \
     static const char *inner(MatchState *, const char *, const char *); \
@@ -70,10 +70,10 @@ void meter_allocate(size_t old_bytes, size_t new_bytes);
 
 /* values.c */
 
-/* Shared by all objects that outlive scripts, so that it does not matter how many mlua has made. */
+/* The ordinal of all objects that outlive scripts. They share one, so that it does not matter how many mlua creates. */
 #define LASTING_ORDINAL 1
 
-/* Where no integer holds the number, the result is that of x86-64, as in numbers.rs. */
+/* Out-of-range conversions give the result of x86-64, as in numbers.rs. */
 static inline int32_t to_i32(double number) {
     return number > -0x1p31 && number < 0x1p31 ? (int32_t)number : INT32_MIN;
 }

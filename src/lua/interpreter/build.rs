@@ -1,4 +1,5 @@
-//! Builds Lua 5.1.5 from the sources in the crate lua-src, with `edits.txt` applied and the C files beside it.
+//! Builds Lua 5.1.5 from the sources in the `lua-src` crate, patched by `edits.txt` and extended by
+//! the C files in this directory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,8 @@ use anyhow::{Context, Result, ensure};
 
 const HERE: &str = "src/lua/interpreter";
 const ADDITIONS: [&str; 3] = ["calls.c", "meter.c", "values.c"];
-/// What C leaves to compiler and processor: overflow, the sign of `char`, and rounding `a - b * c` once or twice.
+/// Fixes behaviour that C leaves to the compiler and the CPU: signed overflow, the signedness of
+/// `char`, and fused multiply-add.
 const FLAGS: [&str; 3] = ["-fwrapv", "-fsigned-char", "-ffp-contract=off"];
 
 fn main() -> Result<()> {
@@ -31,14 +33,16 @@ fn main() -> Result<()> {
         .flags(FLAGS)
         .opt_level(2)
         .warnings(false)
-        // mlua, which calls it, comes later on the linker's command line.
+        // Link the whole archive, because mlua, which calls it, comes later on the linker's command
+        // line.
         .link_lib_modifier("+whole-archive")
         .try_compile("lua")?;
     Ok(())
 }
 
-/// lua-src has no function that tells where its sources are. It names a header that it cannot copy, so a directory is
-/// put in the way of one. `cargo metadata` would tell, too, but downloads what only tests depend on.
+/// Returns the directory of Lua's sources, for which `lua-src` has no API. A directory in place of
+/// `lua.h` makes its build fail with an error that names the source path. `cargo metadata` would
+/// also work, but it downloads the test-only dependencies.
 fn find_sources(scratch: &Path) -> Result<PathBuf> {
     fs::create_dir_all(scratch.join("include/lua.h"))?;
     let built = lua_src::Build::new().out_dir(scratch).opt_level("0").try_build(lua_src::Lua51);
@@ -47,13 +51,13 @@ fn find_sources(scratch: &Path) -> Result<PathBuf> {
     Ok(named.with_context(|| format!("Lua needs a C compiler: {error}"))?.0.into())
 }
 
-/// Answers the copies that are to be compiled.
+/// Copies the sources and returns the C files to compile.
 fn copy(from: &Path, to: &Path) -> Result<Vec<PathBuf>> {
     fs::create_dir_all(to)?;
     let mut copies = Vec::new();
     for entry in fs::read_dir(from)? {
         let name = entry?.file_name();
-        // Not `fs::copy`: the sources may be read-only.
+        // `fs::copy` would preserve read-only permissions.
         fs::write(to.join(&name), fs::read(from.join(&name))?)?;
         copies.push(to.join(name));
     }
@@ -63,13 +67,15 @@ fn copy(from: &Path, to: &Path) -> Result<Vec<PathBuf>> {
 }
 
 fn apply(edit: &str, directory: &Path) -> Result<()> {
-    let (name, rest) = edit.split_once(':').context("no file")?;
-    let (number, rest) = rest.split_once(' ').context("no line")?;
-    let (old, new) = rest.split_once(" => ").context("no arrow")?;
+    let (name, rest) = edit.split_once(':').context("missing file name")?;
+    let (number, rest) = rest.split_once(' ').context("missing line number")?;
+    let (old, new) = rest.split_once(" => ").context("missing `=>`")?;
     let (old, path) = (old.trim(), directory.join(name));
     let mut lines: Vec<String> = fs::read_to_string(&path)?.lines().map(String::from).collect();
-    let line = lines.get_mut(number.parse::<usize>()? - 1).context("the file is shorter")?;
-    ensure!(line.matches(old).count() == 1, "that is not once in: {line}");
+    let line = lines
+        .get_mut(number.parse::<usize>()? - 1)
+        .context("the line number is past the end of the file")?;
+    ensure!(line.matches(old).count() == 1, "the old text must occur exactly once in: {line}");
     *line = line.replace(old, &new.replace('@', old));
     Ok(fs::write(path, lines.join("\n") + "\n")?)
 }

@@ -1,4 +1,4 @@
-/* Calls from Rust into Lua and back. mod.rs is the other side. */
+/* Calls between Rust and Lua. mod.rs has the Rust side. */
 
 #include "lauxlib.h"
 #include "lgc.h"
@@ -14,16 +14,16 @@
 #define PLACE "place"
 #define PANIC "panic"
 
-/* On the stack of one of Lua's own functions, as in Redis. */
+/* The maximum number of values on the stack of a built-in function, as in Redis. */
 #define VALUES_MAX 8000
 /* mlua counts arguments from the top of the stack, and index -10000 is the registry. */
 #define RUST_ARGUMENTS_MAX 9900
-/* Levels that mlua may need: one for each table that `cmsgpack.pack` is in, and a few that depend on what it has done
- * before. It must never meet an error of Lua's, for which it searches all globals without a limit. */
+/* The call levels reserved for mlua: one per table nested in `cmsgpack.pack`, and a few that depend on earlier calls.
+ * mlua must never see a Lua error, because it then searches all globals without being metered. */
 #define RUST_DEPTH 24
 #define RUST_CALL_COST 16
 
-/* Makes room for so many values, and pays for them. */
+/* Grows the stack by `values` slots and counts the cost. Returns 0 if that exceeds the limit. */
 int has_room(lua_State *L, int values) {
     if (values > VALUES_MAX - lua_gettop(L)) return 0;
     pay(values / 2);
@@ -34,13 +34,13 @@ const TValue *power_function(lua_State *L) {
     return luaH_getstr(hvalue(registry(L)), luaS_newliteral(L, POWER));
 }
 
-/* The error, if the stack is too deep to call Rust. */
+/* Returns an error message if the stack is too deep to call Rust, and otherwise NULL. */
 static const char *overflow(const lua_State *L) {
     if (L->nCcalls + RUST_DEPTH >= LUAI_MAXCCALLS) return "C stack overflow";
     return L->ci - L->base_ci + RUST_DEPTH >= LUAI_MAXCALLS ? "stack overflow" : NULL;
 }
 
-/* Notes source and line of the function at this level, or of its caller if it is none of the script's. */
+/* Records the source and line of the function at `level`, or of its caller if it is a C function. */
 static void note_place(lua_State *L, int level) {
     lua_Debug frame;
     if (!lua_getstack(L, level, &frame)) return;
@@ -50,7 +50,7 @@ static void note_place(lua_State *L, int level) {
     lua_setfield(L, LUA_REGISTRYINDEX, PLACE);
 }
 
-/* Notes where the innermost function of the script is. Before the stop: after it no strings are joined. */
+/* Records the location of the innermost Lua function. It must precede the abort, which makes concatenation fail. */
 static void note_killed(lua_State *L) {
     lua_Debug frame;
     int level = 0;
@@ -58,7 +58,7 @@ static void note_killed(lua_State *L) {
     note_place(L, level);
 }
 
-/* Asks Rust. The frame is left as it was: this is called between two instructions. */
+/* Reads the kill flag through Rust. This runs between two instructions, so it restores the current frame. */
 int is_killed(lua_State *L) {
     ptrdiff_t frame_size = L->ci->top - L->base;
     if (overflow(L) || !lua_checkstack(L, LUA_MINSTACK)) return 0;
@@ -71,8 +71,8 @@ int is_killed(lua_State *L) {
     return killed;
 }
 
-/* Calls the function of Rust on top with all below it. That answers true and its results, or false and an error.
- * What mlua itself raises is a panic, which scripts must not get hold of. */
+/* Calls the Rust function on top of the stack with all other values as arguments. It returns true and its results, or
+ * false and an error. An error raised by mlua itself is a panic, which scripts must not be able to catch. */
 static int call_rust(lua_State *L) {
     int count = lua_gettop(L) - 1;
     if (overflow(L)) return luaL_error(L, "%s", overflow(L));
@@ -87,7 +87,7 @@ static int call_rust(lua_State *L) {
     return lua_toboolean(L, 1) ? lua_gettop(L) - 1 : lua_error(L);
 }
 
-/* Its upvalue is a function of Rust, or the last argument for the running script's `command`. */
+/* The upvalue is either a Rust function, or the last argument for the current run's `command`. */
 static int wrapped(lua_State *L) {
     lua_pushvalue(L, lua_upvalueindex(1));
     if (!lua_isfunction(L, -1)) lua_getfield(L, LUA_REGISTRYINDEX, COMMAND);
@@ -99,7 +99,7 @@ static int wrap(lua_State *L) {
     return 1;
 }
 
-/* Redis' `pcall`: of an error that is a table it answers the text. */
+/* Redis' variant of `pcall`, which returns the `err` field of an error table. */
 static int pcall(lua_State *L) {
     luaL_checkany(L, 1);
     lua_pushboolean(L, 1);
@@ -115,7 +115,7 @@ static int pcall(lua_State *L) {
     return lua_gettop(L);
 }
 
-/* Lua's own remembers the metatables of all scripts. */
+/* Replaces Lua's `newproxy`, which would remember metatables across scripts. */
 static int newproxy(lua_State *L) {
     lua_settop(L, 1);
     pay(2 * OBJECT_COST);
@@ -130,7 +130,7 @@ static int newproxy(lua_State *L) {
     return 1;
 }
 
-/* (table, key, value), although the table is read-only. */
+/* (table, key, value): sets a field of a read-only table. */
 static int force(lua_State *L) {
     Table *table = hvalue(L->top - 3);
     table->is_readonly = 0;
@@ -139,7 +139,7 @@ static int force(lua_State *L) {
     return 0;
 }
 
-/* Pops a value and makes all tables read-only that can be reached from it. */
+/* Pops a value and makes all tables reachable from it read-only. */
 static void freeze_top(lua_State *L) {
     luaL_checkstack(L, 3, "freezing");
     if (lua_getmetatable(L, -1)) freeze_top(L);
@@ -150,7 +150,7 @@ static void freeze_top(lua_State *L) {
     lua_pop(L, 1);
 }
 
-/* (list of the lasting tables, power, killed) */
+/* (list of permanent tables, power, killed): completes the setup of a state. */
 static int seal(lua_State *L) {
     lua_setfield(L, LUA_REGISTRYINDEX, KILLED);
     lua_setfield(L, LUA_REGISTRYINDEX, POWER);
@@ -160,7 +160,7 @@ static int seal(lua_State *L) {
     for (GCObject *object = G(L)->rootgc; object; object = object->gch.next) {
         if (object->gch.ordinal == 0) object->gch.ordinal = LASTING_ORDINAL;
     }
-    /* A collection is done at once. Where the steps of one end depends on the addresses in the registry. */
+    /* Disable incremental collection, because its step boundaries depend on addresses in the registry. */
     lua_gc(L, LUA_GCSETSTEPMUL, 0);
     lua_gc(L, LUA_GCCOLLECT, 0);
     return 0;
@@ -174,7 +174,7 @@ static void force_global(lua_State *L, const char *name, int value) {
     lua_pop(L, 1);
 }
 
-/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command) */
+/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command): starts a run. */
 static int begin(lua_State *L) {
     lua_setfield(L, LUA_REGISTRYINDEX, COMMAND);
     force_global(L, "KEYS", 5);
@@ -183,7 +183,7 @@ static int begin(lua_State *L) {
     return 0;
 }
 
-/* Answers the stop, the instructions that are left, and the place of an error. */
+/* Ends a run. Returns the abort reason, the remaining instructions and the location of an error. */
 static int end(lua_State *L) {
     int64_t instructions_left;
     enum Stop why = meter_end(&instructions_left);
@@ -203,7 +203,7 @@ static int end(lua_State *L) {
     return 3;
 }
 
-/* Makes an error that is no table a string. Its upvalue is `tostring`. */
+/* Records an error's location and converts the error to a string, unless it is a table. The upvalue is `tostring`. */
 static int handle_error(lua_State *L) {
     note_place(L, 1);
     if (lua_istable(L, 1)) return 1;
@@ -213,7 +213,7 @@ static int handle_error(lua_State *L) {
     return 1;
 }
 
-/* (environment or nil, function, arguments...) answers whether it went well, and the result or the error. */
+/* (environment or nil, function, arguments...): returns a success flag, and the result or the error. */
 static int call(lua_State *L) {
     if (lua_istable(L, 1)) {
         lua_pushvalue(L, 1);
@@ -228,7 +228,7 @@ static int call(lua_State *L) {
     return 2;
 }
 
-/* (instructions, stop) answers whether the script may go on. */
+/* (instructions, stop): counts the cost and returns whether the script may continue. */
 static int spend(lua_State *L) {
     pay(lua_tointeger(L, 1));
     if (is_spent()) meter_stop(STOP_INSTRUCTIONS);

@@ -1,14 +1,14 @@
-/* Counts a script's instructions and memory, so that all nodes stop it at the same place.
+/* Meters a script's instructions and memory, so that all nodes abort it at the same point.
  *
- * A stop is raised as lack of memory, for which Lua calls no handler. `pcall` returns, and the next instruction raises
- * it again. Nothing is raised from the functions of Lua's API that Rust calls.
+ * An abort is raised as an out-of-memory error, for which Lua calls no handler. If `pcall` catches it, the next
+ * instruction raises it again. The functions of Lua's API that Rust calls never raise it.
  */
 
 #include "lua.h"
 
 #include "ldo.h"
 
-/* Instructions between two looks at whether a script is killed. */
+/* The number of instructions between two checks of the kill flag. */
 #define SLICE 100000
 #define IDLE {.slice = INT64_MAX, .bytes_left = INT64_MAX}
 
@@ -25,7 +25,7 @@ void meter_begin(int64_t instructions, int64_t bytes, int credits_freed, int is_
     };
 }
 
-/* The first reason counts; a panic must be heard of in any case. */
+/* Keeps the first reason, except that a panic overrides any other. */
 void meter_stop(enum Stop why) {
     if (meter.stop == STOP_NONE || why == STOP_PANIC) meter.stop = why;
     meter.slice = -1;
@@ -44,7 +44,7 @@ enum Stop meter_end(int64_t *instructions_left) {
     return stop;
 }
 
-/* Begins the next slice, or raises. It may move the stack and collect garbage. */
+/* Starts the next slice, or raises the abort. This may reallocate the stack and collect garbage. */
 void meter_check(lua_State *L) {
     if (!is_stopped() && meter.is_killable && is_killed(L)) meter_stop(STOP_KILLED);
     if (is_stopped()) luaD_throw(L, LUA_ERRMEM);
@@ -53,13 +53,13 @@ void meter_check(lua_State *L) {
     meter.reserve = left - meter.slice;
 }
 
-/* Raises unless the script may go on and allocate so much. */
+/* Raises the abort unless the script may continue and allocate `bytes`. */
 void meter_reserve(lua_State *L, size_t bytes) {
     if (!is_stopped() && bytes > (size_t)meter.bytes_left) meter_stop(STOP_MEMORY);
     if (is_stopped()) luaD_throw(L, LUA_ERRMEM);
 }
 
-/* The allocation that exceeds the limit succeeds. Except for joined strings, it at most doubles what is there. */
+/* The allocation that exceeds the limit still succeeds. Except for concatenation, it at most doubles the memory. */
 void meter_allocate(size_t old_bytes, size_t new_bytes) {
     if (new_bytes < old_bytes && !meter.credits_freed) return;
     meter.bytes_left -= (int64_t)new_bytes - (int64_t)old_bytes;

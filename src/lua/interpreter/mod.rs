@@ -1,7 +1,9 @@
-//! Lua's own interpreter, changed so that nothing of the machine or of earlier scripts shows, and all work is counted.
+//! The reference Lua interpreter, patched to be deterministic and to meter all work. Scripts cannot
+//! observe the machine or earlier scripts.
 //!
-//! `edits.txt` lists the changes with their reasons. Rust reaches the added C only as functions of Lua (`calls.c`).
-//! Every cost here and there decides where a script of the log is stopped: all nodes must have the same.
+//! `edits.txt` lists the patches and their reasons. Rust calls the added C code only through Lua
+//! functions (`calls.c`). Every cost in the Rust and C code affects where a replicated script is
+//! aborted, so it must be the same on all nodes.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -16,18 +18,18 @@ use mlua::{
 
 use super::limits::{Limits, Stop};
 
-/// What it takes Rust to read or make one value, in instructions.
+/// The cost of reading or creating one Lua value from Rust, in instructions.
 pub const VALUE_COST: usize = 8;
-/// What Rust may do before the meter hears of it.
+/// Rust reports its accumulated cost to the meter once it reaches this many instructions.
 const UNPAID_MAX: usize = 4000;
-/// `enum Stop` of `additions.h`.
+/// Mirrors `enum Stop` in `additions.h`.
 const STOPS: [Option<Stop>; 4] =
     [None, Some(Stop::Instructions), Some(Stop::Memory), Some(Stop::Host)];
 const STOP_KILLED: usize = 4;
-/// More than any limit, and exact as a number of Lua's.
+/// Higher than any real limit, and exactly representable as a Lua number.
 const UNLIMITED: u64 = 1 << 53;
 
-/// The functions of `calls.c`, and Rust's part of the meter.
+/// Handles to the functions in `calls.c`, and the Rust side of the meter.
 pub struct Interpreter {
     begin: Function,
     call: Function,
@@ -41,9 +43,9 @@ pub struct Interpreter {
     killed: RefCell<Option<Arc<AtomicBool>>>,
 }
 
-/// What is there for one run only.
+/// The values that exist for a single run.
 #[derive(Default)]
-pub struct Surroundings {
+pub struct RunContext {
     /// The globals KEYS and ARGV.
     pub globals: Option<(Table, Table)>,
     /// See [`Interpreter::wrap`].
@@ -51,22 +53,22 @@ pub struct Surroundings {
     pub killed: Option<Arc<AtomicBool>>,
 }
 
-/// What the meter has seen of a run.
-pub struct Reading {
+/// The meter's results for one run.
+pub struct Usage {
     pub stop: Option<Stop>,
     pub is_killed: bool,
     pub instructions_left: u64,
-    /// Source and line of an error.
-    pub place: Option<LuaString>,
+    /// The source and line of an error.
+    pub location: Option<LuaString>,
 }
 
-/// An error that scripts get as `{err = text}`.
+/// An error that scripts receive as `{err = text}`.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct ErrorReply(pub String);
 
 impl Interpreter {
-    /// A new state.
+    /// Creates a Lua state and its interpreter handles.
     pub fn open() -> Result<(Lua, Rc<Interpreter>)> {
         let lua = Lua::new_with(StdLib::TABLE | StdLib::STRING | StdLib::MATH, LuaOptions::new())?;
         let functions: Table = lua.globals().get("interpreter")?;
@@ -91,10 +93,11 @@ impl Interpreter {
         lua.app_data_ref().expect("every state comes from Interpreter::open")
     }
 
-    /// Ends the preparation: these tables become read-only with all that is in them, and `^` is `power`.
-    pub fn seal(&self, lua: &Lua, lasting: &[&Table], power: Function) -> Result<()> {
+    /// Completes the setup. Makes the `permanent` tables and everything reachable from them
+    /// read-only, and installs `power` as the `^` operator.
+    pub fn seal(&self, lua: &Lua, permanent: &[&Table], power: Function) -> Result<()> {
         let is_killed = lua.create_function(|lua, ()| Ok(Interpreter::of(lua).is_killed()))?;
-        self.seal.call((lasting, power, is_killed))
+        self.seal.call((permanent, power, is_killed))
     }
 
     /// Sets a field of a read-only table.
@@ -102,43 +105,45 @@ impl Interpreter {
         self.force.call((table, key, value))
     }
 
-    /// A function for scripts, from one that answers by [`answer`]. From any other value: one that calls the run's
-    /// [`Surroundings::command`] with that value as its last argument.
+    /// Wraps a function that returns its result through [`to_lua_result`], so that scripts can call it.
+    /// For any other value, returns a function that calls the current run's
+    /// [`RunContext::command`] with that value as its last argument.
     pub fn wrap(&self, inner: impl IntoLua) -> Result<Function> {
         self.wrap.call(inner)
     }
 
-    /// Does something that may use so much.
+    /// Calls `run` under the given limits, and returns its result with the meter's results.
     pub fn metered<R>(
         &self,
         lua: &Lua,
         limits: Limits,
-        Surroundings { globals, command, killed }: Surroundings,
+        RunContext { globals, command, killed }: RunContext,
         run: impl FnOnce() -> Result<R>,
-    ) -> (Result<R>, Reading) {
+    ) -> (Result<R>, Usage) {
         let (instructions, is_killable) = (limits.instructions.min(UNLIMITED), killed.is_some());
         let bytes = (limits.allocated_bytes_max(lua.used_memory()) as u64).min(UNLIMITED);
         self.memory_bytes.set(limits.memory_bytes);
         self.killed.replace(killed);
         let (keys, arguments) = globals.unzip();
         let given =
-            (instructions, bytes, !limits.is_cautious, is_killable, keys, arguments, command);
+            (instructions, bytes, !limits.is_conservative, is_killable, keys, arguments, command);
         self.begin.call::<()>(given).expect("the meter can be started");
-        // The meter belongs to the thread, so it must be stopped after a panic too.
+        // The meter is thread-local, so it must also be stopped after a panic.
         let result = catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
             let _ = self.end.call::<()>(());
             resume_unwind(panic)
         });
         let is_full = matches!(result, Err(Error::MemoryError(_)));
-        // The reading tells whether that was too much.
+        // Ignore the error: the meter's results show whether a limit was exceeded.
         let _ = self.settle(is_full.then_some(Stop::Memory));
-        let (stop, instructions_left, place): (usize, _, _) =
-            self.end.call(()).expect("functions of Rust raise nothing");
+        let (stop, instructions_left, location): (usize, _, _) =
+            self.end.call(()).expect("a Rust callback raised an error");
         let (stop, is_killed) = (STOPS.get(stop).copied().flatten(), stop == STOP_KILLED);
-        (result, Reading { stop, is_killed, instructions_left, place })
+        (result, Usage { stop, is_killed, instructions_left, location })
     }
 
-    /// Calls a function of a client's. A chunk is given its environment anew: it may have changed that by `setfenv`.
+    /// Calls a client's function. A chunk's environment is set on every call, because an earlier
+    /// run may have changed it with `setfenv`.
     pub fn call(
         &self,
         function: &Function,
@@ -156,20 +161,22 @@ impl Interpreter {
         Err(Error::external(ErrorReply(text.unwrap_or_else(|| "ERR unknown error".to_owned()))))
     }
 
-    /// The running script's limit, which also holds for what Rust keeps for it.
+    /// Returns the running script's memory limit, which also bounds the memory that Rust holds for
+    /// it.
     pub fn memory_bytes(&self) -> usize {
         self.memory_bytes.get()
     }
 
-    /// Takes instructions off the running script. Fails soon after it has exceeded a limit.
+    /// Counts instructions against the running script's limit. Fails shortly after any limit is
+    /// exceeded.
     pub fn pay(&self, instructions: usize) -> Result<()> {
         self.unpaid.set(self.unpaid.get() + instructions);
         if self.unpaid.get() < UNPAID_MAX { Ok(()) } else { self.settle(None) }
     }
 
-    /// Ends the running script, whatever it catches. The first reason counts.
+    /// Aborts the running script in a way that it cannot catch. The first reason is kept.
     pub fn stop(&self, why: Stop) -> Error {
-        self.settle(Some(why)).expect_err("a script that is stopped cannot go on")
+        self.settle(Some(why)).expect_err("an aborted script cannot continue")
     }
 
     fn settle(&self, stop: Option<Stop>) -> Result<()> {
@@ -177,8 +184,8 @@ impl Interpreter {
             None if self.is_killed() => Some(STOP_KILLED),
             stop => STOPS.iter().position(|known| *known == stop),
         };
-        let goes_on: bool = self.spend.call((self.unpaid.take(), stop))?;
-        if goes_on { Ok(()) } else { Err(Error::runtime("stopped")) }
+        let may_continue: bool = self.spend.call((self.unpaid.take(), stop))?;
+        if may_continue { Ok(()) } else { Err(Error::runtime("stopped")) }
     }
 
     fn is_killed(&self) -> bool {
@@ -191,24 +198,25 @@ pub fn pay(lua: &Lua, instructions: usize) -> Result<()> {
     Interpreter::of(lua).pay(instructions)
 }
 
-/// A function for scripts. Its errors are strings or tables to them, where mlua would raise objects.
+/// Creates a function that scripts can call. Its errors are raised as strings or tables, rather
+/// than as mlua's userdata.
 pub fn function<R: IntoLuaMulti>(
     lua: &Lua,
     body: impl Fn(&Lua, MultiValue) -> Result<R> + 'static,
 ) -> Result<Function> {
-    let inner = lua.create_function(move |lua, values| answer(lua, body(lua, values)))?;
+    let inner = lua.create_function(move |lua, values| to_lua_result(lua, body(lua, values)))?;
     Interpreter::of(lua).wrap(inner)
 }
 
-/// A result as `call_rust` of `calls.c` takes it.
-pub fn answer(lua: &Lua, result: Result<impl IntoLuaMulti>) -> Result<(bool, MultiValue)> {
+/// Converts a result to the form that `call_rust` in `calls.c` expects.
+pub fn to_lua_result(lua: &Lua, result: Result<impl IntoLuaMulti>) -> Result<(bool, MultiValue)> {
     let error = match result {
         Ok(values) => return Ok((true, values.into_lua_multi(lua)?)),
         Err(Error::MemoryError(_)) => Interpreter::of(lua).stop(Stop::Memory),
         Err(error) => error,
     };
     let text = message_of(&error);
-    // If that was too much, the caller raises the stop instead.
+    // If this exceeds the limit, the caller aborts the script instead of raising the error.
     let _ = pay(lua, text.len() / 4);
     let raised = match error.downcast_ref::<ErrorReply>() {
         Some(_) => lua.create_table_from([("err", text)])?.into_lua_multi(lua),
@@ -217,7 +225,7 @@ pub fn answer(lua: &Lua, result: Result<impl IntoLuaMulti>) -> Result<(bool, Mul
     Ok((false, raised?))
 }
 
-/// An error without what mlua puts around it.
+/// Returns an error's message without mlua's prefix.
 pub fn message_of(error: &Error) -> String {
     match error {
         Error::SyntaxError { message, .. } | Error::RuntimeError(message) => message.clone(),

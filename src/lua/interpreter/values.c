@@ -1,4 +1,4 @@
-/* Hashing, comparing and printing values: the same on every machine, and paid for. */
+/* Deterministic, metered functions for hashing, comparing and printing values. */
 
 #include <math.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include "lauxlib.h"
 #include "lstate.h"
 
-/* Up to here a string has Redis' hash, and so as a key its place in `pairs` and in JSON. */
+/* Strings up to this length hash as in Redis, so keys have the same order in `pairs` and in JSON. */
 #define SHORT_BYTES_MAX 1024
 #define COMPARED_BYTES_AT_ONCE 128
 
@@ -17,7 +17,7 @@ unsigned ordinal_of(GCObject *object) {
     return object->gch.ordinal;
 }
 
-/* What `tostring` makes of its argument in place of an address. The one light userdata of scripts is `cjson.null`. */
+/* Formats an object for `tostring` with its ordinal instead of its address. The only light userdata is `cjson.null`. */
 void push_identity(lua_State *L) {
     char text[16] = "(nil)";
     pay(8);
@@ -39,7 +39,7 @@ void print_number(char *text, double number) {
     }
 }
 
-/* `%#g` by its definition: glibc loses the zeros when rounding adds a digit. */
+/* Implements `%#g` as specified, because glibc drops the trailing zeros when rounding adds a digit. */
 static int print_with_zeros(char *text, const char *format, double number) {
     int head = (int)strcspn(format, ".gG");
     int digits = format[head] == '.' ? atoi(format + head + 1) : 6;
@@ -53,7 +53,7 @@ static int print_with_zeros(char *text, const char *format, double number) {
 }
 
 void print_double(char *text, const char *format, double number) {
-    /* The sign that x86-64 gives to 0/0; ARM gives the other. */
+    /* Use the sign that x86-64 gives to 0/0. ARM gives the opposite sign. */
     if (isnan(number)) number = copysign(NAN, -1);
     int keeps_zeros = isfinite(number) && strchr(format, '#') && strpbrk(format, "gG");
     int length = keeps_zeros ? print_with_zeros(text, format, number) : sprintf(text, format, number);
@@ -65,7 +65,7 @@ double remainder_of(double dividend, double divisor) {
     return fmod(dividend, divisor);
 }
 
-/* Of every byte. This pays for making the string as well. */
+/* Hashes every byte of a string. The cost also covers creating the string. */
 unsigned hash_bytes(const char *bytes, size_t length) {
     uint64_t words = length;
     if (length > SHORT_BYTES_MAX) {
@@ -82,7 +82,7 @@ unsigned hash_bytes(const char *bytes, size_t length) {
     return hash;
 }
 
-/* Bytes are paid for up to the first difference. */
+/* Compares two strings. Only the bytes up to the first difference are metered. */
 int compare_bytes(const char *one, size_t one_length, const char *other, size_t other_length) {
     size_t common = one_length < other_length ? one_length : other_length;
     for (size_t at = 0; at < common; at += COMPARED_BYTES_AT_ONCE) {

@@ -1,9 +1,9 @@
-//! A script's result depends neither on the scripts before it nor on the machine.
+//! Tests that a script's result depends neither on earlier scripts nor on the machine.
 
 use super::*;
 
 #[test]
-fn lasting_tables_cannot_be_changed() {
+fn permanent_tables_are_read_only() {
     for table in [
         "_G",
         "string",
@@ -55,7 +55,7 @@ fn an_overflow_that_the_last_frame_catches_leaves_no_deeper_stack() {
     assert_eq!(run_in(&mut engine, depth), Ok(run(depth)));
 }
 
-/// Scripts, each under a comment that says what it could depend on.
+/// The test scripts. Each starts with a comment that names the source of nondeterminism it checks.
 const SCRIPTS: &str = include_str!("sameness.lua");
 const RESULTS: &str = "src/lua/tests/sameness.txt";
 
@@ -68,8 +68,8 @@ fn outcome(engine: &mut Engine, script: &str) -> String {
     format!("{title}\n{} instructions: {result:?}\n", engine.instructions_used())
 }
 
-/// A difference means that nodes of this build and of others can part ways on the same log. `compat/other-processor`
-/// runs this on ARM.
+/// A difference means that nodes of different builds can diverge on the same log.
+/// `compat/other-processor` runs this test on ARM.
 #[test]
 fn results_and_instructions_are_those_of_every_other_build() {
     let results: String =

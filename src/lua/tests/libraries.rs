@@ -1,4 +1,4 @@
-//! What redis-server 7.0.15 answers to the same expressions.
+//! Compares the libraries with the results of redis-server 7.0.15 for the same expressions.
 
 use super::*;
 
@@ -7,7 +7,7 @@ mod cjson;
 mod cmsgpack;
 mod structs;
 
-/// Shows what a function `run` returns, or its error.
+/// Lua code that formats the results or the error of the function `run`.
 const SHOW: &str = r#"
 local function show(value)
     if value == cjson.null then return "null" end
@@ -27,7 +27,7 @@ for i = 1, table.maxn(results) do results[i] = show(results[i]) end
 return table.concat(results, " ", 2)
 "#;
 
-/// Expressions with what they are.
+/// Checks that each expression evaluates to its expected text.
 fn check(cases: &[(&str, &str)]) {
     let mut engine = Engine::new();
     for (expression, expected) in cases {
@@ -38,7 +38,7 @@ fn check(cases: &[(&str, &str)]) {
 }
 
 #[test]
-fn settings_of_a_script_end_with_it() {
+fn library_settings_are_reset_between_scripts() {
     let mut engine = Engine::new();
     let set = "cjson.encode_max_depth(1) return cjson.encode_max_depth()";
     assert_eq!(run_in(&mut engine, set), Ok(Reply::Integer(1)));
@@ -46,7 +46,7 @@ fn settings_of_a_script_end_with_it() {
 }
 
 #[test]
-fn compiled_scripts_leave_room_for_results() {
+fn cached_scripts_do_not_reduce_the_stack_limit() {
     let mut engine = Engine::new();
     for number in 0..engine::COMPILED_MAX - 1 {
         engine.check(format!("return {number}").as_bytes()).expect("it can be compiled");

@@ -1,8 +1,9 @@
-//! Every script comes to an end, and none ends the process.
+//! Tests that every script terminates and that none can crash the process.
 
 use super::*;
 
-/// Each is one or a few of Lua's instructions on a long string `s` or a large table `t`.
+/// Each statement takes only a few VM instructions, but processes a long string `s` or a large
+/// table `t`.
 const LONG_STEPS: &[&str] = &[
     "local _ = s .. 'x'",
     "local _ = s < s",
@@ -36,7 +37,7 @@ const LONG_STEPS: &[&str] = &[
 ];
 
 #[test]
-fn work_counts_by_its_size() {
+fn cost_grows_with_the_size_of_the_data() {
     let mut engine = Engine::new();
     let mut instructions = |step: &str| {
         let script = format!(
@@ -53,7 +54,7 @@ fn work_counts_by_its_size() {
     }
 }
 
-/// They all collide once the table has grown.
+/// A script whose table keys all collide once the table has grown.
 const COLLIDING_KEYS: &str = "local t = {} for i = 0, 2^17 do
     local high = math.floor(i / 16384)
     t[4503599627370496 + high * 4294967296 + (i % 16384 * 262143 - 0x43300000 - high) % 4294967296] = 1
@@ -90,7 +91,7 @@ fn work_outside_of_the_main_loop_is_stopped() {
 }
 
 #[test]
-fn the_limit_of_memory_has_no_way_around_it() {
+fn the_memory_limit_cannot_be_bypassed() {
     for script in [
         "pcall(coroutine.wrap(function() local s = 'x' while true do s = s .. s end end))",
         "local t = {} for _ = 1, 90 do t = {t, t} end return t",
@@ -109,9 +110,9 @@ fn hoard(engine: &mut Engine, count: usize, limits: Limits) -> Result<Reply, Sto
     engine.run(program, &[], &[count.to_string().into()], limits, &mut Echo)
 }
 
-/// The number must be that of every other build, see `isolation.rs`.
+/// The number must be the same in every build; see `isolation.rs`.
 #[test]
-fn a_new_state_runs_out_of_memory_at_one_place_and_a_used_one_before_it() {
+fn a_new_state_hits_the_memory_limit_deterministically_and_a_reused_one_earlier() {
     let limits = Limits { memory_bytes: 1 << 20, ..LIMITS };
     let counts: Vec<usize> = (0..9000).collect();
     let too_many =
@@ -124,7 +125,7 @@ fn a_new_state_runs_out_of_memory_at_one_place_and_a_used_one_before_it() {
 }
 
 #[test]
-fn what_overflows_is_an_error() {
+fn overflows_are_script_errors() {
     for (script, text) in [
         ("unpack({}, 1, 8000)", "too many results to unpack"),
         ("unpack({}, 0, 2^31 - 1)", "too many results to unpack"),

@@ -1,4 +1,4 @@
--- Scripts, with an empty line between them. sameness.txt has what each answers and how many instructions it takes.
+-- Scripts, with an empty line between them. sameness.txt has each one's result and instruction count.
 
 -- Addresses: the order of keys
 local t, seen = { [type] = "a", [string] = "b", [KEYS] = "c", [cjson.null] = "d", [pairs({})] = "e" }, {}

@@ -1,7 +1,7 @@
 use super::check;
 
 #[test]
-fn bits_are_those_of_redis() {
+fn bit_matches_redis() {
     check(&[
         ("bit.tobit(0xffffffff)", "-1"),
         ("bit.tobit(2^31), bit.tobit(2^40 + 7), bit.tobit(-2^33 - 1)", "-2147483648 7 -1"),

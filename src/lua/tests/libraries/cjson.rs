@@ -1,7 +1,7 @@
 use super::check;
 
 #[test]
-fn json_is_that_of_redis() {
+fn cjson_matches_redis() {
     check(&[
         (
             "cjson.encode({}), cjson.encode({{}}), cjson.encode({1, 'a', true, cjson.null})",

@@ -1,7 +1,7 @@
 use super::check;
 
 #[test]
-fn messages_are_those_of_redis() {
+fn cmsgpack_matches_redis() {
     check(&[
         (
             "cmsgpack.pack(0, 127, 128, 256, 65536, 2^32)",

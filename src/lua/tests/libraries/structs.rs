@@ -1,7 +1,7 @@
 use super::check;
 
 #[test]
-fn structures_are_those_of_redis() {
+fn struct_matches_redis() {
     check(&[
         (
             "struct.pack('>bhil', 1, -2, 3, -4)",
