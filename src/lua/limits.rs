@@ -35,7 +35,7 @@ impl Limits {
 
     /// Returns limits for a trial run that can be repeated with higher limits. The instruction
     /// limit then also applies to compiling.
-    pub const fn brief(self) -> Limits {
+    pub const fn trial(self) -> Limits {
         Limits { is_trial: true, ..self }
     }
 

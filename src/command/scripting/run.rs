@@ -125,7 +125,7 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     let allowed = view.script_limits()?;
     let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
     let is_brief = instructions < allowed.instructions;
-    let limits = if is_brief { limits.brief() } else { limits };
+    let limits = if is_brief { limits.trial() } else { limits };
     let mut host = OnView::new(view, job.read_only, allowed.written_bytes);
     let (ended, used) = with_engine(|engine| {
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);

@@ -321,7 +321,7 @@ impl Engine for FjallEngine {
         visit_long(&mut long, visit).map(|_| ())
     }
 
-    fn give_back(&self) -> Result<bool, StoreError> {
+    fn reclaim_space(&self) -> Result<bool, StoreError> {
         let left = self.reclaim_rounds.load(Ordering::Relaxed);
         if left == 0 {
             return Ok(true);

@@ -68,7 +68,7 @@ pub trait Engine: Send + Sync {
 
     /// Starts to release disk space whose cleanup was deferred. Returns `false` if that is not
     /// possible now. The work continues in the background, so call this again a few seconds later.
-    fn give_back(&self) -> Result<bool, StoreError> {
+    fn reclaim_space(&self) -> Result<bool, StoreError> {
         Ok(true)
     }
 

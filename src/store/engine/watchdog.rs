@@ -114,8 +114,8 @@ impl Engine for WatchedEngine {
         self.watched(|engine| engine.flush())
     }
 
-    fn give_back(&self) -> Result<bool, StoreError> {
-        self.watched(|engine| engine.give_back())
+    fn reclaim_space(&self) -> Result<bool, StoreError> {
+        self.watched(|engine| engine.reclaim_space())
     }
 
     fn check(&self) -> Result<(), StoreError> {

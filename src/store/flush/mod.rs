@@ -91,7 +91,7 @@ pub struct DrainLimits<'a> {
     pub bytes_max: usize,
     /// Called periodically during a long step with the time spent since the previous call. It may
     /// sleep to leave CPU and disk to other work, unless [`Store::drain_is_awaited`] is true.
-    pub rest: &'a dyn Fn(Duration),
+    pub pause: &'a dyn Fn(Duration),
 }
 
 fn change_ref((row, value): &Change) -> ChangeRef<'_> {
@@ -165,10 +165,10 @@ impl Store {
     /// Asks the engine to release disk space that it no longer needs. Returns `false` if it cannot
     /// do so now. The work continues in the background and may free more, so call this again a few
     /// seconds later.
-    pub fn give_back(&self) -> Result<bool, StoreError> {
+    pub fn reclaim_space(&self) -> Result<bool, StoreError> {
         // The lock prevents a rebuild from replacing the engine's files.
         let _drainer = self.shared.flusher.lock();
-        self.shared.record_corruption(self.shared.engine.give_back())
+        self.shared.record_corruption(self.shared.engine.reclaim_space())
     }
 
     /// Performs one bounded unit of background work: flushes a batch of rows, purges a batch of
@@ -180,7 +180,7 @@ impl Store {
     /// reach the log. `log_durable` is therefore called under the memtable lock, while no memtable
     /// can be added.
     pub fn drain_step(&self, log_durable: &dyn Fn() -> u64) -> Result<DrainProgress, StoreError> {
-        self.drain_step_within(&DrainLimits { log_durable, bytes_max: usize::MAX, rest: &|_| () })
+        self.drain_step_within(&DrainLimits { log_durable, bytes_max: usize::MAX, pause: &|_| () })
     }
 
     /// Like [`Store::drain_step`], but with a size limit and a callback for throttling.
@@ -274,7 +274,7 @@ impl Flusher {
         let changes: Vec<ChangeRef> = sorted.reduce(merged).unwrap_or_default();
         let layers_bytes = layers.iter().map(|layer| layer.changes_bytes).sum();
         if let Some(engine) = ingester_for(shared, &changes) {
-            match ingest(shared, engine, &changes, (end, layers_bytes), limits.rest) {
+            match ingest(shared, engine, &changes, (end, layers_bytes), limits.pause) {
                 Err(StoreError::Io(error)) if is_full_disk(&error) => {
                     shared.undrained.written.store(0, Ordering::Relaxed);
                     return Ok(DrainProgress::NoRoom);
@@ -364,11 +364,11 @@ fn ingest(
     engine: &dyn Ingest,
     changes: &[ChangeRef],
     (end, layers_bytes): (u64, usize),
-    rest: &dyn Fn(Duration),
+    pause: &dyn Fn(Duration),
 ) -> Result<(), StoreError> {
     let mut began = Instant::now();
-    let mut rest = || {
-        rest(began.elapsed());
+    let mut pause = || {
+        pause(began.elapsed());
         began = Instant::now();
     };
     let checksummed =
@@ -382,7 +382,7 @@ fn ingest(
         if number % (INGEST_CHUNK_ROWS / PREFETCH_ROWS) == 0 || bytes >= BATCH_BYTES_MAX {
             bytes = 0;
             report_progress(shared, layers_bytes, number * PREFETCH_ROWS, all);
-            rest();
+            pause();
         }
         changes.iter().for_each(ChangeRef::touch);
         changes.iter().map(checksummed)
@@ -390,7 +390,7 @@ fn ingest(
     let [marker, _] = index_changes(end);
     engine.ingest(&mut before.chain([marker]).chain(after.iter().map(checksummed)))?;
     for changes in changes.chunks(INGEST_CHUNK_ROWS) {
-        rest();
+        pause();
         for rows in changes.chunks(CACHE_CHUNK_ROWS) {
             cache_flushed(shared, rows);
         }

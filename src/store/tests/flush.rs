@@ -190,7 +190,7 @@ fn memtables_blocked_by_a_view_are_spilled() {
             apply(&store, &["z", &format!("more {number}")]).to_string().into(),
         );
         expected.insert(row(1, &format!("more {number}")), store.applied().to_string().into());
-        let limits = DrainLimits { log_durable: &|| u64::MAX, bytes_max: 100, rest: &|_| () };
+        let limits = DrainLimits { log_durable: &|| u64::MAX, bytes_max: 100, pause: &|_| () };
         let progress = store.drain_step_within(&limits).expect("waits");
         assert!(matches!(progress, DrainProgress::NoRoom | DrainProgress::Idle), "{progress:?}");
         was_disk_full |= progress == DrainProgress::NoRoom;
@@ -298,16 +298,16 @@ fn a_large_ingestion_pauses_between_chunks() {
     }
     entry.commit(1);
     store.freeze_for_drain();
-    let rests = std::cell::Cell::new(0);
-    let rest = |_| {
+    let pauses = std::cell::Cell::new(0);
+    let pause = |_| {
         // Reads and writes continue during the pause and see all rows.
         assert_eq!(store.read().get(&row(1, "00007")).expect("reads"), Some("v".into()));
         apply(&store, &["meanwhile"]);
-        rests.set(rests.get() + 1);
+        pauses.set(pauses.get() + 1);
     };
-    let limits = DrainLimits { log_durable: &|| 1, bytes_max: 0, rest: &rest };
+    let limits = DrainLimits { log_durable: &|| 1, bytes_max: 0, pause: &pause };
     let progress = store.drain_step_within(&limits).expect("flushes");
-    assert_eq!((progress, rests.get()), (DrainProgress::Drained(1), 20));
+    assert_eq!((progress, pauses.get()), (DrainProgress::Drained(1), 20));
     assert_eq!(all(&store.read()).len(), 10_001);
 }
 

@@ -95,7 +95,7 @@ impl Drain<'_> {
             DrainProgress::Idle => {
                 let is_scarce = self.common.disk_watch.is_scarce();
                 if self.governor.get_mut().tidies(is_scarce, Instant::now()) {
-                    store.give_back().map_err(failed)?;
+                    store.reclaim_space().map_err(failed)?;
                 }
                 if order != Order::Wait {
                     // Layers wait for a view, perhaps long; who scans should not have to wait for their order.
@@ -115,7 +115,7 @@ impl Drain<'_> {
         let limits = DrainLimits {
             log_durable: &log_durable,
             bytes_max: usize::try_from(room_bytes).unwrap_or(usize::MAX),
-            rest: &|worked| {
+            pause: &|worked| {
                 self.rest(worked);
             },
         };

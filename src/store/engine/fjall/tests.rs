@@ -155,7 +155,7 @@ fn obsolete_files_are_deleted_after_ingestion() {
     for _ in 0..RECLAIM_ROUNDS {
         until("background work ends", &ends);
         let before = database.compactions_completed();
-        assert!(fjall.give_back().expect("starts reclaiming"));
+        assert!(fjall.reclaim_space().expect("starts reclaiming"));
         until("compactions are scheduled", &|| {
             database.compactions_completed() >= before + WORKERS - 1
         });
