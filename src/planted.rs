@@ -1,95 +1,97 @@
-//! Deliberate faults, each of which the simulator must find: see `docs/testing.md`.
+//! Deliberate faults that the simulator must detect; see `docs/testing.md`.
 //!
-//! Without the feature `planted-bugs`, and so in every release, [`plants`] is false and costs
-//! nothing. With it, a fault is switched on for one thread: the simulator runs a whole cluster in
-//! one thread, and several clusters beside each other. Every module may ask; none may depend on it.
+//! Without the feature `planted-bugs`, and so in every release, [`plants`] returns false and costs
+//! nothing. With the feature, a fault is enabled per thread, because the simulator runs each
+//! cluster in one thread and several clusters in parallel. Any module may check for a fault, but
+//! its correct behaviour must not depend on this module.
 
-/// The faults. Each names what the node then does wrong.
+/// The faults. Each variant describes what the node then does wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// A half-synced follower takes the leader's ballot and so outranks a longer log.
+    /// A partly synchronized follower adopts the leader's ballot, and so outranks a longer log.
     HalfSyncedOutranks,
-    /// A node that lost its disk votes at once.
+    /// A node that lost its disk votes immediately.
     WipedNodeVotes,
-    /// The leader counts its own vote before its sync.
+    /// The leader counts its own vote before its log is synced.
     VoteBeforeSync,
-    /// A restarted node promises at once, though it may have granted a lease.
+    /// A restarted node promises immediately, although it may have granted a lease.
     NoWaitAfterRestart,
-    /// The leader counts its lease from the answer instead of from the question.
+    /// The leader measures its lease from the heartbeat's reply instead of from the heartbeat.
     LeaseFromAnswer,
-    /// The master answers before its own first entry is applied.
+    /// The master serves clients before its own first entry is applied.
     AnswersBeforeEstablished,
-    /// A late sync cuts off what was acknowledged after it.
+    /// A delayed log synchronization truncates entries that were acknowledged after it.
     LateSyncTruncates,
-    /// The transaction log takes damage in its middle for a torn end.
+    /// The transaction log treats corruption in its middle as a torn tail.
     DamageTakenForTornEnd,
-    /// A promise leaves before it is on disk.
+    /// A promise is sent before it is durable.
     PromiseBeforeDisk,
-    /// A follower's vote leaves before the entries are on disk.
+    /// A follower's vote is sent before the entries are durable.
     AcceptedBeforeDisk,
-    /// A candidate asks for promises before its own is on disk: after a power cut it takes the same
-    /// ballot again.
+    /// A candidate asks for promises before its own is durable, and so reuses the ballot after a
+    /// power failure.
     BallotReused,
-    /// A follower takes entries of a ballot below its promise.
+    /// A follower accepts entries of a ballot below its promise.
     AcceptsLowerBallot,
-    /// A candidate leads with its own log, whatever the promises said.
+    /// A candidate leads with its own log, regardless of the promises.
     AdoptsOwnLog,
-    /// A follower promises another ballot while the lease that it granted runs.
+    /// A follower promises another ballot during a lease that it granted.
     PromisesDuringLease,
-    /// A leader hands its lease back and goes on serving.
+    /// A leader releases its lease and continues to serve.
     ServesAfterRelease,
-    /// A leader nominates its successor, whose grant then counts as handed back, and goes on serving.
+    /// A leader nominates its successor, which counts as releasing the lease, and continues to
+    /// serve.
     NominatesWhileServing,
-    /// Updates that a handover held back are refused, and proposed all the same when this node leads
-    /// again.
+    /// Writes that a handover paused are refused, but still proposed when this node leads again.
     HeldUpdatesProposedLater,
-    /// One promise less than a majority elects a leader.
+    /// A leader is elected with one promise less than a majority.
     MinorityElects,
     /// An entry is chosen although a zone does not have it.
     ZoneIgnored,
-    /// A node that lost its disk takes the life it had before.
+    /// A node that lost its disk reuses its previous incarnation.
     LifeReused,
     /// Entries are applied before they are chosen.
     AppliesBeforeChosen,
-    /// What was proposed by a master that lost its ballot is refused as if it had not been.
+    /// A deposed master reports proposed writes as refused instead of UNCERTAIN.
     RefusesWhatWasProposed,
-    /// Whoever was master answers reads until told otherwise, whatever the clock says.
+    /// A master serves reads after its lease has expired, until it learns that it was deposed.
     LeaseEndIgnored,
-    /// A command that waits is proposed again while it is on its way.
+    /// A blocked command is proposed again while it is already in flight.
     ServedTwice,
-    /// A client whose connection has ended stays in line, and is served.
+    /// A disconnected client stays in the queue of blocked clients, and is served.
     GoneWaiterServed,
-    /// A consumer that needs the log only to be registered has an older, idle one proposed again and again.
+    /// A consumer that needs the log only to register causes an older, idle one to be proposed
+    /// repeatedly.
     IdleWaiterProposed,
     /// A blocked client whose command has been through the log loses its timeout.
     WaiterTimeoutLost,
-    /// A pop behind a push takes the element that a blocked client was waiting for.
+    /// A pop that follows a push takes the element that a blocked client was waiting for.
     WaiterOvertaken,
-    /// Of several entries that a consumer is given, the last does not wait for it.
+    /// The last of several stream entries delivered to a consumer is not added to its pending list.
     GivenNotPending,
-    /// An entry that another consumer takes over also stays with the one that had it.
+    /// A stream entry that another consumer claims also stays pending for its previous owner.
     TakenOverStays,
-    /// A group that reads some entries of a stream counts as having read all.
+    /// A consumer group that reads some entries of a stream counts as having read all.
     GroupSkipsEntries,
-    /// Of the keys that an entry changes, only the first is told to clients who keep values.
+    /// Tracking clients get an invalidation only for the first key that an entry changes.
     FirstChangeTold,
-    /// What a transaction reads that also writes is not tracked.
+    /// The reads of a transaction that also writes are not tracked.
     ReadsOfLogUntracked,
-    /// A field that is deleted is still counted.
+    /// A deleted field is still counted.
     RemovedStillCounted,
-    /// When two nodes of a collection are joined, one is forgotten.
+    /// When two tree nodes of a collection are merged, one is lost.
     JoinedNodeLost,
-    /// A member's new score is in one of its two trees only.
+    /// A sorted set member's new score is written to only one of the set's two trees.
     ScoreInOneTree,
-    /// The nodes of a large collection stay when it is deleted.
+    /// The tree nodes of a large collection remain after it is deleted.
     DeadCollectionStays,
-    /// A read is answered from a view that was taken before the mastership.
+    /// A read is served from a view that was taken before the current leadership.
     ViewOfEarlierMastership,
-    /// A new master sets the log's clock by its wall clock, though its electors kept time.
+    /// A new master sets the log clock to its wall clock, although its voters are synchronized.
     NewMasterTakesItsWallTime,
-    /// The master's clock follows its wall clock at once instead of by a tenth.
+    /// The log clock jumps to the master's wall clock instead of slewing by 10%.
     ClockSlewsAtOnce,
-    /// A read takes a key for gone by the reader's clock, not by the log's.
+    /// A read decides expiry by the local clock instead of the log clock.
     ExpiryByReadersClock,
     /// EXEC compares watched versions before it is proposed, not when it is applied.
     WatchComparedEarly,
@@ -99,50 +101,53 @@ pub enum Bug {
     RepliesSwapped,
     /// A read does not wait for the writes before it on its connection.
     ReadOvertakesWrite,
-    /// The store's index is written with the first rows of a layer instead of the last.
+    /// The store's applied index is flushed with the first rows of a memtable instead of the last.
     IndexBeforeRows,
-    /// The store's index stays one behind its rows, so that an entry is applied again.
+    /// The store's applied index is one behind its rows, so that an entry is applied twice.
     IndexBehindRows,
-    /// A head says that it is one entry further than its rows.
+    /// A snapshot's index is one entry ahead of its rows.
     HeadAheadOfItsRows,
-    /// A head says that it is two entries behind its rows: who catches up by it applies them again.
+    /// A snapshot's index is two entries behind its rows, so a node that installs it applies them
+    /// twice.
     HeadBehindItsRows,
-    /// What stays unanswered is not sent again.
+    /// Unacknowledged messages are not retransmitted.
     UnansweredNotResent,
-    /// A follower is sent everything at once, however much is on its way to it.
+    /// The leader sends a follower everything at once, ignoring the flow control window.
     WindowIgnored,
-    /// A lease counts as handed back whoever says so.
+    /// A lease release is accepted from any node.
     ReleaseFromAnybody,
-    /// A head that is found at the start counts as durable although its name may not be.
+    /// A snapshot found at startup counts as durable, although its rename may not be.
     HeadNameNotSynced,
-    /// A failed sync is tried again and then believed.
+    /// A failed sync is retried, and the retry's success is trusted.
     FailedSyncRetried,
-    /// SCAN goes on from a cursor of another node.
+    /// SCAN continues from another node's cursor.
     CursorOfAnotherNode,
-    /// SCAN answers keys that came into being after it began.
+    /// SCAN returns keys that were created after it started.
     ScanMeetsNewKeys,
-    /// The row of an overwritten key says that the key came into being then: SCAN misses it.
+    /// An overwritten key gets a new creation index, so SCAN misses it.
     OverwrittenKeyIsNew,
-    /// A large range that is deleted also hides keys that were set in it afterwards.
+    /// The deletion of a large range also hides keys that were set in it afterwards.
     RemovalHidesNewerKeys,
-    /// Each step of a large range's removal leaves one row behind, which comes back at its end.
+    /// Each step of a large range deletion misses one row, which reappears when the deletion ends.
     RemovalSkipsRows,
-    /// A candidate takes for chosen what a promise says is, though its own log has other entries there.
+    /// A candidate adopts the chosen index of a promise, although its own log has different entries
+    /// there.
     BelievesEveryChosen,
-    /// A node that lost its disk stops waiting when a ballot is released that its earlier life need not
-    /// have granted a lease to.
+    /// A node that lost its disk stops waiting at the release of a ballot, although its earlier
+    /// incarnation may have granted a lease to another one.
     ReleaseEndsInheritedWait,
-    /// A leader that gets nothing chosen goes on while its heartbeats are answered.
+    /// A leader that cannot get entries chosen stays the leader as long as its heartbeats are
+    /// acknowledged.
     StuckLeaderStays,
-    /// Leases are counted by a clock that a time daemon steers.
+    /// Leases are measured by a clock whose rate a time daemon adjusts.
     LeasesBySteeredClock,
-    /// A recovered node takes the members of the old cluster from a node that has heard of them.
+    /// A recovered node adopts the members of the old cluster from a node that still knows them.
     RecoveredNodeJoinsOldCluster,
     /// `recover` ranks survivors by the length of their logs.
     RecoveryPrefersLongestLog,
     /// `recover` leaves out the entries that the survivor does not know to be chosen.
     RecoveryDropsTail,
-    /// TIME in a script is the node's, not the entry's.
+    /// TIME in a script returns the node's time instead of the entry's.
     ScriptTimeOfNode,
     /// The order of `pairs` in a script depends on the node.
     ScriptOrderOfNode,
@@ -173,14 +178,14 @@ thread_local! {
     static NOISE: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
-/// Switches a fault on for this thread, and any other off.
+/// Enables a fault for this thread, and disables any other.
 #[cfg(feature = "planted-bugs")]
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
     NOISE.set(0);
 }
 
-/// Makes every command that this thread applies panic, or none.
+/// Sets whether every command that this thread applies panics.
 #[cfg(feature = "planted-bugs")]
 pub fn plant_panics(panics: bool) {
     PANICS.set(panics);
@@ -221,8 +226,8 @@ pub fn delay_read_if_planted(row: &[u8]) {
     let _ = row;
 }
 
-/// Stands for what differs between machines: another number at each call, in a sequence that a seed repeats. 0 unless
-/// this fault is switched on.
+/// Simulates a value that differs between machines. Each call returns another number, in a
+/// reproducible sequence. Returns 0 unless this fault is enabled.
 #[inline]
 pub fn noise(bug: Bug) -> u64 {
     if plants(bug) {
@@ -232,7 +237,7 @@ pub fn noise(bug: Bug) -> u64 {
     0
 }
 
-/// Whether this fault is switched on. Always false in a release.
+/// Returns whether this fault is enabled. It is always false in a release.
 #[inline]
 pub fn plants(bug: Bug) -> bool {
     #[cfg(feature = "planted-bugs")]

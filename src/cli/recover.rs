@@ -1,6 +1,6 @@
 //! `arakoon recover`: starts a new cluster from one survivor after a majority is lost for good.
 //!
-//! This file talks to the operator; `survivors.rs` compares the nodes, and `node::disaster` does the work.
+//! This file talks to the operator; `survivors.rs` compares the nodes, and `node::disaster_recovery` does the work.
 
 mod survivors;
 
@@ -15,7 +15,8 @@ use super::{RecoverArgs, print};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::Identity;
-use crate::node::disaster::{self, NewCluster, Progress, Survivor};
+use crate::node::disaster_recovery::{self, NewCluster, Progress, Survivor};
+use crate::node::startup::STAGING;
 use crate::paxos::Index;
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory, open};
 use crate::transaction_log;
@@ -41,9 +42,9 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let no_data = || format!("{}: no data is here to go on with", dir.display());
     let surveyed = dir.is_dir().then_some(()).with_context(no_data).and_then(|()| {
         let lock = data_directory::lock(dir)?;
-        let usable =
-            disaster::salvage(&disk, dir, &config.cluster.id, name).map_err(survivors::explain)?;
-        let own = disaster::survey(&usable.disk, dir, &config.cluster.id, name)?;
+        let usable = disaster_recovery::salvage(&disk, dir, &config.cluster.id, name)
+            .map_err(survivors::explain)?;
+        let own = disaster_recovery::survey(&usable.disk, dir, &config.cluster.id, name)?;
         Ok(((lock, usable), own.with_context(no_data)?))
     });
     if let (Err(_), Ok((_, own))) = (&beside_master, &surveyed) {
@@ -86,12 +87,13 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     }
     let opened = open::open_offline(&options, &usable.disk)?;
     let cluster = new_cluster(&options, members, args.skip_failed_commands);
-    let kept = disaster::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
-        .context(
-        "the recovery did not finish and lost nothing; remove the cause and run it again",
-    )?;
+    let kept =
+        disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
+            .context(
+                "the recovery did not finish and lost nothing; remove the cause and run it again",
+            )?;
     // Only empty directories are left there, and they do no harm.
-    let _ = std::fs::remove_dir_all(dir.join(disaster::STAGING));
+    let _ = std::fs::remove_dir_all(dir.join(STAGING));
     print(&format!(
         "{name} is the start of a new cluster of {names}. The old data is kept in {}.\n{next}",
         kept.display()

@@ -1,8 +1,8 @@
-//! The fixed parts of a head file, and how the footer becomes bytes and back.
+//! The fixed parts of a snapshot file, and the encoding of its footer.
 
 use super::{HeadBallot, HeadError, HeadFooter, HeadMeta};
 
-/// The format this version writes, and the highest it reads.
+/// The format version that this program writes, and the highest that it reads.
 pub const VERSION: u32 = 1;
 
 const HEADER_MAGIC: [u8; 8] = *b"ARKAHEAD";
@@ -14,16 +14,16 @@ pub(super) const HEADER_BYTES: usize = 12;
 pub(super) const TAIL_BYTES: usize = 16;
 /// Block header: stored length u32, raw length u32, checksum u32.
 pub(super) const BLOCK_HEADER_BYTES: usize = 12;
-/// A block is ended once its raw rows take this much.
+/// A block is closed once its uncompressed rows reach this size.
 pub(super) const BLOCK_BYTES: usize = 64 << 10;
-/// No footer is longer.
+/// The largest valid footer.
 pub(super) const FOOTER_BYTES_MAX: usize = 128 << 10;
 
 pub(super) fn damaged<T>(what: impl Into<String>) -> Result<T, HeadError> {
     Err(HeadError::Damaged(what.into()))
 }
 
-/// The file's first bytes.
+/// Returns the file's header.
 pub(super) fn header() -> [u8; HEADER_BYTES] {
     let mut bytes = [0; HEADER_BYTES];
     bytes[..8].copy_from_slice(&HEADER_MAGIC);
@@ -31,20 +31,20 @@ pub(super) fn header() -> [u8; HEADER_BYTES] {
     bytes
 }
 
-/// Checks the file's first bytes.
+/// Checks the magic number and the version in the file's header.
 pub(super) fn check_header(bytes: &[u8; HEADER_BYTES]) -> Result<(), HeadError> {
     let mut fields = Fields(bytes);
     if fields.array::<8>()? != HEADER_MAGIC {
-        return damaged("this is no head: wrong first bytes");
+        return damaged("the header's magic number is wrong");
     }
     match fields.u32()? {
         VERSION => Ok(()),
         version if version > VERSION => Err(HeadError::Version(version)),
-        version => damaged(format!("there is no format {version}")),
+        version => damaged(format!("invalid format version {version}")),
     }
 }
 
-/// The checksum of a block: its lengths, then its stored bytes.
+/// Returns the checksum of a block, which covers its two lengths and its stored bytes.
 pub(super) fn block_checksum(stored_bytes: u32, raw_bytes: u32, stored: &[u8]) -> u32 {
     let mut lengths = [0; 8];
     lengths[..4].copy_from_slice(&stored_bytes.to_le_bytes());
@@ -52,18 +52,19 @@ pub(super) fn block_checksum(stored_bytes: u32, raw_bytes: u32, stored: &[u8]) -
     crc32c::crc32c_append(crc32c::crc32c(&lengths), stored)
 }
 
-/// Footer and tail.
+/// Encodes the footer, followed by the tail.
 pub(super) fn encode_footer(footer: &HeadFooter) -> Vec<u8> {
     let HeadMeta { cluster_id, index, ballot, members, keys, stamp_ms } = &footer.meta;
     let mut bytes = Vec::new();
-    let cluster_id_bytes = u16::try_from(cluster_id.len()).expect("asserted by the writer");
+    let cluster_id_bytes =
+        u16::try_from(cluster_id.len()).expect("the writer has checked the length");
     bytes.extend_from_slice(&cluster_id_bytes.to_le_bytes());
     bytes.extend_from_slice(cluster_id.as_bytes());
     bytes.extend_from_slice(&index.to_le_bytes());
     bytes.extend_from_slice(&ballot.round.to_le_bytes());
     bytes.push(ballot.node);
     bytes.extend_from_slice(&ballot.incarnation.to_le_bytes());
-    bytes.push(u8::try_from(members.len()).expect("asserted by the writer"));
+    bytes.push(u8::try_from(members.len()).expect("the writer has checked the length"));
     for incarnation in members {
         bytes.extend_from_slice(&incarnation.to_le_bytes());
     }
@@ -74,7 +75,7 @@ pub(super) fn encode_footer(footer: &HeadFooter) -> Vec<u8> {
     bytes.extend_from_slice(&footer.index_offset.to_le_bytes());
     bytes.extend_from_slice(&footer.index_bytes.to_le_bytes());
     bytes.extend_from_slice(&footer.index_checksum.to_le_bytes());
-    let footer_bytes = u32::try_from(bytes.len()).expect("its parts are bounded");
+    let footer_bytes = u32::try_from(bytes.len()).expect("the footer's fields are bounded");
     let checksum = crc32c::crc32c(&bytes);
     bytes.extend_from_slice(&footer_bytes.to_le_bytes());
     bytes.extend_from_slice(&checksum.to_le_bytes());
@@ -82,20 +83,20 @@ pub(super) fn encode_footer(footer: &HeadFooter) -> Vec<u8> {
     bytes
 }
 
-/// The footer's length and checksum.
+/// Returns the footer's length and checksum.
 pub(super) fn decode_tail(bytes: &[u8; TAIL_BYTES]) -> Result<(usize, u32), HeadError> {
     let mut fields = Fields(bytes);
     let (footer_bytes, checksum) = (fields.u32()? as usize, fields.u32()?);
     if fields.array::<8>()? != TAIL_MAGIC {
-        return damaged("wrong last bytes: the file is cut short");
+        return damaged("the tail's magic number is wrong; the file may be truncated");
     }
     if footer_bytes > FOOTER_BYTES_MAX {
-        return damaged(format!("a footer of {footer_bytes} bytes"));
+        return damaged(format!("the footer is too large: {footer_bytes} bytes"));
     }
     Ok((footer_bytes, checksum))
 }
 
-/// The footer, from the bytes before the tail.
+/// Verifies and decodes the footer, which precedes the tail.
 pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<HeadFooter, HeadError> {
     if crc32c::crc32c(bytes) != checksum {
         return damaged("the footer fails its checksum");
@@ -123,18 +124,21 @@ pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<HeadFooter, H
         index_checksum: fields.u32()?,
     };
     if !fields.0.is_empty() {
-        return damaged("bytes after the footer's last field");
+        return damaged("the footer has trailing bytes");
     }
     Ok(footer)
 }
 
-/// Bytes that are read field by field, each length checked.
+/// A cursor that reads fields from a byte slice, with bounds checks.
 pub(super) struct Fields<'a>(pub &'a [u8]);
 
 impl<'a> Fields<'a> {
     pub fn take(&mut self, count: usize) -> Result<&'a [u8], HeadError> {
         let Some((taken, rest)) = self.0.split_at_checked(count) else {
-            return damaged(format!("{count} bytes wanted where {} are left", self.0.len()));
+            return damaged(format!(
+                "a field needs {count} bytes, but only {} are left",
+                self.0.len()
+            ));
         };
         self.0 = rest;
         Ok(taken)

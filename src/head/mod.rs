@@ -1,18 +1,19 @@
-//! Heads: the whole state at one index as one immutable file.
+//! The snapshot file format: the whole state at one index, as one immutable file.
 //!
-//! The log may be dropped below a head, a damaged store is rebuilt from it, a node that lags too far
-//! is sent it, and a backup is it plus the log's tail. Two heads of the same index hold the same
-//! rows, so they have the same hash, whatever nodes, engines or block sizes made them.
+//! A snapshot lets the log be compacted, rebuilds a damaged store, and catches up a node that lags
+//! too far. Together with the log's tail it is a backup. Two snapshots of the same index hold the
+//! same rows, so they have the same hash, regardless of the node, engine or block size that
+//! produced them.
 //!
-//! A file is: header, blocks of ascending rows, block index, footer, tail. Each block, the index and
-//! the footer carry a CRC32C; header and tail are fixed; nothing lies between them, so a change of
-//! any byte is found. `docs/formats.md` has the layout.
+//! A file consists of a header, blocks of ascending rows, a block index, a footer and a tail. Each
+//! block, the index and the footer have a CRC32C. The header and the tail are fixed, and there are
+//! no gaps, so a change to any byte is detected. `docs/formats.md` has the layout.
 //!
-//! Invariants: rows ascend strictly; [`HeadFooter::hash`] covers each row's and value's length and
-//! bytes in that order, nothing else. Reading never panics or allocates more than the file's size
-//! justifies, whatever the bytes.
+//! Invariants: rows are strictly ascending. [`HeadFooter::hash`] covers the lengths and bytes of
+//! each row and value in that order, and nothing else. No input makes the reader panic, or allocate
+//! more than the file's size justifies.
 //!
-//! Left out: writing aside, syncing and renaming (the caller's), choosing the index, sending.
+//! Temporary files, syncing, renaming, scheduling and transfer are left to `src/node/snapshot/`.
 
 mod format;
 mod reader;
@@ -30,60 +31,60 @@ pub use writer::{HeadSummary, HeadWriter};
 /// The keyspace allows far less, but cluster version 1 had no such guard, and every row that exists must be written.
 pub const ROW_BYTES_MAX: usize = 3 << 30;
 
-/// A head cannot be written or read.
+/// Why a snapshot cannot be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum HeadError {
-    /// The file system said no.
-    #[error("head: {0}")]
+    /// A file system operation failed.
+    #[error("snapshot I/O error: {0}")]
     Io(#[from] io::Error),
-    /// Bytes that no version wrote, or a file cut short.
-    #[error("head damaged: {0}")]
+    /// The file is corrupt or truncated.
+    #[error("the snapshot is damaged: {0}")]
     Damaged(String),
-    /// Written by a newer version.
-    #[error("head has format {0}, this version reads up to {VERSION}")]
+    /// The file has a newer format version.
+    #[error("the snapshot has format version {0}, but this program reads only up to {VERSION}")]
     Version(u32),
 }
 
-/// A ballot in plain numbers, in the order in which ballots compare.
+/// A ballot as plain numbers. The fields are in the order in which ballots compare.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HeadBallot {
     /// The round.
     pub round: u64,
-    /// The node's number.
+    /// The node's member id.
     pub node: u8,
     /// The node's incarnation.
     pub incarnation: u64,
 }
 
-/// What a head says about itself beside its rows.
+/// The metadata of a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeadMeta {
-    /// The cluster it belongs to; at most 64 KiB.
+    /// The cluster that the snapshot belongs to; at most 64 KiB.
     pub cluster_id: String,
-    /// The state is the one after applying the entry at this index.
+    /// The last entry that the snapshot includes.
     pub index: u64,
     /// The ballot of that entry.
     pub ballot: HeadBallot,
-    /// The incarnation of each member at that index, by node number; at most 255.
+    /// The incarnation of each member at that index, by member id; at most 255 members.
     pub members: Vec<u64>,
-    /// Keys in the state, as clients count them.
+    /// The number of keys in the state, as clients count them.
     pub keys: u64,
-    /// The log's clock at that index, in ms since the epoch.
+    /// The log clock at that index, in ms since the epoch.
     pub stamp_ms: u64,
 }
 
-/// A head's last part: what it says about itself, and what its rows must add up to.
+/// The footer of a snapshot: its metadata, and the totals that its rows must match.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeadFooter {
-    /// What was given to the writer.
+    /// The metadata that was given to the writer.
     pub meta: HeadMeta,
-    /// Rows in the file.
+    /// The number of rows in the file.
     pub rows: u64,
-    /// Bytes of all rows and values, uncompressed.
+    /// The uncompressed size of all rows and values.
     pub bytes: u64,
-    /// BLAKE3 over the logical rows.
+    /// The BLAKE3 hash of the uncompressed rows.
     pub hash: [u8; 32],
-    /// Where the block index begins; blocks end there.
+    /// The offset of the block index, which is also the end of the blocks.
     pub(crate) index_offset: u64,
     pub(crate) index_bytes: u64,
     pub(crate) index_checksum: u32,

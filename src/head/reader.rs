@@ -1,4 +1,4 @@
-//! Reading a head: its footer, its rows in order or from a row on, and the check of the whole.
+//! Reads and verifies snapshot files.
 
 use std::fs::File;
 use std::io;
@@ -12,14 +12,14 @@ use super::format::{
 };
 use super::{HeadError, HeadFooter, ROW_BYTES_MAX};
 
-/// What rows of one block take at most, uncompressed.
+/// The largest uncompressed size of a block.
 const RAW_BYTES_MAX: usize = BLOCK_BYTES + ROW_BYTES_MAX + 8;
 
 /// An immutable file.
 pub trait ReadAt {
-    /// Reads at `offset`; returns how many bytes, 0 only at the end of the file.
+    /// Reads at `offset`. Returns the number of bytes read, which is 0 only at the end of the file.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
-    /// Bytes in the file.
+    /// Returns the size of the file.
     fn length(&self) -> io::Result<u64>;
 }
 
@@ -51,7 +51,7 @@ fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), 
     let mut done = 0;
     while done < buffer.len() {
         match file.read_at(&mut buffer[done..], offset + done as u64) {
-            Ok(0) => return damaged("the file is cut short"),
+            Ok(0) => return damaged("the file is truncated"),
             Ok(count) => done += count,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(error.into()),
@@ -60,7 +60,7 @@ fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), 
     Ok(())
 }
 
-/// An open head whose footer is checked; its rows are checked as they are read.
+/// An open snapshot with a verified footer. Its blocks are verified as they are read.
 #[derive(Debug)]
 pub struct HeadReader<F> {
     file: F,
@@ -68,11 +68,11 @@ pub struct HeadReader<F> {
 }
 
 impl<F: ReadAt> HeadReader<F> {
-    /// Opens a head and checks header and footer.
+    /// Opens a snapshot and verifies its header and footer.
     pub fn open(file: F) -> Result<Self, HeadError> {
         let length = file.length()?;
         let Some(after_header) = length.checked_sub((HEADER_BYTES + TAIL_BYTES) as u64) else {
-            return damaged(format!("a file of {length} bytes"));
+            return damaged(format!("the file is too small: {length} bytes"));
         };
         let mut header = [0; HEADER_BYTES];
         read_exact(&file, &mut header, 0)?;
@@ -81,7 +81,7 @@ impl<F: ReadAt> HeadReader<F> {
         read_exact(&file, &mut tail, length - TAIL_BYTES as u64)?;
         let (footer_bytes, checksum) = decode_tail(&tail)?;
         if footer_bytes as u64 > after_header {
-            return damaged("a footer longer than the file");
+            return damaged("the footer is longer than the file");
         }
         let footer_offset = length - (TAIL_BYTES + footer_bytes) as u64;
         let mut bytes = vec![0; footer_bytes];
@@ -89,25 +89,25 @@ impl<F: ReadAt> HeadReader<F> {
         let footer = decode_footer(&bytes, checksum)?;
         let index_end = footer.index_offset.checked_add(footer.index_bytes);
         if footer.index_offset < HEADER_BYTES as u64 || index_end != Some(footer_offset) {
-            return damaged("the index does not lie before the footer");
+            return damaged("the index does not end where the footer starts");
         }
         Ok(HeadReader { file, footer })
     }
 
-    /// The head's last part.
+    /// Returns the footer.
     pub fn footer(&self) -> &HeadFooter {
         &self.footer
     }
 
-    /// All rows, ascending. After an error it ends.
+    /// Returns all rows in ascending order. The iterator ends after an error.
     pub fn rows(&self) -> HeadRows<'_, F> {
         self.rows_at(HEADER_BYTES as u64, Some(self.footer.rows))
     }
 
-    /// The rows from `first` on, ascending. Reads the index to find them.
+    /// Returns the rows from `first` on, in ascending order. It reads the block index to find them.
     pub fn rows_from(&self, first: &[u8]) -> Result<HeadRows<'_, F>, HeadError> {
         let index = self.read_index()?;
-        // The last block that begins at or before `first` may hold it.
+        // Only the last block that starts at or before `first` can contain it.
         let mut start = (HEADER_BYTES as u64, 0);
         let mut rows = 0;
         let mut fields = Fields(&index);
@@ -140,9 +140,9 @@ impl<F: ReadAt> HeadReader<F> {
     }
 
     fn read_index(&self) -> Result<Vec<u8>, HeadError> {
-        // Within the file, as opening has checked: this allocates no more than there is.
+        // `open` has checked that the index is within the file, which bounds this allocation.
         let Ok(index_bytes) = usize::try_from(self.footer.index_bytes) else {
-            return damaged("an index that no memory holds");
+            return damaged("the index is too large for memory");
         };
         let mut index = vec![0; index_bytes];
         read_exact(&self.file, &mut index, self.footer.index_offset)?;
@@ -152,7 +152,8 @@ impl<F: ReadAt> HeadReader<F> {
         Ok(index)
     }
 
-    /// Reads the whole file: every checksum, order, counts, the index, and the hash must be right.
+    /// Reads the whole file and verifies every checksum, the row order, the totals, the index and
+    /// the hash.
     pub fn verify(&self) -> Result<(), HeadError> {
         let index = self.read_index()?;
         let mut bytes = 0;
@@ -162,45 +163,48 @@ impl<F: ReadAt> HeadReader<F> {
             let (row, value) = row?;
             bytes += (row.len() + value.len()) as u64;
         }
-        let Checks { index, hasher } = rows.checks.expect("it was put there");
+        let Checks { index, hasher } = rows.checks.expect("the checks were set above");
         if !index.is_empty() {
-            return damaged("the index names blocks that are not there");
+            return damaged("the index lists blocks that do not exist");
         }
         if bytes != self.footer.bytes {
-            return damaged(format!("{bytes} bytes of rows, not {}", self.footer.bytes));
+            return damaged(format!(
+                "the rows have {bytes} bytes instead of {}",
+                self.footer.bytes
+            ));
         }
         if *hasher.finalize().as_bytes() != self.footer.hash {
-            return damaged("the rows do not have the footer's hash");
+            return damaged("the rows do not match the footer's hash");
         }
         Ok(())
     }
 }
 
-/// Offset, rows and first row of the next block in the index.
+/// Decodes the next index entry: the block's offset, its number of rows and its first row.
 fn index_entry<'a>(fields: &mut Fields<'a>) -> Result<(u64, u32, &'a [u8]), HeadError> {
     let (offset, rows, first_bytes) = (fields.u64()?, fields.u32()?, fields.u32()? as usize);
     Ok((offset, rows, fields.take(first_bytes)?))
 }
 
-/// The rows of a head, ascending, one block in memory at a time.
+/// An iterator over a snapshot's rows in ascending order. It keeps one block in memory.
 pub struct HeadRows<'a, F> {
     head: &'a HeadReader<F>,
-    /// Where the next block begins.
+    /// The offset of the next block.
     offset: u64,
-    /// The rest of the current block's raw rows.
+    /// The unread part of the current block, uncompressed.
     block: Bytes,
     last: Option<Bytes>,
-    /// Rows that must still come; `None` once it has ended.
+    /// The number of rows still expected; `None` once the iterator has ended.
     rows_left: Option<u64>,
     skip_before: Option<Bytes>,
     checks: Option<Checks<'a>>,
 }
 
-/// What blocks are compared with when a whole head is checked.
+/// The state for verifying a whole snapshot.
 struct Checks<'a> {
-    /// The rest of the index.
+    /// The index entries of the blocks that have not been read yet.
     index: &'a [u8],
-    /// Takes in the rows, which are what blocks consist of.
+    /// Hashes the uncompressed blocks, which consist of exactly the rows.
     hasher: blake3::Hasher,
 }
 
@@ -220,18 +224,18 @@ impl<F: ReadAt> HeadRows<'_, F> {
         let value = self.block.slice(8 + row_bytes..8 + row_bytes + value_bytes);
         self.block = self.block.slice(8 + row_bytes + value_bytes..);
         if self.last.as_ref().is_some_and(|last| *last >= row) {
-            return damaged("rows do not ascend");
+            return damaged("the rows are not in ascending order");
         }
         self.last = Some(row.clone());
         self.rows_left = match self.rows_left.map(|left| left.checked_sub(1)) {
-            Some(None) => return damaged("more rows than the footer counts"),
+            Some(None) => return damaged("the file has more rows than the footer counts"),
             Some(left) => left,
             None => None,
         };
         Ok(Some((row, value)))
     }
 
-    /// Reads the next block; false at the end.
+    /// Reads the next block. Returns false after the last one.
     fn next_block(&mut self) -> Result<bool, HeadError> {
         let end = self.head.footer.index_offset;
         if self.offset == end {
@@ -241,7 +245,7 @@ impl<F: ReadAt> HeadRows<'_, F> {
             .checked_sub(self.offset)
             .and_then(|left| left.checked_sub(BLOCK_HEADER_BYTES as u64));
         let Some(stored_max) = stored_max else {
-            return damaged(format!("no whole block at {}", self.offset));
+            return damaged(format!("the block at offset {} is incomplete", self.offset));
         };
         let mut header = [0; BLOCK_HEADER_BYTES];
         read_exact(&self.head.file, &mut header, self.offset)?;
@@ -250,22 +254,30 @@ impl<F: ReadAt> HeadRows<'_, F> {
         if u64::from(stored_bytes) > stored_max
             || stored_bytes as usize > lz4_flex::block::get_maximum_output_size(RAW_BYTES_MAX)
         {
-            return damaged(format!("a block of {stored_bytes} bytes at {}", self.offset));
+            return damaged(format!("invalid block size {stored_bytes} at offset {}", self.offset));
         }
         let mut stored = vec![0; stored_bytes as usize];
         read_exact(&self.head.file, &mut stored, self.offset + BLOCK_HEADER_BYTES as u64)?;
         if block_checksum(stored_bytes, raw_bytes, &stored) != checksum {
-            return damaged(format!("the block at {} fails its checksum", self.offset));
+            return damaged(format!("the block at offset {} fails its checksum", self.offset));
         }
         let raw_bytes = raw_bytes as usize;
         // lz4 cannot expand a byte to more than 255.
         if raw_bytes == 0 || raw_bytes > RAW_BYTES_MAX.min(stored.len() * 255) {
-            return damaged(format!("a block of {raw_bytes} raw bytes at {}", self.offset));
+            return damaged(format!(
+                "invalid uncompressed block size {raw_bytes} at offset {}",
+                self.offset
+            ));
         }
         let raw = match lz4_flex::block::decompress(&stored, raw_bytes) {
             Ok(raw) if raw.len() == raw_bytes => raw,
-            Ok(raw) => return damaged(format!("{} raw bytes, not {raw_bytes}", raw.len())),
-            Err(error) => return damaged(format!("the block at {}: {error}", self.offset)),
+            Ok(raw) => {
+                return damaged(format!(
+                    "a block decompresses to {} bytes instead of {raw_bytes}",
+                    raw.len()
+                ));
+            }
+            Err(error) => return damaged(format!("the block at offset {}: {error}", self.offset)),
         };
         if let Some(Checks { index, hasher }) = &mut self.checks {
             hasher.update(&raw);
@@ -280,7 +292,7 @@ impl<F: ReadAt> HeadRows<'_, F> {
     }
 }
 
-/// Compares a block with what the index says of it.
+/// Checks a block against its index entry.
 fn check_indexed(raw: &[u8], offset_fits: bool, rows: u32, first: &[u8]) -> Result<(), HeadError> {
     let mut fields = Fields(raw);
     let mut count = 0;
@@ -293,7 +305,7 @@ fn check_indexed(raw: &[u8], offset_fits: bool, rows: u32, first: &[u8]) -> Resu
         count += 1;
     }
     if !offset_fits || count != rows || first_found != Some(first) {
-        return damaged("the index does not fit the blocks");
+        return damaged("the index does not match the blocks");
     }
     Ok(())
 }

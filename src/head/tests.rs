@@ -1,4 +1,4 @@
-//! A head is read back as written, and nothing else passes for one.
+//! Tests that snapshots are read back as written, and that all damage is detected.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ fn read(file: Vec<u8>) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, HeadError> {
     head.rows().map(|row| row.map(|(row, value)| (row.to_vec(), value.to_vec()))).collect()
 }
 
-/// Rows of three blocks and more, one of them bigger than a block.
+/// Returns rows that fill at least three blocks. One row is larger than a block.
 fn sample() -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut random = fastrand::Rng::with_seed(1);
     let mut rows: BTreeMap<_, _> = (0..3_000_u32)
@@ -76,7 +76,7 @@ fn rows_are_found_from_any_row_on() {
 }
 
 #[test]
-fn the_hash_tells_row_from_value() {
+fn the_hash_distinguishes_row_from_value() {
     let hash =
         |row: &[u8], value: &[u8]| write(&BTreeMap::from([(row.to_vec(), value.to_vec())])).1.hash;
     assert_ne!(hash(b"ab", b"c"), hash(b"a", b"bc"));
@@ -105,7 +105,7 @@ fn every_truncation_and_extension_is_found() {
 }
 
 #[test]
-fn a_newer_format_is_named() {
+fn a_newer_format_version_is_reported() {
     let (mut file, _) = write(&BTreeMap::new());
     file[8] = 2;
     assert!(matches!(HeadReader::open(file), Err(HeadError::Version(2))));
@@ -113,14 +113,14 @@ fn a_newer_format_is_named() {
 
 #[test]
 #[should_panic(expected = "does not ascend")]
-fn rows_out_of_order_are_our_own_fault() {
+fn the_writer_panics_on_rows_out_of_order() {
     let mut writer = HeadWriter::new(Vec::new(), meta()).expect("starts");
     writer.push(b"b", b"").expect("takes a row");
     let _ = writer.push(b"a", b"");
 }
 
-/// Makes all checksums of a damaged file right again, so that the checks behind them are met.
-fn mend_checksums(file: &mut [u8]) {
+/// Recomputes the checksums of a damaged file, so that the reader reaches the checks after them.
+fn repair_checksums(file: &mut [u8]) {
     let length = file.len();
     let footer_bytes = u32::from_le_bytes([
         file[length - 16],
@@ -148,19 +148,18 @@ proptest! {
         prop_assert!(read(bytes).is_err());
     }
 
-    /// Fields of any value behind right checksums: no panic and no huge allocation; what passes
-    /// must at least still have the hash of its rows.
+    /// Arbitrary fields with valid checksums must cause neither a panic nor a huge allocation.
     #[test]
-    fn damage_behind_right_checksums_never_panics(
+    fn damage_with_valid_checksums_never_panics(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
     ) {
         let (file, _) = write(&(0..40_u8).map(|number| (vec![number], vec![number])).collect());
         let mut damaged = file.clone();
-        for (place, byte) in changes {
-            let place = place.index(damaged.len());
-            damaged[place] = byte;
+        for (offset, byte) in changes {
+            let offset = offset.index(damaged.len());
+            damaged[offset] = byte;
         }
-        mend_checksums(&mut damaged);
+        repair_checksums(&mut damaged);
         if let Ok(head) = HeadReader::open(damaged) {
             let _ = head.verify();
             let _ = head.rows().count();

@@ -1,30 +1,30 @@
-//! Writing a head as a stream, in memory for one block and a short index entry per block.
+//! Writes a snapshot as a stream. It keeps one block in memory, plus a short index entry per block.
 
 use std::io::Write;
 
 use super::format::{BLOCK_BYTES, block_checksum, encode_footer, header};
 use super::{HeadError, HeadFooter, HeadMeta, ROW_BYTES_MAX};
 
-/// What a finished head adds up to.
+/// The totals of a finished snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeadSummary {
-    /// BLAKE3 over the logical rows; equal on every node for the same index.
+    /// The BLAKE3 hash of the uncompressed rows. It is the same on every node for the same index.
     pub hash: [u8; 32],
-    /// Bytes of all rows and values, uncompressed.
+    /// The uncompressed size of all rows and values.
     pub bytes: u64,
-    /// Rows written.
+    /// The number of rows.
     pub rows: u64,
-    /// Bytes of the file.
+    /// The size of the file.
     pub file_bytes: u64,
 }
 
-/// Writes one head. The caller syncs and renames the file once it is finished.
+/// Writes one snapshot. The caller syncs and renames the finished file.
 pub struct HeadWriter<W: Write> {
     file: W,
     meta: HeadMeta,
-    /// Bytes written to `file`.
+    /// The number of bytes written to `file`.
     offset: u64,
-    /// The raw rows of the block that is being filled.
+    /// The uncompressed rows of the current block.
     block: Vec<u8>,
     block_first: Vec<u8>,
     block_rows: u32,
@@ -36,11 +36,11 @@ pub struct HeadWriter<W: Write> {
 }
 
 impl<W: Write> HeadWriter<W> {
-    /// Starts a head. Writes come in pieces of a block, about 64 KiB before compression.
+    /// Starts a snapshot. It is written one block at a time, about 64 KiB before compression.
     pub fn new(mut file: W, meta: HeadMeta) -> Result<Self, HeadError> {
         let cluster_id_bytes = meta.cluster_id.len();
-        assert!(cluster_id_bytes <= 0xffff, "a cluster id of {cluster_id_bytes} bytes");
-        assert!(meta.members.len() <= 255, "{} members", meta.members.len());
+        assert!(cluster_id_bytes <= 0xffff, "the cluster id is too long: {cluster_id_bytes} bytes");
+        assert!(meta.members.len() <= 255, "too many members: {}", meta.members.len());
         let header = header();
         file.write_all(&header)?;
         Ok(HeadWriter {
@@ -58,7 +58,8 @@ impl<W: Write> HeadWriter<W> {
         })
     }
 
-    /// Adds a row. Rows ascend strictly, and a row with its value is at most [`ROW_BYTES_MAX`].
+    /// Adds a row. Rows must be strictly ascending, and a row with its value must not exceed
+    /// [`ROW_BYTES_MAX`].
     pub fn push(&mut self, row: &[u8], value: &[u8]) -> Result<(), HeadError> {
         assert!(
             self.last.as_deref().is_none_or(|last| last < row),
@@ -67,7 +68,7 @@ impl<W: Write> HeadWriter<W> {
             self.last.as_deref().unwrap_or_default().escape_ascii()
         );
         let row_bytes = row.len() + value.len();
-        assert!(row_bytes <= ROW_BYTES_MAX, "a row of {row_bytes} bytes");
+        assert!(row_bytes <= ROW_BYTES_MAX, "the row is too large: {row_bytes} bytes");
         self.block.extend_from_slice(&(row.len() as u32).to_le_bytes());
         self.block.extend_from_slice(&(value.len() as u32).to_le_bytes());
         self.block.extend_from_slice(row);
@@ -89,7 +90,7 @@ impl<W: Write> HeadWriter<W> {
     }
 
     fn end_block(&mut self) -> Result<(), HeadError> {
-        // As a whole: many pieces of one input are hashed beside each other, single rows are not.
+        // Hash the whole block at once: BLAKE3 uses SIMD for a long input, but not for single rows.
         self.hasher.update(&self.block);
         let stored = lz4_flex::block::compress(&self.block);
         let (stored_bytes, raw_bytes) = (stored.len() as u32, self.block.len() as u32);
@@ -114,7 +115,7 @@ impl<W: Write> HeadWriter<W> {
         Ok(())
     }
 
-    /// Writes index and footer and flushes the writer.
+    /// Writes the index and the footer, and flushes the writer.
     pub fn finish(mut self) -> Result<HeadSummary, HeadError> {
         if self.block_rows > 0 {
             self.end_block()?;

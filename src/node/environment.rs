@@ -1,7 +1,8 @@
-//! What the driver asks of the world, and what the world tells it.
+//! The driver's interface: the jobs that it hands out, and the inputs that it receives.
 //!
-//! Two worlds implement [`Environment`]: the threads and files of a real node (`world.rs`), and
-//! the simulator (`tests/simulation`). Each job is answered by one [`Input`], later.
+//! [`Environment`] has two implementations: the threads of a real node
+//! (`runtime/thread_environment.rs`) and the simulator (`tests/simulation`). The result of a job
+//! arrives later as an [`Input`].
 
 use std::sync::Arc;
 
@@ -12,30 +13,28 @@ use super::submission::{Submission, Waiter};
 use crate::keyspace::{Identity, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
-pub use super::submission::Respond;
-
-/// Entries to apply, in order, each with those who wait for its replies.
+/// Entries for the applier.
 pub struct ApplyJob {
-    /// Contiguous, all chosen.
+    /// Contiguous chosen entries in log order, each with the submissions that wait for its replies.
     pub entries: Vec<(Entry, Vec<Waiter>)>,
 }
 
-/// Where entries that were read from the log go.
+/// The reason for a read of the log, which decides where the entries go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadPurpose {
-    /// Back to the replica.
+    /// Paxos requested the entries.
     Replica(ReadRequest),
-    /// To be applied.
+    /// The entries are to be applied.
     Apply {
-        /// The first one wanted.
+        /// The first index to read.
         from: Index,
-        /// The last one wanted.
+        /// The last index to read, inclusive.
         to: Index,
     },
 }
 
 impl ReadPurpose {
-    /// The first and the last entry wanted.
+    /// Returns the first and the last index to read.
     pub fn range(self) -> (Index, Index) {
         match self {
             ReadPurpose::Replica(request) => (request.from, request.to),
@@ -44,172 +43,182 @@ impl ReadPurpose {
     }
 }
 
-/// Work on head files.
+/// A job on snapshot files.
 #[derive(Clone, Debug)]
 pub enum HeadJob {
-    /// Send a part of a head: of `partial` if it is still here, else of the newest from its start.
+    /// Sends a chunk of `partial`, or the first chunk of the newest snapshot if `partial` is not
+    /// available.
     Serve {
-        /// To whom.
+        /// The recipient.
         to: NodeId,
-        /// What it has a part of.
+        /// The snapshot that the recipient has started to fetch.
         partial: Option<HeadName>,
-        /// How much of it.
+        /// The offset of the requested chunk in that snapshot.
         offset_bytes: u64,
     },
-    /// That node fetches no longer: close the snapshot that was held open for it.
+    /// Closes the snapshot that was held open for this node, whose transfer has ended.
     Release(NodeId),
-    /// Write a snapshot on this node only, once all up to this position is applied. Answered by
-    /// [`Input::HeadWritten`] or [`Input::HeadFailed`].
+    /// Writes a snapshot on this node only, once the entry at this position is applied. The result
+    /// is [`Input::HeadWritten`] or [`Input::HeadFailed`].
     Write(Position),
-    /// Keep a part. Answered by [`Input::HeadChunkKept`].
+    /// Stores a received chunk. The result is [`Input::HeadChunkKept`].
     Keep(HeadChunk),
-    /// Check the whole head, replace the store by it. Answered by [`Input::HeadInstalled`].
+    /// Verifies a fetched snapshot and loads it into the store. The result is
+    /// [`Input::HeadInstalled`].
     Install(HeadName),
 }
 
-/// Something happened.
+/// An input to the driver: a message, a request, or the result of a job.
 #[derive(Debug)]
 pub enum Input {
-    /// A message came.
+    /// A message from another node.
     Message {
-        /// The seat that sent it.
+        /// The sender's member id.
         from: NodeId,
-        /// In which life.
+        /// The sender's incarnation.
         incarnation: Incarnation,
         /// The message.
         message: NodeMessage,
     },
-    /// A client wants something in the log.
+    /// Writes from a client.
     Submission(Submission),
     /// The items of a submission that did not fit in their entry's budget.
     Deferred(Submission),
-    /// This save, and each before it, is on disk.
+    /// This save and all earlier ones are durable.
     Saved(SaveId),
-    /// Entries came from the log; empty: they are not there.
+    /// The result of a read of the log. The list is empty if the entries are no longer in the log.
     Read(ReadPurpose, Vec<Entry>),
-    /// The store reflects everything up to here.
+    /// The applier has made progress.
     Applied(Applied),
-    /// A head was written and checked here.
+    /// This node has written and verified a snapshot.
     HeadWritten {
-        /// Which.
+        /// The snapshot's id.
         name: HeadName,
-        /// How large it is.
+        /// The snapshot's size.
         size: HeadSize,
     },
-    /// The head at this index will not be written here: there was no room for it, or the state that
-    /// it was of is gone.
+    /// The snapshot at this index was not written, because the disk was full, or because its state
+    /// was replaced or is unconfirmed.
     HeadFailed(Index),
     /// This snapshot was found damaged while it was served, and has been removed.
     HeadDamaged(HeadName),
-    /// A part of a head is on disk; the transfer goes on from there.
+    /// A received snapshot chunk has been written to disk.
     HeadChunkKept {
-        /// Which.
+        /// The snapshot's id.
         name: HeadName,
-        /// How much is here without a gap.
+        /// The length of the file's prefix that has been stored; 0 if the partial file is gone.
         kept_bytes: u64,
-        /// The whole.
+        /// The size of the complete file.
         size_bytes: u64,
     },
-    /// The store holds that head now; `None`: it was damaged or not needed.
+    /// The store now holds this snapshot. `None`: the snapshot was damaged or no longer needed.
     HeadInstalled(Option<HeadInfo>),
-    /// The log starts after this index now.
+    /// The log was compacted, and now starts after this index.
     Collapsed(Index),
-    /// Disk space is short, or is not any more.
+    /// The disk became nearly full (`true`), or has enough free space again (`false`).
     DiskNearlyFull(bool),
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
     /// The operator allows this node to confirm the skipping of commands that may have been acknowledged.
     SkipFailedCommands,
-    /// Stop in order: hand over what is led.
+    /// Requests a graceful stop: hand over leadership, then end the driver.
     Stop,
-    /// Hand over what is led, and go on as a replica.
+    /// Requests that this master hands over leadership and continues as a replica.
     HandOver(HandOverOrder),
-    /// Go on as the master, if the handover has not happened yet.
+    /// Cancels a handover that is not complete yet.
     AbortHandOver,
-    /// Become the master: ask the present one; by force also when none is known.
+    /// Requests that this node becomes the master, by asking the current master to hand over.
     AskForMastership {
-        /// Campaign at once when no master is known.
+        /// Campaigns immediately if no master is known.
         force: bool,
     },
-    /// Have all nodes write a head now, if this one leads and none that it asked for is to come.
+    /// Requests a snapshot on all nodes. It is ignored unless this node leads and has no earlier
+    /// request outstanding.
     WriteHead,
-    /// Raise the cluster version to this one now, if this node leads and all members support it.
+    /// Requests an immediate raise to this cluster version. It takes effect only if this node leads
+    /// and all members support the version.
     RaiseVersion(u16),
 }
 
-/// How far the store is.
+/// The progress of the store, and the parts of its state that the driver needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// The last entry applied.
+    /// The last applied entry.
     pub index: Index,
-    /// The log's clock there.
+    /// The log clock at that entry, in ms since the epoch.
     pub stamp_ms: u64,
-    /// The earliest deadline of any key.
+    /// The earliest expiry time of any key, on the log clock.
     pub earliest_deadline_ms: Option<u64>,
-    /// Keys deleted since the node began because their deadline had passed.
+    /// The number of expired keys deleted since the process started.
     pub expired_keys: u64,
-    /// The same for fields of hashes.
+    /// The number of expired hash fields deleted since the process started.
     pub expired_fields: u64,
-    /// How long the entries took that deleted them, in microseconds.
+    /// The total time spent applying the entries that deleted them, in microseconds.
     pub expiry_us: u64,
-    /// Changes made to keys otherwise since the node began.
+    /// The number of other changes to keys since the process started.
     pub changes: u64,
-    /// By how much the log's clock is ahead of real time, in ms, as far as it is known.
+    /// The known offset of the log clock from real time, in ms; positive if the log clock is ahead.
     pub ahead_ms: i64,
-    /// Which cluster this is, and what all of its nodes understand; `None`: no entry has said so.
+    /// The cluster's identity and its cluster version. `None` until an entry sets them.
     pub cluster: Option<(Identity, u16)>,
-    /// The state is unconfirmed: it lacks commands that panicked here (`driver/skipping.rs`).
+    /// Present while the state is unconfirmed: it lacks commands that panicked here
+    /// (`driver/skips.rs`).
     pub skipped: Option<Skipped>,
 }
 
-/// The world around a driver. No call blocks.
+/// The disk, network and store as the driver uses them. No method blocks.
 pub trait Environment {
-    /// Appends to the transaction log and syncs; answered by [`Input::Saved`].
+    /// Appends to the transaction log and syncs it. The result is [`Input::Saved`].
     fn save(&mut self, saves: Vec<Save>);
-    /// Sends, perhaps in vain.
+    /// Sends a message, which may be lost.
     fn send(&mut self, to: NodeId, message: NodeMessage);
-    /// Reads the log; answered by [`Input::Read`].
+    /// Reads entries from the log. The result is [`Input::Read`].
     fn read(&mut self, purpose: ReadPurpose);
-    /// Applies; answered by [`Input::Applied`].
+    /// Applies entries to the store. The result is [`Input::Applied`].
     fn apply(&mut self, job: ApplyJob);
-    /// Works on head files.
+    /// Starts a job on snapshot files.
     fn head(&mut self, job: HeadJob);
-    /// Drops the log below an index as far as the store is safe without it; answered by
-    /// [`Input::Collapsed`].
+    /// Compacts the log below an index, keeping what the store has not synced yet. The result is
+    /// [`Input::Collapsed`], if anything was dropped.
     fn collapse_log(&mut self, below: Index);
-    /// Shows clients' sessions where things stand. Takes effect before this returns: a driver that
-    /// has stopped serving may hand its lease back in the next call.
+    /// Publishes the status to client sessions. It must take effect before this method returns,
+    /// because a driver that has stopped serving may release its lease in the next call.
     fn publish(&mut self, status: &Arc<Status>);
     /// Closes the connection of every client that is not in READONLY mode.
     fn close_clients(&mut self);
-    /// The store's memory is full: nothing more is applied until it is not. Must not wait for the store.
+    /// Returns whether the store's memtables are full. No entries are dispatched while they are.
+    /// Must not wait for the store.
     fn over_bound(&self) -> bool;
-    /// Whether another entry may be proposed; not while memory is full, and while the engine is behind
-    /// only some time after the last one. Must not wait for the store.
+    /// Returns whether another entry with client writes may be proposed now. It may not while the
+    /// memtables are full, or during the delay that a write stall puts between entries. Must not
+    /// wait for the store.
     fn admits_updates(&self) -> bool;
-    /// Whether the store is known to be working off its backlog, so that updates which wait for it should wait on.
-    fn store_advances(&mut self) -> bool {
+    /// Returns whether the store is known to be reducing its backlog, so that writes that wait for
+    /// it should not time out.
+    fn store_makes_progress(&mut self) -> bool {
         false
     }
-    /// An entry with updates was proposed.
+    /// Records that an entry with client writes was proposed, which starts the write stall's delay.
     fn updates_proposed(&self);
-    /// The highest cluster version that another node supports; `None` while it is not connected.
+    /// Returns the highest cluster version that another node supports, or `None` while it is not
+    /// connected.
     fn peer_version(&self, node: NodeId) -> Option<u16>;
     /// Makes the transaction log unreadable for programs that do not support this cluster version.
     fn mark_log(&mut self, cluster_version: u16);
-    /// Wall time in milliseconds since the epoch.
+    /// Returns the wall clock in milliseconds since the epoch.
     fn wall_ms(&self) -> u64;
-    /// Whether the machine seems to have stood still, and its clocks with it, since this was last asked.
+    /// Returns whether the machine and its clocks seem to have been paused since the last call.
     fn stood_still(&mut self) -> bool;
 }
 
-/// What a master shall do.
+/// The parameters of a planned handover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HandOverOrder {
-    /// The successor; `None`: whoever has the most.
+    /// The successor. `None` selects the follower with the longest matching log.
     pub target: Option<NodeId>,
-    /// Hand over when the time is up even so: the successor then fetches what it lacks.
+    /// Hands over at the timeout even if the successor is behind. It then fetches the missing
+    /// entries.
     pub force: bool,
-    /// How long to wait for the successor; `None`: until it has caught up.
+    /// How long to wait for the successor to catch up. `None` waits without limit.
     pub timeout_us: Option<u64>,
 }

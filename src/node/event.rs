@@ -6,29 +6,31 @@ use super::tracking::Keepers;
 use crate::command::scripting::LuaCall;
 use crate::keyspace::{Changed, Filled, Published};
 
-/// What sessions wait for, beside the outcomes of their submissions.
+/// An event that sessions may be waiting for.
 pub enum News {
-    /// A log has more on its disk: this node's, or a follower's.
+    /// More of the log is durable, on this node or on a follower.
     Synced,
-    /// A head was written here, or could not be.
+    /// This node has a new snapshot, or failed to write one.
     HeadEnded,
-    /// A removal has ended, and its count is known.
+    /// A large range deletion has finished, so its count is known.
     RemovalEnded,
-    /// Lists and sorted sets have more elements than before. The clients of that entry are answered by the call, once
-    /// those who waited have theirs.
+    /// These keys gained elements that blocked clients may want. The callback sends the entry's
+    /// replies, and must be called after the blocked clients have been served.
     Filled(Vec<Filled>, Then),
-    /// Databases have changed places, or a head has replaced them.
+    /// Databases were swapped, or a snapshot replaced them.
     Swapped,
-    /// An entry has these for subscribers, in order; messages only if it was proposed here.
+    /// An entry produced these keyspace notifications and pub/sub messages, in order. Only the node
+    /// that proposed the entry reports its messages.
     Published(Vec<Published>),
-    /// These keys have changed. Whoever changed them is answered after the call. Whose the entry's items are.
+    /// These keys were changed by an entry with these tracking clients. The entry's replies are
+    /// sent after the listener returns.
     Changed(Changed, Keepers),
-    /// This script of the log begins, or the one that ran has ended.
+    /// A script in the log starts to run (`Some`), or has finished (`None`).
     Script(Option<LuaCall>),
 }
 
-/// To be called once.
+/// A callback that must be called exactly once.
 pub type Then = Box<dyn FnOnce() + Send>;
 
-/// Told at once to who waits. Must not wait.
-pub type OnNews = Arc<dyn Fn(News) + Send + Sync>;
+/// Receives each event on the thread that produces it. It must not block.
+pub type EventListener = Arc<dyn Fn(News) + Send + Sync>;

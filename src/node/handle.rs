@@ -1,4 +1,5 @@
-//! A running node, as the connections of its clients see it. Reads never leave the caller's task.
+//! The server's handle on a running node. Writes go to the driver's inbox. Reads use the store and
+//! the published status directly, without leaving the caller's task.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -15,15 +16,15 @@ use super::submission::Submission;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
 
-/// A boot clock: microseconds that never go back. The machine's, or a simulated one.
+/// Returns the boot clock, real or simulated, in monotonic microseconds.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// What the driver publishes. The numbers that every read looks at are atomics.
+/// The status that the driver publishes. The values that every read checks are atomics.
 struct Published {
     serving_until_us: AtomicU64,
     serving_from: AtomicU64,
     stamp_floor: AtomicI64,
-    /// When the driver last published; 0: never.
+    /// The boot clock time of the last publication; 0 before the first.
     stepped_us: AtomicU64,
     status: RwLock<Option<Arc<Status>>>,
 }
@@ -39,10 +40,11 @@ impl Published {
         }
     }
 
-    /// In force when this returns.
+    /// Publishes a status, which is in effect when this returns.
     fn publish(&self, status: &Arc<Status>) {
-        // First where a mastership begins, then that it does: who sees the second sees the first.
-        // It never goes back, so that the end of a mastership cannot let an older view pass.
+        // Store the leadership's first index before its lease, so that a reader of the lease also
+        // sees the index. The index never decreases, so the end of a leadership cannot make an
+        // older view valid.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
         self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
@@ -50,7 +52,7 @@ impl Published {
     }
 }
 
-/// A handle on a running node; clones are cheap.
+/// A handle on a running node. Clones are cheap.
 #[derive(Clone)]
 pub struct Handle {
     published: Arc<Published>,
@@ -61,29 +63,30 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// A handle on the node whose driver reads that inbox and publishes here.
+    /// Creates a handle for the driver that reads `inbox`.
     pub fn new(inbox: Arc<Inbox>, store: Store, clock: Clock) -> Handle {
         let published = Arc::new(Published::new());
         Handle { published, inbox, store, clock, counts: Arc::default() }
     }
 
-    /// The same with what the node's applier counts.
+    /// Attaches the counters of the node's applier.
     pub fn with_counts(self, counts: Arc<AppliedCounts>) -> Handle {
         Handle { counts, ..self }
     }
 
-    /// What was applied since the node began.
+    /// Returns the applier's counters.
     pub fn counts(&self) -> &AppliedCounts {
         &self.counts
     }
 
-    /// What the driver knows now; in force for every clone when this returns.
+    /// Publishes the driver's status. It is in effect for every clone when this returns.
     pub fn publish(&self, status: &Arc<Status>) {
         self.published.publish(status);
         self.published.stepped_us.store(self.boot_us(), Ordering::SeqCst);
     }
 
-    /// How long ago the driver ended a step, in microseconds; 0 before its first.
+    /// Returns the microseconds since the driver last published its status; 0 before its first
+    /// step.
     pub fn silent_us(&self) -> u64 {
         match self.published.stepped_us.load(Ordering::SeqCst) {
             0 => 0,
@@ -91,38 +94,38 @@ impl Handle {
         }
     }
 
-    /// The boot clock, in microseconds.
+    /// Returns the boot clock, in microseconds.
     pub fn boot_us(&self) -> u64 {
         (self.clock)()
     }
 
-    /// The applied state.
+    /// Returns the store, which holds the applied state.
     pub fn store(&self) -> &Store {
         &self.store
     }
 
-    /// Whether this node is master, its lease holds at this moment, and a view at `view_index` is
-    /// of this mastership. To be asked after reading and before replying.
+    /// Checks that this node is the master, that its lease holds now, and that a view at
+    /// `view_index` belongs to the current leadership. Call it after reading and before replying.
     pub fn serves(&self, view_index: u64) -> Result<(), Refusal> {
         if self.counts.is_unconfirmed() {
             return Err(Refusal::UNCONFIRMED);
         }
-        // A lease that ended while we looked at the clock counts as ended.
+        // The clock is read after the lease, so a lease that expires in between counts as expired.
         let until_us = self.published.serving_until_us.load(Ordering::SeqCst);
         if self.boot_us() < until_us || (until_us > 0 && plants(Bug::LeaseEndIgnored)) {
             let from = self.published.serving_from.load(Ordering::SeqCst);
             return match view_index >= from || plants(Bug::ViewOfEarlierMastership) {
                 true => Ok(()),
-                false => Err(Refusal::TryAgain("the mastership has changed meanwhile")),
+                false => Err(Refusal::TryAgain("leadership changed during the read")),
             };
         }
         match &*self.published.status.read() {
             Some(status) => Err(status.refusal.clone()),
-            None => Err(Refusal::Loading("the node starts")),
+            None => Err(Refusal::Loading("the node is starting")),
         }
     }
 
-    /// Whether an update has a chance.
+    /// Checks that this node currently accepts writes. A submission may still fail.
     pub fn may_write(&self) -> Result<(), Refusal> {
         self.serves(u64::MAX)?;
         match self.status().and_then(|status| status.updates_refused.clone()) {
@@ -131,24 +134,26 @@ impl Handle {
         }
     }
 
-    /// The log's clock, as the master estimates it, in milliseconds since the epoch.
+    /// Returns the master's estimate of the log clock, in milliseconds since the epoch.
     pub fn stamp_ms(&self) -> u64 {
-        // The floor is read first, so it is never applied to a time before its step.
+        // Load the floor before reading the clock: a floor is only valid from the step that
+        // published it.
         let floor = StampFloor(self.published.stamp_floor.load(Ordering::SeqCst));
         floor.stamp_ms(self.boot_us())
     }
 
-    /// Where the node stands; `None` before its first step.
+    /// Returns the latest status, or `None` before the driver's first step.
     pub fn status(&self) -> Option<Arc<Status>> {
         self.published.status.read().clone()
     }
 
-    /// Hands an update to the log.
+    /// Queues a submission and wakes the driver.
     pub fn submit(&self, submission: Submission) {
         self.inbox.push(Input::Submission(submission));
     }
 
-    /// The same without waking the driver, which finds it at its next step or after [`Handle::wake_driver`].
+    /// Queues a submission without waking the driver, which takes it at its next step or after
+    /// [`Handle::wake_driver`].
     pub fn submit_quietly(&self, submission: Submission) {
         self.inbox.push_quietly(Input::Submission(submission));
     }
@@ -158,7 +163,7 @@ impl Handle {
         self.inbox.wake();
     }
 
-    /// Asks for a head, if this node is the master and has not asked for one that is to come.
+    /// Requests a snapshot; see [`Input::WriteHead`].
     pub fn write_head(&self) {
         self.inbox.push(Input::WriteHead);
     }
@@ -173,17 +178,17 @@ impl Handle {
         self.inbox.push(Input::SkipFailedCommands);
     }
 
-    /// Asks for a planned handover of the mastership.
+    /// Requests a planned handover of leadership.
     pub fn hand_over(&self, order: HandOverOrder) {
         self.inbox.push(Input::HandOver(order));
     }
 
-    /// Ends a handover that has not happened yet.
+    /// Cancels a handover that is not complete yet.
     pub fn abort_hand_over(&self) {
         self.inbox.push(Input::AbortHandOver);
     }
 
-    /// Asks that this node be the master.
+    /// Requests that this node becomes the master; see [`Input::AskForMastership`].
     pub fn ask_for_mastership(&self, force: bool) {
         self.inbox.push(Input::AskForMastership { force });
     }

@@ -1,76 +1,76 @@
-//! What the driver has to take in: many threads and tasks push, the driver takes everything that is
-//! there at once.
+//! The driver's input queue. Many threads and tasks push, and the driver takes all queued inputs at
+//! once.
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::environment::Input;
 
-/// An unbounded queue; what bounds it is the flow control of those who push.
+/// An unbounded queue of inputs. The producers' own flow control limits its size.
 #[derive(Default)]
 pub struct Inbox {
-    letters: Mutex<Letters>,
+    state: Mutex<State>,
     arrived: Notify,
 }
 
 #[derive(Default)]
-struct Letters {
+struct State {
     queue: Vec<Input>,
-    /// The driver was told that something is there, and has not taken it yet.
-    is_told: bool,
+    /// The driver has been woken and has not taken the queue yet.
+    is_woken: bool,
     closed: bool,
 }
 
 impl Inbox {
-    /// Adds one, and wakes the driver. After [`Inbox::close`] it is dropped.
+    /// Queues an input and wakes the driver. After [`Inbox::close`] the input is dropped.
     pub fn push(&self, input: Input) {
-        let mut letters = self.letters.lock();
-        if letters.closed {
+        let mut state = self.state.lock();
+        if state.closed {
             return;
         }
-        letters.queue.push(input);
-        let is_first = !std::mem::replace(&mut letters.is_told, true);
-        drop(letters);
+        state.queue.push(input);
+        let is_first = !std::mem::replace(&mut state.is_woken, true);
+        drop(state);
         if is_first {
             self.arrived.notify_one();
         }
     }
 
-    /// Adds one without waking the driver: it finds it at its next step.
+    /// Queues an input without waking the driver, which takes it at its next step.
     pub fn push_quietly(&self, input: Input) {
-        let mut letters = self.letters.lock();
-        if !letters.closed {
-            letters.queue.push(input);
+        let mut state = self.state.lock();
+        if !state.closed {
+            state.queue.push(input);
         }
     }
 
-    /// Wakes the driver for what was pushed quietly, unless it has taken that already.
+    /// Wakes the driver if inputs are queued.
     pub fn wake(&self) {
-        let mut letters = self.letters.lock();
-        if !letters.queue.is_empty() && !std::mem::replace(&mut letters.is_told, true) {
-            drop(letters);
+        let mut state = self.state.lock();
+        if !state.queue.is_empty() && !std::mem::replace(&mut state.is_woken, true) {
+            drop(state);
             self.arrived.notify_one();
         }
     }
 
-    /// Waits until something was pushed since the last [`Inbox::take`]. Cancel safe.
+    /// Waits until the driver has been woken since the last [`Inbox::take`]. Cancel safe.
     pub async fn wait(&self) {
-        while !self.letters.lock().is_told {
+        while !self.state.lock().is_woken {
             self.arrived.notified().await;
         }
     }
 
-    /// Swaps all that is there into `into`, which must be empty.
+    /// Moves all queued inputs to `into`, which must be empty.
     pub fn take(&self, into: &mut Vec<Input>) {
-        assert!(into.is_empty(), "{} inputs were not read", into.len());
-        let mut letters = self.letters.lock();
-        letters.is_told = false;
-        std::mem::swap(&mut letters.queue, into);
+        assert!(into.is_empty(), "{} inputs were not processed", into.len());
+        let mut state = self.state.lock();
+        state.is_woken = false;
+        std::mem::swap(&mut state.queue, into);
     }
 
-    /// Nothing more is taken in; what is there can still be taken out.
+    /// Rejects further inputs. Queued inputs can still be taken.
     pub fn close(&self) {
-        self.letters.lock().closed = true;
+        self.state.lock().closed = true;
     }
 }
 
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_that_waits_hears_of_the_first_and_takes_all() {
+    async fn a_waiting_driver_is_woken_and_takes_all_inputs() {
         let inbox = std::sync::Arc::new(Inbox::default());
         let pushed = inbox.clone();
         let pusher = tokio::spawn(async move {
@@ -96,10 +96,10 @@ mod tests {
             assert!(!inputs.is_empty());
             count += inputs.drain(..).count();
         }
-        pusher.await.expect("the pusher ends");
+        pusher.await.expect("the producer does not panic");
         inbox.close();
         inbox.push(Input::Stop);
         inbox.take(&mut inputs);
-        assert!(inputs.is_empty(), "taken in after the end");
+        assert!(inputs.is_empty(), "an input was queued after close");
     }
 }

@@ -4,17 +4,19 @@ use bytes::Buf;
 
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// Space 0, beside the keyspace's own row: the life of each seat, u64 big-endian. It belongs to the
-/// state, so that a head says exactly which admissions it covers.
+/// The row's key, in space 0 beside the keyspace's metadata. The value holds one big-endian u64 per
+/// member id. The row is part of the state, so a snapshot records exactly which admissions it
+/// covers.
 const MEMBERS_ROW: [u8; 5] = [0, 0, 0, 0, b'L'];
 
-/// The life of each seat as of the state that `rows` show; empty before the first leader.
+/// Returns the incarnation of each member, by member id. The list is empty before the first
+/// leader's entry is applied.
 pub fn members(rows: &dyn Rows) -> Result<Vec<u64>, StoreError> {
     let row = rows.get(&MEMBERS_ROW)?.unwrap_or_default();
     Ok(row.chunks_exact(8).map(|mut bytes| bytes.get_u64()).collect())
 }
 
-/// Says that no life of any seat has a vote, as in a cluster that is not founded.
+/// Deletes the row. No incarnation of any member has a vote then, as before bootstrap.
 pub fn forget_members(rows: &mut dyn RowsMut) {
     rows.delete(&MEMBERS_ROW);
 }

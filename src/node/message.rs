@@ -1,4 +1,4 @@
-//! What nodes say to each other: the protocol's messages, and what travels beside them.
+//! The messages between nodes: Paxos, the log clock, snapshot transfer, handover and pub/sub.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -6,64 +6,64 @@ use serde::{Deserialize, Serialize};
 use crate::paxos;
 use crate::peers::decode;
 
-/// A message between two nodes, as the peers' connections carry it (postcard; the connection's
-/// hello carries the version).
+/// A message between two nodes, encoded with postcard. The order of the variants and fields is the
+/// wire format. The connection's handshake carries the version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeMessage {
-    /// The protocol's.
+    /// A Paxos message.
     Paxos(paxos::Message),
-    /// The master's clock; its receiver estimates the log's clock by it.
+    /// The master's log clock, by which the receiver sets its own estimate.
     Stamp {
-        /// Of its reign: a stamp that comes late, from an earlier one, sets no clock back.
+        /// The master's ballot. It keeps a delayed stamp of an earlier master from setting the
+        /// clock back.
         ballot: paxos::Ballot,
-        /// Milliseconds since the epoch.
+        /// The log clock, in milliseconds since the epoch.
         stamp_ms: u64,
-        /// The master cannot acknowledge updates, because these nodes are silent. `None` from nodes of
-        /// cluster version 0.
+        /// The unresponsive nodes that keep the master from acknowledging writes. `None` from nodes
+        /// of cluster version 0.
         updates_lack: Option<Vec<paxos::NodeId>>,
     },
-    /// A head of this index was written here.
+    /// The sender has written this snapshot. The receiver compares the hash with its own.
     HeadDigest(HeadName),
-    /// Send me your newest head, or go on with the one that I have a part of.
+    /// Requests a chunk of `partial`, or the first chunk of the receiver's newest snapshot.
     HeadRequest {
-        /// What the sender has a part of.
+        /// The snapshot that the sender has started to fetch.
         partial: Option<HeadName>,
-        /// How much of it.
+        /// The offset of the requested chunk in that snapshot.
         offset_bytes: u64,
     },
-    /// A part of a head.
+    /// The reply to a snapshot request.
     HeadChunk(HeadChunk),
-    /// The sender wants to be the master: the leader of that ballot shall hand over to it. A node
-    /// of an older version drops it as no message.
+    /// Asks the leader to hand over to the sender. Nodes of older versions ignore this message.
     AskForMastership {
-        /// Whose leader is asked.
+        /// The ballot of the leader that is asked.
         ballot: paxos::Ballot,
     },
-    /// To the master: the log's clock is far from the sender's wall clock. Sent only once all nodes
-    /// understand it.
+    /// To the master: the log clock is far from the sender's wall clock. It is sent only once all
+    /// nodes support it.
     WallClock {
-        /// By how much the log's clock is ahead, in ms.
+        /// The log clock minus the sender's wall clock, in ms.
         ahead_ms: i64,
     },
-    /// From the master, for the subscribers of a channel.
+    /// From the master: a pub/sub message for the receiver's subscribers.
     Publish {
-        /// Answer with it who got the message; `None`: nobody asks.
+        /// The id to return in [`NodeMessage::Received`]. `None`: no reply is needed.
         number: Option<u64>,
-        /// It is a shard channel.
+        /// Whether the channel is a shard channel.
         sharded: bool,
-        /// Its name.
+        /// The channel's name.
         channel: Bytes,
-        /// What its subscribers get.
+        /// The message's content.
         payload: Bytes,
     },
-    /// How many subscribers of the sender got a message.
+    /// The reply to [`NodeMessage::Publish`].
     Received {
-        /// The message's.
+        /// The id of the published message.
         number: u64,
-        /// Once for each subscription.
+        /// The number of the sender's subscriptions that received it.
         receivers: u64,
     },
-    /// To the leader: the sender skipped commands after a panic (`driver/skipping.rs`).
+    /// To the leader: the sender skipped commands after a panic (`driver/skips.rs`).
     Skipped {
         /// Identifies the skipped commands.
         digest: u64,
@@ -77,48 +77,48 @@ pub enum NodeMessage {
     },
 }
 
-/// Names one head: heads of one index have one hash on all nodes.
+/// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeadName {
-    /// The state after this entry.
+    /// The last entry that the snapshot includes.
     pub index: paxos::Index,
-    /// Over its rows.
+    /// The hash of its rows.
     pub hash: [u8; 32],
 }
 
 impl HeadName {
-    /// The first eight bytes of the hash, in hexadecimal.
+    /// Returns the first eight bytes of the hash in hexadecimal, as `status` prints them.
     pub fn short_hash(&self) -> String {
         self.hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 }
 
-/// A part of a head file. The files of one head may differ between nodes in blocks and footer, so
-/// a transfer that changes its source starts over unless the sizes agree.
+/// A chunk of a snapshot file. The files of one snapshot may differ between nodes in their blocks
+/// and footer, so a transfer that changes its source restarts unless the file sizes are equal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeadChunk {
-    /// Which head.
+    /// The snapshot's id.
     pub name: HeadName,
-    /// The whole file's.
+    /// The size of the complete file.
     pub size_bytes: u64,
-    /// Where in the file `bytes` begin.
+    /// The offset of `bytes` in the file.
     pub offset_bytes: u64,
-    /// The part.
+    /// The chunk's content.
     pub bytes: Bytes,
 }
 
 impl NodeMessage {
-    /// The bytes of a frame.
+    /// Encodes the message as the payload of a frame.
     pub fn encode(&self) -> Bytes {
         postcard::to_stdvec(self).expect("writing to memory cannot fail").into()
     }
 
-    /// Whether it is about clients' subscriptions, and nothing to the driver.
+    /// Returns whether this is a pub/sub message, which the server handles instead of the driver.
     pub fn is_for_subscribers(&self) -> bool {
         matches!(self, NodeMessage::Publish { .. } | NodeMessage::Received { .. })
     }
 
-    /// The message in a frame; `None`: not one of ours.
+    /// Decodes a frame. Returns `None` if the message is unknown or malformed.
     pub fn decode(frame: &[u8]) -> Option<NodeMessage> {
         decode(frame)
     }
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_of_version_0_1_0_lacks_the_ballot_of_what_is_chosen() {
+    fn a_promise_of_cluster_version_0_decodes_without_the_chosen_ballot() {
         let promise = NodeMessage::Paxos(paxos::Message::Promise {
             ballot: paxos::Ballot::ZERO,
             accepted: paxos::Ballot::ZERO,

@@ -38,23 +38,17 @@ mod version_gate;
 
 pub use apply::Applier;
 pub use clock::{StampClock, StampFloor};
-pub use driver::{Driver, Start, answer_within_us};
+pub use driver::{Driver, DriverSetup, answer_within_us};
 pub use environment::{Environment, HandOverOrder, Input};
-pub use event::{News, OnNews, Then};
+pub use event::{EventListener, News, Then};
 pub use handle::Handle;
 pub use inbox::Inbox;
 pub use message::{HeadChunk, HeadName, NodeMessage};
 pub use refusal::Refusal;
-pub use runtime::{Ended, Node, Outbox, PeerOutbox, Surroundings};
+pub use runtime::{Ended, Node, NodeDependencies, Outbox, PeerOutbox};
 pub use snapshot::{Frozen, HeadSize};
 pub use startup::EarlyStop;
 pub use status::{CatchUp, HandOverState, Role, Status};
 pub use submission::{Answers, Outcome, Remainder, Respond, Submission};
 pub use tracking::{Keeper, Keepers};
 pub use version_gate::{MemberVersions, VersionSettings};
-
-// The former paths of these modules.
-pub use {
-    apply as applier, clock as standstill, disaster_recovery as disaster, snapshot as heads,
-    startup as recovery,
-};

@@ -7,7 +7,8 @@ thread_local! {
     static IS_CONTAINED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether a panic on this thread is about to be caught. The panic hook runs first, and must then not end the process.
+/// Returns whether a panic on this thread is about to be caught. The panic hook runs first, and
+/// must then not end the process.
 pub fn panic_is_contained() -> bool {
     IS_CONTAINED.get()
 }

@@ -1,24 +1,24 @@
-//! Why a request has no result. Part of the error contract in `docs/operations.md`.
+//! The reasons why a request has no result. They are part of the documented error contract.
 
-/// Only [`Refusal::Uncertain`] may hide an applied update.
+/// Why a request has no result. The write may have been applied only after [`Refusal::Uncertain`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Refusal {
-    /// Not applied: that node is the master.
+    /// Not applied: another node is the master.
     Moved {
-        /// Where clients reach it, `host:port`.
+        /// The master's client address, `host:port`.
         address: String,
     },
-    /// Not applied: no master is known, or it has lost its quorum.
+    /// Not applied: no master is known, or the master has lost its quorum.
     ClusterDown(&'static str),
-    /// Not applied: the queue is full, or a handover is under way.
+    /// Not applied: a temporary condition, such as a handover or a timeout in the queue.
     TryAgain(&'static str),
     /// Not applied: this node is not ready yet.
     Loading(&'static str),
-    /// Not applied: updates are refused for now.
+    /// Not applied: writes are refused because the disk is nearly full.
     Misconf(&'static str),
-    /// Not applied: nodes are missing without which nothing can be acknowledged.
+    /// Not applied: nodes that every write needs are unresponsive.
     NoReplicas(String),
-    /// Proposed, and nobody knows whether it will be chosen.
+    /// The write was proposed, and it is unknown whether it will be chosen.
     Uncertain,
 }
 

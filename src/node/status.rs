@@ -1,4 +1,4 @@
-//! What a node knows of itself and shows: to sessions, `INFO`, `ROLE` and `arakoon status`.
+//! The status that the driver publishes for sessions, `INFO`, `ROLE` and `arakoon status`.
 
 use super::clock::StampFloor;
 use super::message::HeadName;
@@ -7,23 +7,23 @@ use super::version_gate::MemberVersions;
 use crate::keyspace::Identity;
 use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 
-/// The part a node plays, in the words of `docs/paxos.md`.
+/// A node's role, as `docs/paxos.md` defines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Answers clients while its lease holds.
+    /// The leader, while its lease holds. It serves clients.
     Master,
-    /// Won its ballot, and is not master yet or not any more.
+    /// Has won its ballot, but is not yet or no longer the master.
     Leader,
     /// Votes for a leader's entries.
     Replica,
-    /// Takes entries without a vote: a new life that has not been admitted yet.
+    /// Receives entries without voting: a new incarnation that has not been admitted yet.
     Learner,
-    /// Does not know its cluster yet.
+    /// Waits to join or bootstrap its cluster.
     Joining,
 }
 
 impl Role {
-    /// As `status` prints it.
+    /// Returns the name that `status` prints.
     pub fn name(self) -> &'static str {
         match self {
             Role::Master => "master",
@@ -35,20 +35,20 @@ impl Role {
     }
 }
 
-/// How far a handover is, in Redis' words.
+/// The state of a planned handover. It corresponds to Redis' `master_failover_state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HandOverState {
-    /// None was asked for.
+    /// No handover is in progress.
     #[default]
     None,
-    /// The successor catches up while clients are served.
+    /// The successor is catching up, and clients are still served.
     Waiting,
-    /// Updates are held back.
+    /// Writes are paused.
     Holding,
 }
 
 impl HandOverState {
-    /// As INFO prints it.
+    /// Returns the name that INFO prints.
     pub fn name(self) -> &'static str {
         match self {
             HandOverState::None => "no-failover",
@@ -58,81 +58,84 @@ impl HandOverState {
     }
 }
 
-/// A head that is fetched from another node.
+/// The progress of a snapshot transfer to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CatchUp {
-    /// Bytes here.
+    /// The bytes received and stored.
     pub kept_bytes: u64,
-    /// Bytes in all; 0: not known yet.
+    /// The size of the file; 0 if it is not known yet.
     pub size_bytes: u64,
 }
 
-/// Where a node stands. Replaced as a whole, never changed.
+/// The state of a node after a step of the driver. It is immutable, and replaced as a whole.
 #[derive(Clone, Debug)]
 pub struct Status {
-    /// Its part.
+    /// The node's role.
     pub role: Role,
-    /// Reads and updates are answered while the boot clock is below this; 0: not at all.
+    /// Reads and writes are served while the boot clock is below this time; 0 if the node does not
+    /// serve.
     pub serving_until_us: u64,
-    /// The entry that made this node master. A read may be answered only from a view that includes
-    /// it: one taken before may lack what earlier masters acknowledged, though the lease holds now.
+    /// The entry that made this node the master. A read may only use a view that includes it: an
+    /// older view may lack writes that earlier masters acknowledged, even if the lease holds now.
     pub serving_from: Index,
-    /// Why not, if not.
+    /// The error for requests that arrive while the node does not serve.
     pub refusal: Refusal,
-    /// Why updates are refused although reads are answered.
+    /// The error for writes, if they are refused although reads are served.
     pub updates_refused: Option<Refusal>,
-    /// The log's clock until the next step.
+    /// The log clock that clients see until the next step.
     pub stamp_floor: StampFloor,
-    /// The master, if one is known: a node that says of itself that it serves, by now or within the
-    /// last lease.
+    /// The master, if one is known: a node that has reported within the last lease that it serves.
     pub master: Option<NodeId>,
-    /// Microseconds since the leader that this node follows was heard; 0: it leads, or hears none.
+    /// The microseconds since the last message from the leader; 0 if this node leads or knows no
+    /// leader.
     pub leader_silent_us: u64,
-    /// How far a planned handover is.
+    /// The state of a planned handover.
     pub handover: HandOverState,
-    /// What was promised.
+    /// The highest ballot that this node has promised.
     pub ballot: Ballot,
-    /// This life.
+    /// This node's incarnation.
     pub incarnation: Incarnation,
-    /// How this log compares with those of other nodes.
+    /// The rank by which this log compares with those of other nodes.
     pub rank: Rank,
-    /// The log's end.
+    /// The last index in the log.
     pub last: Index,
-    /// The log is on this node's disk up to here. The store's engine may have entries up to here: what a
-    /// restart finds in the store it takes for chosen, so the log has to have the same.
+    /// The log is durable on this node up to this index. The store may flush only up to here: a
+    /// restart treats the engine's contents as chosen, so the log must hold the same entries.
     pub durable: Index,
-    /// Chosen up to here.
+    /// The last index that is known to be chosen.
     pub chosen: Index,
-    /// Applied up to here.
+    /// The last applied index.
     pub applied: Index,
-    /// The log's start.
+    /// The log starts after this index.
     pub base: Index,
-    /// The end of the lease by the boot clock; 0: none.
+    /// The end of the lease on the boot clock; 0 without a lease.
     pub lease_until_us: u64,
-    /// The others, as a leader sees them.
+    /// The leader's view of its followers; empty on other nodes.
     pub followers: Vec<FollowerStatus>,
-    /// Submissions that wait to be proposed.
+    /// The number of queued submissions plus the number of proposed entries in flight.
     pub queued: usize,
-    /// The newest head here.
+    /// This node's newest snapshot.
     pub head: Option<HeadName>,
-    /// Heads of one index differ between nodes: index and the other node.
+    /// An index at which two nodes' snapshots differ, and one of these nodes.
     pub head_mismatch: Option<(Index, NodeId)>,
     /// The leader's log contradicts what this node knows to be chosen at this index.
     pub conflict: Option<Index>,
-    /// A head is on its way here.
+    /// The progress of a snapshot transfer to this node, if there is one.
     pub catch_up: Option<CatchUp>,
-    /// Which cluster this is, and what all of its nodes understand.
+    /// The cluster's identity and its cluster version.
     pub cluster: Option<(Identity, u16)>,
     /// The cluster versions that the members support.
     pub versions: MemberVersions,
-    /// For a node that waits for its cluster to be founded: who has not been heard.
+    /// While the node waits for bootstrap: the members that it has not heard from.
     pub founding_lacks: Vec<NodeId>,
-    /// Nodes whose silence keeps updates from being acknowledged, as the master knows or has told.
+    /// The unresponsive nodes that keep writes from being acknowledged, according to the master.
     pub updates_lack: Vec<NodeId>,
-    /// When this node last led or heard a leader, by the boot clock; 0: not since it began.
+    /// The boot clock time at which this node last led or knew a leader; 0 if it has not since it
+    /// started.
     pub followed_until_us: u64,
-    /// By how much the log's clock is ahead of real time, as far as it is known.
+    /// The known offset of the log clock from real time, in ms; positive if the log clock is ahead.
     pub ahead_ms: i64,
-    /// This node's wall clock differs from the log's clock by this much.
+    /// This node's wall clock minus the cluster's real time, in ms; 0 if the difference is too
+    /// small to report.
     pub clock_off_ms: i64,
 }

@@ -10,38 +10,38 @@ use super::refusal::Refusal;
 use super::tracking::Keepers;
 use crate::command::apply::CountedLater;
 
-/// What a submission is answered that was applied.
+/// The result of a submission that was applied.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Answers {
-    /// One for each item.
+    /// One reply per item.
     pub replies: Vec<Reply>,
-    /// What some of them lack yet, by the place in the submission.
+    /// The replies whose count is not known yet, identified by their index in the submission.
     pub counted_later: Vec<CountedLater>,
-    /// The time of day at which the entry ran, in ms since the epoch.
+    /// The real time at which the entry ran, in ms since the epoch.
     pub time_ms: u64,
 }
 
-/// What became of a submission: its answers, or why there are none.
+/// The replies to a submission, or the reason why there are none.
 pub type Outcome = Result<Answers, Refusal>;
 
-/// Called exactly once.
+/// Called exactly once with a submission's outcome.
 pub type Respond = Box<dyn FnOnce(Outcome) + Send>;
 
-/// Encoded items (see `command::batch`) that one client wants in the log, in this order.
+/// Encoded items (see `command::batch`) that one client wants appended to the log, in order.
 pub struct Submission {
-    /// The items, one after the other.
+    /// The concatenated items.
     pub items: Bytes,
-    /// How many.
+    /// The number of items.
     pub count: u32,
-    /// What their results may come to, in bytes, see `command::size_estimate`.
+    /// The size estimate of their results, in bytes; see `command::size_estimate`.
     pub charge: usize,
-    /// When the request was read whole, by the boot clock.
+    /// The boot clock time at which the request was completely read.
     pub read_at_us: u64,
     /// Present if these items are a piece of a submission that was deferred.
     pub remainder: Option<Box<Remainder>>,
-    /// Who keeps values of their own.
+    /// The tracking clients that issued the items.
     pub keepers: Keepers,
-    /// Takes the outcome.
+    /// Receives the outcome.
     pub respond: Respond,
 }
 
@@ -51,9 +51,10 @@ impl std::fmt::Debug for Submission {
     }
 }
 
-/// What is left of a submission that needs several entries. It travels with the piece that is being proposed.
+/// The rest of a submission that needs several entries. It is attached to the piece that is being
+/// proposed.
 pub struct Remainder {
-    /// The items without a reply, which begin with that piece.
+    /// The items without a reply, starting with those of that piece.
     pub(super) items: Bytes,
     pub(super) count: u32,
     pub(super) keepers: Keepers,
@@ -62,27 +63,28 @@ pub struct Remainder {
     pub(super) held_bytes: usize,
 }
 
-/// Who waits for a part of an entry's replies.
+/// A proposed submission that waits for its share of an entry's replies.
 pub struct Waiter {
-    /// How many of the replies.
+    /// The number of its items in the entry.
     pub count: u32,
     /// See [`Submission::remainder`].
     pub remainder: Option<Box<Remainder>>,
     /// The encoded items, in case some of them are deferred.
     pub items: Bytes,
-    /// Who of them keep values of their own.
+    /// The tracking clients that issued the items.
     pub keepers: Keepers,
-    /// `None`: it has been answered already, or nobody asked.
+    /// Receives the outcome. `None` once an outcome has been delivered.
     pub respond: Option<Respond>,
 }
 
 impl Waiter {
-    /// Whether the waiter's submission is finished once this many of its items have a reply in this entry.
+    /// Returns whether the submission is finished once this many of its items have a reply in this
+    /// entry.
     pub(super) fn is_finished_by(&self, replies: usize) -> bool {
         replies == self.remainder.as_ref().map_or(self.count, |it| it.count) as usize
     }
 
-    /// Answers, unless that has happened.
+    /// Delivers the outcome, unless one has been delivered already.
     pub fn answer(&mut self, outcome: Outcome) {
         if let Some(respond) = self.respond.take() {
             respond(outcome);

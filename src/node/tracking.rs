@@ -1,30 +1,30 @@
-//! Clients that keep values of their own (CLIENT TRACKING), as their updates know them. The log says nothing of them:
-//! only the node that proposed an entry can tell who changed what.
+//! Records which items of a submission come from clients with CLIENT TRACKING. This is not part of
+//! the log, so only the node that proposed an entry knows which client changed or read a key.
 
 use std::ops::Range;
 
-/// One of them.
+/// A client with CLIENT TRACKING enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Keeper {
-    /// Its number.
+    /// The client id.
     pub client: u64,
-    /// It keeps what its transactions and scripts read.
+    /// The keys that its transactions and scripts read are tracked.
     pub reads: bool,
-    /// NOLOOP: it does not want to hear of its own changes.
+    /// NOLOOP: the client gets no invalidations for its own writes.
     pub no_loop: bool,
 }
 
-/// Which items are whose; most are nobody's.
+/// Maps ascending ranges of items to tracking clients. Most items have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keepers(Vec<(Range<u32>, Keeper)>);
 
 impl Keepers {
-    /// The next items, behind so many.
+    /// Assigns `count` items, starting at index `before`, to a client.
     pub fn push(&mut self, before: u32, count: u32, keeper: Keeper) {
         self.0.push((before..before + count, keeper));
     }
 
-    /// The same for items of which others know whose they are.
+    /// Appends the ranges of `others`, shifted by `before` items.
     pub fn append(&mut self, before: u32, others: &Keepers) {
         let moved = |(items, keeper): &(Range<u32>, Keeper)| {
             (before + items.start..before + items.end, *keeper)
@@ -32,7 +32,7 @@ impl Keepers {
         self.0.extend(others.0.iter().map(moved));
     }
 
-    /// Returns the same for these items alone, numbered from 0.
+    /// Returns the mapping for the items in `range`, renumbered from 0.
     pub fn slice(&self, range: Range<u32>) -> Keepers {
         let clipped = |(items, keeper): &(Range<u32>, Keeper)| {
             let (start, end) = (items.start.max(range.start), items.end.min(range.end));
@@ -41,13 +41,13 @@ impl Keepers {
         Keepers(self.0.iter().filter_map(clipped).collect())
     }
 
-    /// Who proposed an item.
+    /// Returns the tracking client that issued an item, if any.
     pub fn of(&self, item: u32) -> Option<Keeper> {
         let at = self.0.partition_point(|(items, _)| items.end <= item);
         self.0.get(at).filter(|(items, _)| items.contains(&item)).map(|(_, keeper)| *keeper)
     }
 
-    /// Whether anybody keeps what is read.
+    /// Returns whether the reads of any item are tracked.
     pub fn keep_reads(&self) -> bool {
         self.0.iter().any(|(_, keeper)| keeper.reads)
     }

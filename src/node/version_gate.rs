@@ -7,21 +7,25 @@
 
 use crate::keyspace::V1;
 
-/// What a node's program and config say about versions.
+/// The version settings that come from a node's executable and config.
 #[derive(Clone, Copy, Debug)]
 pub struct VersionSettings {
-    /// The highest cluster version that the node supports. Only the simulator sets another than `CLUSTER_VERSION`.
+    /// The highest cluster version that the node supports. It is `CLUSTER_VERSION` except in the
+    /// simulator.
     pub highest: u16,
-    /// How long all members must support a version before the cluster takes it by itself. `None`: it never does.
+    /// How long all members must support a version before the cluster adopts it automatically.
+    /// `None` disables automatic raises.
     pub raise_after_us: Option<u64>,
 }
 
 /// The members' versions as one node sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberVersions {
-    /// The highest version that each member supports, by seat. `None`: the member is not connected.
+    /// The highest version that each member supports, by member id. `None`: the member is not
+    /// connected.
     pub highest: Vec<Option<u16>>,
-    /// The time until the version that all members support is taken by itself. `None`: it never is.
+    /// The time until the version that all members support is adopted automatically. `None`:
+    /// automatic raises are disabled.
     pub raise_in_us: Option<u64>,
 }
 
@@ -31,7 +35,8 @@ impl MemberVersions {
         self.highest.iter().map(|version| version.unwrap_or(0)).min().unwrap_or(0)
     }
 
-    /// Says which members keep the cluster from reaching a version, if any do. `names` are by seat.
+    /// Describes the members that keep the cluster from reaching a version, if any. `names` are in
+    /// member id order.
     pub fn obstacles<'a>(
         &self,
         wanted: u16,
@@ -50,11 +55,11 @@ impl MemberVersions {
 pub(super) struct VersionGate {
     settings: VersionSettings,
     members: MemberVersions,
-    /// Since when [`MemberVersions::agreed`] has had its present value.
+    /// The time since which [`MemberVersions::agreed`] has had its current value.
     agreed_since_us: u64,
     /// The version that a client has asked for.
     requested: u16,
-    /// The cluster had no data when this node led it, and no member of cluster version 0.
+    /// The cluster had no data when this node led it, and has no member of cluster version 0.
     is_new_cluster: bool,
 }
 
@@ -72,8 +77,8 @@ impl VersionGate {
         &self.members
     }
 
-    /// Takes the highest version of every member, by seat. `leads_empty_cluster`: this node is the master, and no
-    /// batch has ever been applied.
+    /// Records the highest version of every member, in member id order. `leads_empty_cluster` means
+    /// that this node is the master and no batch has ever been applied.
     pub fn observe(
         &mut self,
         highest: impl Iterator<Item = Option<u16>>,
@@ -96,7 +101,7 @@ impl VersionGate {
             self.settings.raise_after_us.map(|us| us.saturating_sub(waited_us));
     }
 
-    /// A client needs this version now.
+    /// Records that a client needs this version now.
     pub fn request(&mut self, version: u16) {
         self.requested = self.requested.max(version);
     }

@@ -94,7 +94,7 @@ impl Sessions {
         node: usize,
         seats: usize,
         store: Store,
-        counts: Arc<arakoon::node::applier::AppliedCounts>,
+        counts: Arc<arakoon::node::apply::AppliedCounts>,
         seed: u64,
     ) -> Sessions {
         let clock_us = Arc::new(AtomicU64::new(0));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use arakoon::disk::Disk;
 use arakoon::keyspace::Identity;
-use arakoon::node::disaster::{self, NewCluster, Survivor};
+use arakoon::node::disaster_recovery::{self, NewCluster, Survivor};
 use arakoon::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
 use arakoon::transaction_log::Options;
 
@@ -58,7 +58,8 @@ impl World {
         // A power cut may have cost a survivor entries that no quorum had yet, but none that was applied.
         let ranks: Vec<(usize, Rank)> =
             survivors.iter().filter_map(|node| Some((*node, self.survey(*node)?.rank))).collect();
-        let accepted = |own: Rank| !ranks.iter().any(|(_, other)| disaster::outranks(*other, own));
+        let accepted =
+            |own: Rank| !ranks.iter().any(|(_, other)| disaster_recovery::outranks(*other, own));
         let Some((best, _)) = ranks.iter().rev().find(|(_, rank)| accepted(*rank)).copied() else {
             return self.violate("recovery", "recover refuses every survivor".to_owned());
         };
@@ -149,7 +150,7 @@ impl World {
 
     fn survey(&mut self, node: usize) -> Option<Survivor> {
         let disk: Arc<dyn Disk> = Arc::new(self.machines[node].disk.clone());
-        disaster::survey(&disk, &directory(), "simulated", &format!("n{}", node + 1))
+        disaster_recovery::survey(&disk, &directory(), "simulated", &format!("n{}", node + 1))
             .unwrap_or_else(|error| {
                 self.violate("recovery", format!("n{} cannot be surveyed: {error}", node + 1));
                 None
@@ -198,7 +199,7 @@ impl World {
             if interruptions > 0 {
                 machine.disk.fail_from_change(machine.disk.changes() + self.rng.u64(..80));
             }
-            match disaster::recover(&disk, &directory(), opened, &cluster, &mut |_| ()) {
+            match disaster_recovery::recover(&disk, &directory(), opened, &cluster, &mut |_| ()) {
                 Err(error) if interruptions == 0 && !error.to_string().contains("damaged") => {
                     return self.violate("recovery", error.to_string());
                 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use arakoon::disk::Disk;
-use arakoon::node::recovery::StartError;
+use arakoon::node::startup::StartError;
 use arakoon::node::{HandOverOrder, Input, NodeMessage};
 use arakoon::paxos::{Incarnation, Message, NodeId};
 use arakoon::store::MemoryEngine;

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use arakoon::disk::{Disk, SimulatedDisk};
 use arakoon::keyspace::CLUSTER_VERSION;
 use arakoon::node::clock::Reading;
+use arakoon::node::clock::Standstill;
 use arakoon::node::environment::{ApplyJob, HeadJob, ReadPurpose};
-use arakoon::node::heads::HeadDirectory;
-use arakoon::node::recovery::{self, NodeSettings, OpenedNode, StartError};
-use arakoon::node::standstill::Standstill;
+use arakoon::node::snapshot::HeadDirectory;
+use arakoon::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use arakoon::node::{
     Applier, Driver, EarlyStop, Environment, Frozen, HeadName, Input, NodeMessage, Status,
     VersionSettings,
@@ -251,7 +251,7 @@ impl Machine {
         settings.versions.highest = self.version;
         settings.store.spill_directory.clone_from(&self.spill_directory);
         let now_us = self.clock.now_us(now_us);
-        recovery::open(
+        startup::open(
             &disk,
             &directory(),
             location,

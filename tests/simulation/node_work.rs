@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use arakoon::keyspace::verify;
 use arakoon::node::environment::{ApplyJob, HeadJob, ReadPurpose};
-use arakoon::node::heads::HeadFileError;
+use arakoon::node::snapshot::HeadFileError;
 use arakoon::node::{HeadName, Input, NodeMessage};
 use arakoon::paxos::{Entry, Index, Message, Save};
 use arakoon::store::StoreError;

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 
 use arakoon::node::Outcome;
-use arakoon::node::environment::Respond;
+use arakoon::node::Respond;
 
 /// Identifies a submission by its connection and the time at which it was made.
 #[derive(Clone, Copy, Debug)]

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use arakoon::command::batch::{self, Batch, Item};
 use arakoon::keyspace::{CLUSTER_VERSION, V1, View};
-use arakoon::node::heads::HeadFileError;
-use arakoon::node::recovery::StartError;
+use arakoon::node::snapshot::HeadFileError;
+use arakoon::node::startup::StartError;
 use arakoon::node::{Input, Keepers, Submission};
 use arakoon::paxos::{Entry, Incarnation, NodeId, Save, Value};
 use arakoon::peers::{CountedVersion, PeerVersions};

@@ -528,7 +528,7 @@ impl World {
         let (clock_us, wall_ms) = (machine.clock.now_us(now_us), machine.wall_ms(now_us));
         machine.is_frozen = false;
         let Some(process) = &mut machine.process else { return };
-        let stood_still = process.standstill.look(clock_us, wall_ms * 1000);
+        let stood_still = process.standstill.check(clock_us, wall_ms * 1000);
         let inputs = std::mem::take(&mut process.inbox);
         let over_bound = process.store.undrained().is_full();
         let write_stall_us_max = self.plan.write_stall_us_max;

@@ -10,8 +10,8 @@ use anyhow::bail;
 use crate::cli::status::query;
 use crate::config::{Config, NodeConfig};
 use crate::disk::{Disk, RealDisk};
-use crate::node::disaster::{self, Survivor};
-use crate::node::recovery::StartError;
+use crate::node::disaster_recovery::{self, Survivor};
+use crate::node::startup::StartError;
 use crate::paxos::{Index, Rank};
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory};
 use crate::server::status::{NodeInfo, NodeState};
@@ -123,7 +123,8 @@ impl Others {
             _ => None,
         });
         let survivors = 1 + logs.clone().count();
-        if let Some((_, best)) = logs.filter(|(rank, _)| disaster::outranks(*rank, self.own)).max()
+        if let Some((_, best)) =
+            logs.filter(|(rank, _)| disaster_recovery::outranks(*rank, self.own)).max()
         {
             return Some(format!(
                 "{best} may hold acknowledged writes that {name} lacks: recover {best} instead, or give those \
@@ -204,8 +205,10 @@ fn read_directory(
         Ok(lock) => lock,
         Err(error) => return (Found::Unclear(format!("{error:#}")), None),
     };
-    let surveyed = disaster::salvage(&disk, &node.dir, cluster_id, &node.name)
-        .and_then(|usable| disaster::survey(&usable.disk, &node.dir, cluster_id, &node.name));
+    let surveyed =
+        disaster_recovery::salvage(&disk, &node.dir, cluster_id, &node.name).and_then(|usable| {
+            disaster_recovery::survey(&usable.disk, &node.dir, cluster_id, &node.name)
+        });
     let found = match surveyed {
         Ok(Some(survivor)) => Found::Log(survivor.rank),
         Ok(None) => nothing("no data"),

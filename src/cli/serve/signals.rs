@@ -44,7 +44,7 @@ impl ExitWhileLoading {
         let mut signals = StopSignals::new()?;
         Ok(ExitWhileLoading(tokio::spawn(async move {
             signals.next().await;
-            while !stop.ask() {
+            while !stop.request() {
                 tracing::info!("shutting down after saving the progress of the store rebuild");
                 signals.next().await;
             }

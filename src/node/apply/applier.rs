@@ -1,7 +1,7 @@
-//! Applies chosen entries to the store, in order, and answers those who wait for them.
+//! Applies chosen entries to the store in log order, and replies to the clients that wait for them.
 //!
-//! Synchronous; the real node runs it on a thread of its own, so that a slow store holds up neither
-//! heartbeats nor the log.
+//! The code is synchronous. A real node runs it on its own thread, so that a slow store delays
+//! neither heartbeats nor the log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use crate::command::apply::{
 };
 use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped};
 use crate::node::environment::{Applied, ApplyJob};
-use crate::node::event::{News, OnNews};
+use crate::node::event::{EventListener, News};
 use crate::node::members_row::change_members;
 use crate::node::message::HeadName;
 use crate::node::panics;
@@ -27,28 +27,29 @@ use crate::paxos::{Entry, Position, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{RowsMut, Store, StoreError};
 
-/// Told which cluster this is, when an entry or a head says so.
-pub type ClusterKnown = Arc<dyn Fn(&ClusterRecord) + Send + Sync>;
+/// Called with the cluster's record whenever an entry or a snapshot sets it.
+pub type ClusterListener = Arc<dyn Fn(&ClusterRecord) + Send + Sync>;
 
 /// The only writer of a store.
 pub struct Applier {
     store: Store,
     applied: Applied,
     counts: Arc<AppliedCounts>,
-    cluster_known: Option<ClusterKnown>,
-    on_news: Option<OnNews>,
-    /// Which events subscribers are told of until the cluster says otherwise.
+    cluster_known: Option<ClusterListener>,
+    on_news: Option<EventListener>,
+    /// The keyspace notification classes that apply until CONFIG SET stores others through the log.
     events_at_first: EventClasses,
-    /// Which they are told of now.
+    /// The keyspace notification classes in effect.
     events: EventClasses,
-    /// Events up to here are old: whoever subscribed when they happened has lost this node since.
-    /// An entry of a later ballot is new at any index: it has replaced the end of the log.
-    old: Position,
+    /// The end of the log at startup. Entries up to here are replayed without keyspace
+    /// notifications, because the subscribers of that time have disconnected. An entry of a later
+    /// ballot is new at any index, since it has replaced the end of the log.
+    replayed_until: Position,
     deferred: Vec<Submission>,
 }
 
 impl Applier {
-    /// `applied` is where the store is.
+    /// Creates an applier for a store whose current state is described by `applied`.
     pub fn new(store: Store, applied: Applied) -> Applier {
         let is_unconfirmed = AtomicBool::new(applied.skipped.is_some());
         Applier {
@@ -60,19 +61,24 @@ impl Applier {
             on_news: None,
             events_at_first: EventClasses::NONE,
             events: EventClasses::NONE,
-            old: Position::default(),
+            replayed_until: Position::default(),
         }
     }
 
-    /// Subscribers are told of events behind `old`: of `at_first`, until the cluster says otherwise.
-    pub fn tell_events(&mut self, at_first: EventClasses, old: Position) -> Result<(), StoreError> {
-        (self.events_at_first, self.old) = (at_first, old);
+    /// Enables keyspace notifications for entries after `replayed_until`. The classes in `default_classes` apply
+    /// unless the store has a setting of its own.
+    pub fn enable_notifications(
+        &mut self,
+        default_classes: EventClasses,
+        replayed_until: Position,
+    ) -> Result<(), StoreError> {
+        (self.events_at_first, self.replayed_until) = (default_classes, replayed_until);
         self.read_events()
     }
 
     fn read_events(&mut self) -> Result<(), StoreError> {
-        let said = EventClasses::read(&self.store.read())?;
-        self.note_events(said.unwrap_or(self.events_at_first));
+        let stored = EventClasses::read(&self.store.read())?;
+        self.note_events(stored.unwrap_or(self.events_at_first));
         Ok(())
     }
 
@@ -83,23 +89,24 @@ impl Applier {
         }
     }
 
-    /// `known` is told when an entry or a head says which cluster this is.
-    pub fn tell_cluster(&mut self, known: ClusterKnown) {
+    /// Sets the callback that receives the cluster's record whenever an entry or a snapshot sets
+    /// it.
+    pub fn set_cluster_listener(&mut self, known: ClusterListener) {
         self.cluster_known = Some(known);
     }
 
-    /// `on_news` is told what sessions may wait for.
-    pub fn tell_news(&mut self, on_news: OnNews) {
+    /// Sets the callback that receives the events of applied entries.
+    pub fn tell_news(&mut self, on_news: EventListener) {
         self.on_news = Some(on_news);
     }
 
-    fn tell(&self, news: News) {
+    fn emit(&self, event: News) {
         if let Some(on_news) = &self.on_news {
-            on_news(news);
+            on_news(event);
         }
     }
 
-    /// As the store has it now.
+    /// Reads the cluster's identity and version from the store, and notifies the cluster listener.
     fn read_cluster(&self) -> Result<Option<(Identity, u16)>, StoreError> {
         let record = ClusterRecord::read(&self.store.read())?;
         if let (Some(known), Some(record)) = (&self.cluster_known, &record) {
@@ -108,12 +115,12 @@ impl Applier {
         Ok(record.map(|record| (record.identity, record.version)))
     }
 
-    /// Kept up to date while it applies.
+    /// Returns the counters that the applier updates after each entry.
     pub fn counts(&self) -> Arc<AppliedCounts> {
         self.counts.clone()
     }
 
-    /// How far the store is.
+    /// Returns the progress of the store.
     pub fn applied(&self) -> Applied {
         self.applied
     }
@@ -123,21 +130,22 @@ impl Applier {
         std::mem::take(&mut self.deferred)
     }
 
-    /// An entry that deleted expired keys took so long.
+    /// Adds the duration of an entry that deleted expired keys to [`Applied::expiry_us`].
     pub fn note_expiry(&mut self, us: u64) {
         self.applied.expiry_us += us;
     }
 
-    /// The present state, which is that after the entry at `position`; `None` while it is unconfirmed.
+    /// Freezes the current state for a snapshot. `position` must be the last applied entry. Returns
+    /// `None` while the state is unconfirmed.
     pub fn freeze(&self, position: Position) -> Option<Frozen> {
         let Applied { index, stamp_ms, changes, .. } = self.applied;
-        assert_eq!(index, position.index, "the store is at another entry");
+        assert_eq!(index, position.index, "the store is not at the entry to freeze");
         let frozen = || Frozen { position, stamp_ms, changes, view: self.store.freeze() };
         self.applied.skipped.is_none().then(frozen)
     }
 
-    /// Checks a fetched head and replaces the store's state by it. `None`: it is damaged, or the
-    /// store is further already.
+    /// Verifies a fetched snapshot and replaces the store's state with it. Returns `None` if the
+    /// snapshot is damaged, or if the store has already reached its index.
     pub fn install(
         &mut self,
         heads: &HeadDirectory,
@@ -165,28 +173,28 @@ impl Applier {
         self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         self.read_events()?;
         heads.note_saved(self.applied.changes);
-        self.tell(News::Changed(Changed::ALL, Keepers::default()));
-        self.tell(News::Swapped);
+        self.emit(News::Changed(Changed::ALL, Keepers::default()));
+        self.emit(News::Swapped);
         Ok(Some(head))
     }
 
-    /// Applies, makes each entry visible as a whole, then answers. Returns the states that heads
-    /// were asked of.
+    /// Applies the entries. Each one becomes visible atomically before its clients get their
+    /// replies. Returns the frozen state of each entry that requests a snapshot.
     ///
     /// # Errors
-    /// The node must stop.
+    /// Every error is fatal: the node must stop.
     pub fn apply(&mut self, job: ApplyJob) -> Result<Vec<Frozen>, ApplyError> {
         let mut frozen = Vec::new();
         for (entry, mut waiters) in job.entries {
             if entry.index <= self.applied.index {
-                continue; // A head brought the store further than the job knew.
+                continue; // A snapshot has already covered this entry.
             }
-            assert_eq!(entry.index, self.applied.index.next(), "applies out of order");
+            assert_eq!(entry.index, self.applied.index.next(), "an entry is applied out of order");
             let wanted = wanted(&waiters);
             let keepers = keepers(&waiters);
             let mut effects = self.apply_entry(&entry, wanted, keepers.keep_reads())?;
             if self.applied.skipped.is_some() {
-                // Nothing of an unconfirmed state may leave the node.
+                // An unconfirmed state must not produce replies or events.
                 waiters.iter_mut().for_each(|waiter| waiter.answer(Err(Refusal::Uncertain)));
                 continue;
             }
@@ -197,34 +205,35 @@ impl Applier {
             }
             let head_requested = effects.head_requested;
             if effects.removal_ended {
-                self.tell(News::RemovalEnded);
+                self.emit(News::RemovalEnded);
             }
             if effects.swapped {
-                self.tell(News::Swapped);
+                self.emit(News::Swapped);
             }
             if !effects.changed.is_empty() {
-                self.tell(News::Changed(std::mem::take(&mut effects.changed), keepers));
+                self.emit(News::Changed(std::mem::take(&mut effects.changed), keepers));
             }
             let mut published = std::mem::take(&mut effects.published);
             published.retain(|it| match it {
                 Published::Message(_) => wanted == Replies::Wanted,
                 Published::Event(_) => {
-                    entry.index > self.old.index || entry.ballot > self.old.ballot
+                    entry.index > self.replayed_until.index
+                        || entry.ballot > self.replayed_until.ballot
                 }
             });
             if !published.is_empty() {
-                self.tell(News::Published(published));
+                self.emit(News::Published(published));
             }
             let filled = std::mem::take(&mut effects.filled);
             let answers = self.distribute(effects, waiters);
-            let then = move || {
+            let send_replies = move || {
                 answers.into_iter().for_each(|(mut waiter, answers)| waiter.answer(Ok(answers)));
             };
             match &self.on_news {
                 Some(on_news) if !filled.is_empty() => {
-                    on_news(News::Filled(filled, Box::new(then)))
+                    on_news(News::Filled(filled, Box::new(send_replies)))
                 }
-                _ => then(),
+                _ => send_replies(),
             }
             if head_requested {
                 frozen.extend(self.freeze(entry.position()));
@@ -240,12 +249,12 @@ impl Applier {
         notes_reads: bool,
     ) -> Result<Effects, ApplyError> {
         let (mut mode, mut progress) = (self.mode(wanted, notes_reads), Progress::default());
-        // Each failed attempt is dropped whole, and changes how the next one runs.
+        // A failed attempt is discarded completely, and changes how the next attempt runs.
         let (rows, effects) = loop {
             let mut rows = self.store.entry();
             match panics::contain(|| self.run(entry, &mut rows, mode, &progress)) {
                 Ok(Err(error @ ApplyError::HalfDone(_))) if !mode.in_parts => {
-                    tracing::error!(index = %entry.index, "{error}; it is undone, as on all nodes");
+                    tracing::error!(index = %entry.index, "{error}; the command is rolled back on all nodes");
                     mode.in_parts = true;
                 }
                 Ok(effects) => break (rows, effects?),
@@ -257,7 +266,7 @@ impl Applier {
                         "a command panicked and is skipped; this node serves no client until the cluster has \
                          confirmed its state. Please report this bug"
                     );
-                    self.tell(News::Script(None));
+                    self.emit(News::Script(None));
                     progress.skipped.push(item);
                 }
             }
@@ -305,7 +314,7 @@ impl Applier {
         Mode { replies, cluster_version, events: self.events, notes_reads, in_parts: false }
     }
 
-    /// Changes the rows as the entry says, and nothing else.
+    /// Writes the entry's changes to `rows`. The applier's own state does not change.
     fn run(
         &self,
         entry: &Entry,
@@ -315,7 +324,7 @@ impl Applier {
     ) -> Result<Effects, ApplyError> {
         match &entry.value {
             Value::Batch(batch) => {
-                let on_script = |call| self.tell(News::Script(call));
+                let on_script = |call| self.emit(News::Script(call));
                 return apply_batch_observed(
                     entry.index.0,
                     batch,
@@ -358,7 +367,7 @@ impl Applier {
         })
     }
 
-    /// The entry's rows are visible.
+    /// Updates the progress and the counters after an entry has become visible.
     fn note(&mut self, entry: &Entry, effects: &Effects) -> Result<(), StoreError> {
         let cluster = match effects.names_cluster {
             true => self.read_cluster()?,
@@ -383,11 +392,11 @@ impl Applier {
     }
 }
 
-/// Whose the entry's items are.
+/// Returns the tracking clients of an entry's items.
 fn keepers(waiters: &[Waiter]) -> Keepers {
     let (mut keepers, mut before) = (Keepers::default(), 0);
     for waiter in waiters {
-        // Who was told that nobody knows has to hear of it like everybody else.
+        // A client that already got UNCERTAIN needs the invalidations even with NOLOOP.
         if waiter.respond.is_some() {
             keepers.append(before, &waiter.keepers);
         }
@@ -396,7 +405,7 @@ fn keepers(waiters: &[Waiter]) -> Keepers {
     keepers
 }
 
-/// Whether anybody waits for replies.
+/// Returns whether any client still waits for the entry's replies.
 fn wanted(waiters: &[Waiter]) -> Replies {
     match waiters.iter().any(|waiter| waiter.respond.is_some()) {
         true => Replies::Wanted,
@@ -414,9 +423,9 @@ mod tests {
     use crate::paxos::{Ballot, Index};
     use crate::store::{StoreOptions, StorePlace};
 
-    /// It would end every node, at each start again.
+    /// Otherwise such an entry would stop every node, and again after each restart.
     #[test]
-    fn an_entry_with_a_command_that_fails_half_way_is_passed() {
+    fn a_command_that_fails_half_way_is_rolled_back() {
         let (store, _) =
             Store::open(StoreOptions::default(), StorePlace::in_memory()).expect("opens");
         let mut applier = Applier::new(store.clone(), Applied::default());
@@ -433,11 +442,11 @@ mod tests {
         applier.apply(job).expect("applies");
         let entry = entry(2, &["set a 1", "halfdone a", "set b 1"]);
         let job = ApplyJob { entries: vec![(entry, Vec::new())] };
-        applier.apply(job).expect("the node goes on");
+        applier.apply(job).expect("the node continues");
         let rows = store.read();
         let view = View::open(&rows, 0, 0, 0).expect("opens");
         for key in [b"a", b"b"] {
-            let value = view.find(key).expect("reads").expect("is there").content();
+            let value = view.find(key).expect("reads").expect("the key exists").content();
             assert_eq!(value, "1");
         }
     }

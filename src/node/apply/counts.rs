@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use crate::keyspace::EventClasses;
 
-/// What was applied since the node began, counted. Whoever was answered finds what he did counted.
+/// Totals since the process started. They include an entry before its clients get their replies.
 #[derive(Debug, Default)]
 pub struct AppliedCounts {
     pub(super) expired_keys: AtomicU64,
@@ -16,22 +16,23 @@ pub struct AppliedCounts {
 }
 
 impl AppliedCounts {
-    /// Keys deleted because their deadline had passed.
+    /// Returns the number of keys that were deleted because they had expired.
     pub fn expired_keys(&self) -> u64 {
         self.expired_keys.load(Ordering::Relaxed)
     }
 
-    /// Changes made to keys otherwise.
+    /// Returns the number of changes to keys, not counting expiry.
     pub fn changes(&self) -> u64 {
         self.changes.load(Ordering::Relaxed)
     }
 
-    /// Whether the visible state may lack a command that other nodes applied. It becomes true before that state does.
+    /// Returns whether the visible state may lack a command that other nodes applied. The flag is
+    /// set before such a state becomes visible.
     pub fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed.load(Ordering::SeqCst)
     }
 
-    /// Which events subscribers are told of now.
+    /// Returns the keyspace notification classes in effect.
     pub fn events(&self) -> EventClasses {
         *self.events.lock()
     }

@@ -19,12 +19,13 @@ use crate::node::refusal::Refusal;
 use crate::node::submission::{Answers, Outcome, Remainder, Respond, Submission, Waiter};
 use crate::planted::{Bug, plants};
 
-/// The replies of one submission that may wait for its rest. They cannot leave one by one, so a short pipeline of
-/// commands with large replies would otherwise take any amount of memory.
+/// The most reply bytes that a submission may buffer while its remainder is proposed. Replies are
+/// sent together, so a short pipeline of commands with large replies could otherwise use unlimited
+/// memory.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
-/// Returns the next piece of an unfinished submission after the items that `done` answers, or `None` if the client has
-/// its answer. The driver sets the piece's time.
+/// Returns the next piece of an unfinished submission, given the replies `done` of the last piece.
+/// Returns `None` if the client already has its outcome. The driver sets the piece's `read_at_us`.
 pub(super) fn next_piece(waiter: Waiter, done: Answers) -> Option<Submission> {
     let Waiter { count, items, keepers, remainder, respond } = waiter;
     let (mut rest, mut respond) = match remainder {
@@ -49,7 +50,7 @@ pub(super) fn next_piece(waiter: Waiter, done: Answers) -> Option<Submission> {
     if plants(Bug::DeferredAndRefused) {
         std::mem::replace(&mut respond, Box::new(drop))(Err(Refusal::TryAgain("deferred")));
     }
-    // If other clients used up the entry, that says nothing about this submission's items.
+    // If other clients used up the entry's budget, this submission's piece need not shrink.
     let count = if applied == 0 { count } else { rest.count.min(2 * applied) };
     let length = rest.items.len() - after(&rest.items, rest.count, count).len();
     let (items, keepers) = (rest.items.slice(..length), rest.keepers.slice(0..count));
@@ -112,7 +113,7 @@ mod tests {
     fn waiter(count: u32) -> (Waiter, Receiver<Outcome>) {
         let (mut items, (sender, outcome)) = (BytesMut::new(), channel());
         (0..count).for_each(|number| encode_command(&mut items, 0, &[number.to_string().into()]));
-        let respond: Respond = Box::new(move |it| sender.send(it).expect("the test listens"));
+        let respond: Respond = Box::new(move |it| sender.send(it).expect("the receiver is open"));
         let (items, keepers) = (items.freeze(), Keepers::default());
         (Waiter { count, items, keepers, remainder: None, respond: Some(respond) }, outcome)
     }
@@ -139,19 +140,20 @@ mod tests {
         }
         waiter.answer(Ok(first_reply(&waiter)));
         assert!(proposed_items <= 3 * 16_000, "{proposed_items}");
-        let replies = outcome.recv().expect("it is answered").expect("it is applied").replies;
+        let replies = outcome.recv().expect("there is an outcome").expect("it is applied").replies;
         let bytes = |reply| if let Reply::Bulk(bytes) = reply { bytes } else { Bytes::new() };
         assert_eq!(replies.into_iter().flat_map(bytes).collect::<Vec<u8>>(), all);
     }
 
     #[test]
-    fn a_refusal_of_the_rest_keeps_the_replies_before_it_and_says_what_is_known() {
+    fn a_refused_remainder_keeps_the_earlier_replies() {
         let moved = Refusal::Moved { address: "host:1".to_owned() };
         for (refusal, code) in [(Refusal::Uncertain, "UNCERTAIN "), (moved, "TRYAGAIN ")] {
             let (waiter, outcome) = waiter(4);
             let done = first_reply(&waiter);
             proposed(next_piece(waiter, done).expect("items are left")).answer(Err(refusal));
-            let replies = outcome.recv().expect("it is answered").expect("one is applied").replies;
+            let replies =
+                outcome.recv().expect("there is an outcome").expect("one is applied").replies;
             let is_refused =
                 |reply: &Reply| matches!(reply, Reply::Error(it) if it.starts_with(code));
             assert_eq!(

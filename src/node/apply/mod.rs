@@ -4,5 +4,5 @@ mod applier;
 mod counts;
 mod deferred;
 
-pub use applier::{Applier, ClusterKnown};
+pub use applier::{Applier, ClusterListener};
 pub use counts::AppliedCounts;

@@ -1,20 +1,22 @@
-//! The log's clock, as this node estimates it: milliseconds since the epoch, never going back.
+//! This node's estimate of the log clock, in milliseconds since the epoch. Its readings, called
+//! stamps, never decrease in the log.
 //!
-//! One wrong wall clock must not poison the log: a stamp advances with the elapsed time of the
-//! boot clock and is slewed towards wall time by a tenth of that at most, on a new master too. It
-//! jumps to wall time only when no quorum existed meanwhile: when neither this node nor any of those
-//! who elected it has heard a leader's stamp since it started. Their promises carry the time that
-//! they kept.
+//! A single wrong wall clock must not corrupt the log clock. So the log clock advances with the
+//! boot clock, and is slewed towards the wall clock by at most 10% of the elapsed time, even on a
+//! new master. It jumps to the wall clock only after a period without a quorum, that is, when
+//! neither the new leader nor any of its voters has received a leader's stamp since it started.
+//! Promises carry the voters' estimates.
 
 use crate::planted::{Bug, plants};
 
-/// A node this far from the log's clock reports it.
-pub const OFF_REPORTED_MS: u64 = 1000;
+/// A node reports a wall clock that differs from the cluster's time by more than this.
+pub const REPORTED_OFFSET_MS: u64 = 1000;
 
-/// The log's clock as clients see it between two steps of the driver.
+/// The log clock as clients see it between two steps of the driver.
 ///
-/// It advances at the slowest rate that slewing allows. So on a master it never goes back when the driver publishes a
-/// new one, is never behind an entry that was applied, and is never ahead of an entry that is proposed later.
+/// It advances at the slowest rate that slewing allows. So on a master it never goes back when the
+/// driver publishes a new one, is never behind an entry that was applied, and is never ahead of an
+/// entry that is proposed later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StampFloor(pub(in crate::node) i64);
 
@@ -25,27 +27,31 @@ impl StampFloor {
     }
 }
 
-/// The boot clock, slowed down as much as [`StampClock::slew`] can.
+/// Returns the boot clock, slowed down as much as [`StampClock::slew`] can.
 fn slowest_us(now_us: u64) -> i64 {
     (now_us - now_us / 10) as i64
 }
 
-/// One node's estimate of the log's clock.
+/// One node's estimate of the log clock.
 #[derive(Clone, Copy, Debug)]
 pub struct StampClock {
     stamp_us: u64,
     at_us: u64,
-    /// A leader's stamp was heard since the start: elapsed time is known, no jump is due.
-    heard: bool,
+    /// The node has led or received a leader's stamp since it started, so the clock must not jump.
+    is_synchronized: bool,
 }
 
 impl StampClock {
-    /// Starts from the last stamp in the store; `now_us` by the boot clock.
+    /// Creates a clock that shows the store's last stamp at the boot clock time `now_us`.
     pub fn new(last_stamp_ms: u64, now_us: u64) -> StampClock {
-        StampClock { stamp_us: last_stamp_ms.saturating_mul(1000), at_us: now_us, heard: false }
+        StampClock {
+            stamp_us: last_stamp_ms.saturating_mul(1000),
+            at_us: now_us,
+            is_synchronized: false,
+        }
     }
 
-    /// The stamp now.
+    /// Returns the stamp at the boot clock time `now_us`.
     pub fn stamp_ms(&self, now_us: u64) -> u64 {
         self.exact_us(now_us) / 1000
     }
@@ -59,13 +65,13 @@ impl StampClock {
         self.stamp_us.saturating_add(now_us.saturating_sub(self.at_us))
     }
 
-    /// The master says that the stamp is this now.
+    /// Sets the clock to a stamp received from the master.
     pub fn hear(&mut self, stamp_ms: u64, now_us: u64) {
         let stamp_us = stamp_ms.saturating_mul(1000);
-        *self = StampClock { stamp_us, at_us: now_us, heard: true };
+        *self = StampClock { stamp_us, at_us: now_us, is_synchronized: true };
     }
 
-    /// An entry with this stamp was applied: the clock is not behind it.
+    /// Advances the clock to the stamp of an applied entry, if it is behind.
     pub fn at_least(&mut self, stamp_ms: u64, now_us: u64) {
         if self.exact_us(now_us) < stamp_ms * 1000 {
             self.stamp_us = stamp_ms * 1000;
@@ -73,21 +79,24 @@ impl StampClock {
         }
     }
 
-    /// The stamp, if this node has kept time since it heard one.
+    /// Returns the stamp if the clock has been synchronized since the node started.
     pub fn kept_ms(&self, now_us: u64) -> Option<u64> {
-        self.heard.then(|| self.stamp_ms(now_us))
+        self.is_synchronized.then(|| self.stamp_ms(now_us))
     }
 
-    /// This node leads now. `kept_ms`: the latest time that those who elected it kept, or 0; jumps
-    /// to wall time if nobody has kept any.
+    /// Sets the clock of a new leader. `kept_ms` is the latest stamp among its voters, or 0 if none
+    /// is synchronized. If this clock is not synchronized either, it jumps forward to the wall
+    /// clock.
     pub fn lead(&mut self, wall_ms: u64, kept_ms: u64, now_us: u64) {
-        let nobody_kept = !self.heard && (kept_ms == 0 || plants(Bug::NewMasterTakesItsWallTime));
-        let known_ms = if nobody_kept { wall_ms } else { kept_ms };
+        let none_synchronized =
+            !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterTakesItsWallTime));
+        let known_ms = if none_synchronized { wall_ms } else { kept_ms };
         let stamp_us = self.exact_us(now_us).max(known_ms * 1000);
-        *self = StampClock { stamp_us, at_us: now_us, heard: true };
+        *self = StampClock { stamp_us, at_us: now_us, is_synchronized: true };
     }
 
-    /// Time passes on the master: moves towards the wall clock, at a tenth of the speed of time.
+    /// Advances the master's clock, and moves it towards the wall clock by at most 10% of the
+    /// elapsed time.
     pub fn slew(&mut self, wall_ms: u64, now_us: u64) {
         let elapsed_us = now_us.saturating_sub(self.at_us);
         let (now_stamp_us, wall_us) = (self.exact_us(now_us), wall_ms * 1000);
@@ -116,15 +125,15 @@ mod tests {
     }
 
     #[test]
-    fn a_master_elected_while_others_kept_time_slews() {
+    fn a_synchronized_master_slews_instead_of_jumping() {
         let mut clock = StampClock::new(0, 0);
         clock.hear(5_000, 0);
         clock.lead(90_000, 0, 1_000_000);
         assert_eq!(clock.stamp_ms(1_000_000), 6_000);
         clock.slew(90_000, 2_000_000);
-        assert_eq!(clock.stamp_ms(2_000_000), 7_100, "a tenth faster");
+        assert_eq!(clock.stamp_ms(2_000_000), 7_100, "10% faster");
         clock.slew(0, 3_000_000);
-        assert_eq!(clock.stamp_ms(3_000_000), 8_000, "a tenth slower, never back");
+        assert_eq!(clock.stamp_ms(3_000_000), 8_000, "10% slower, never back");
     }
 
     #[test]
@@ -146,10 +155,10 @@ mod tests {
         }
     }
 
-    /// The simulator found it: a node that had just started was elected, and its wrong wall clock
-    /// became the log's, although those who elected it knew the time.
+    /// Otherwise a node that is elected just after its start would impose its wrong wall clock on
+    /// the log, although its voters know the time.
     #[test]
-    fn a_master_that_kept_no_time_takes_that_of_its_electors() {
+    fn an_unsynchronized_master_adopts_the_time_of_its_voters() {
         let mut clock = StampClock::new(1_000, 0);
         clock.lead(9_000_000, 4_000, 0);
         assert_eq!(clock.stamp_ms(0), 4_000);

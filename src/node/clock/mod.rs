@@ -11,8 +11,8 @@ mod log_clock;
 mod pause;
 mod system;
 
-pub(super) use correction::{SLEWED_MS_MAX, WallClocks};
-pub(super) use log_clock::OFF_REPORTED_MS;
+pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
+pub(super) use log_clock::REPORTED_OFFSET_MS;
 pub use log_clock::{StampClock, StampFloor};
 pub(super) use pause::DisruptionMarker;
 pub use pause::Standstill;

@@ -1,48 +1,49 @@
-//! Notices that the machine stood still and its clocks with it, as a virtual machine does that is paused
-//! or moved to another host.
+//! Detects that the machine and its clocks were paused, as happens to a virtual machine that is
+//! stopped or migrated.
 //!
-//! Such a node cannot know how much time has passed, so a lease that it holds may be over. Two signs tell:
-//! the wall clock goes ahead of the boot clock, once somebody has put it right; and where the hypervisor
-//! has a `vmclock` device, its disruption marker changes. A wall clock that is set ahead for another reason
-//! looks the same: that costs a round of heartbeats, once.
+//! A paused node cannot know how much time has passed, so its lease may have expired. There are two
+//! signs. The wall clock jumps ahead of the boot clock when it is corrected after the pause. If the
+//! hypervisor provides a `vmclock` device, its disruption marker changes. A wall clock that is set
+//! forward for another reason causes a false alarm, which costs one round of heartbeats.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 
-/// The device, where the kernel and the hypervisor have it; most systems let only root read it.
+/// The device, if the kernel and the hypervisor provide it. On most systems only root can read it.
 const VMCLOCK: &str = "/dev/vmclock0";
-/// Of the marker in it, 8 bytes.
-const MARKER_AT: u64 = 16;
-/// The wall clock may gain this part of the time that passes, and a little: time daemons slew it.
-const SLEW_PART: u64 = 8;
+/// The offset of the 8-byte disruption marker in the device.
+const MARKER_OFFSET: u64 = 16;
+/// Time daemons slew the wall clock, so it may gain the elapsed time divided by this without an
+/// alarm.
+const SLEW_DIVISOR: u64 = 8;
 
-/// Compares the clocks, look by look.
+/// Detects pauses by comparing successive readings of the boot clock and the wall clock.
 #[derive(Debug)]
 pub struct Standstill {
-    /// Shorter ones do not matter.
-    least_us: u64,
-    /// Boot clock and wall clock, in microseconds, at the last look.
+    /// Shorter pauses are ignored.
+    pause_us_min: u64,
+    /// The boot clock and the wall clock at the last check, in microseconds.
     last_us: Option<(u64, u64)>,
 }
 
 impl Standstill {
-    /// For leases of this length: what is under a fiftieth of one is not looked for.
+    /// Creates a detector that ignores pauses shorter than 2% of a lease.
     pub fn new(lease_us: u64) -> Standstill {
-        Standstill { least_us: lease_us / 50, last_us: None }
+        Standstill { pause_us_min: lease_us / 50, last_us: None }
     }
 
-    /// Whether the wall clock has gone ahead of the boot clock since the last look.
-    pub fn look(&mut self, boot_us: u64, wall_us: u64) -> bool {
+    /// Returns whether the wall clock has jumped ahead of the boot clock since the last check.
+    pub fn check(&mut self, boot_us: u64, wall_us: u64) -> bool {
         let Some((last_boot_us, last_wall_us)) = self.last_us.replace((boot_us, wall_us)) else {
             return false;
         };
         let passed_us = boot_us.saturating_sub(last_boot_us);
         let by_wall_us = wall_us.saturating_sub(last_wall_us);
-        by_wall_us > passed_us + passed_us / SLEW_PART + self.least_us
+        by_wall_us > passed_us + passed_us / SLEW_DIVISOR + self.pause_us_min
     }
 }
 
-/// What the hypervisor says of disruptions.
+/// The hypervisor's disruption marker, which changes when the machine is paused or migrated.
 #[derive(Debug)]
 pub struct DisruptionMarker {
     file: Option<File>,
@@ -50,7 +51,7 @@ pub struct DisruptionMarker {
 }
 
 impl DisruptionMarker {
-    /// The machine's, if it has one that this process may read.
+    /// Opens the machine's marker. If this process cannot read one, no change is ever reported.
     pub fn of_machine() -> DisruptionMarker {
         DisruptionMarker::open(VMCLOCK)
     }
@@ -61,11 +62,11 @@ impl DisruptionMarker {
         marker
     }
 
-    /// Whether it has changed since the last look.
+    /// Returns whether the marker has changed since the last check.
     pub fn has_changed(&mut self) -> bool {
         let mut bytes = [0; 8];
         let read =
-            self.file.as_ref().and_then(|file| file.read_exact_at(&mut bytes, MARKER_AT).ok());
+            self.file.as_ref().and_then(|file| file.read_exact_at(&mut bytes, MARKER_OFFSET).ok());
         let Some(now) = read.map(|()| u64::from_le_bytes(bytes)) else { return false };
         self.last.replace(now).is_some_and(|last| last != now)
     }
@@ -76,21 +77,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wall_clock_that_goes_ahead_is_noticed_once() {
-        let mut standstill = Standstill::new(500_000);
-        assert!(!standstill.look(1_000_000, 50_000_000));
-        assert!(!standstill.look(1_010_000, 50_011_000), "slewed by a tenth");
-        assert!(!standstill.look(2_010_000, 51_111_000), "for longer");
-        assert!(standstill.look(2_020_000, 51_321_000), "200 ms stood still");
-        assert!(!standstill.look(2_030_000, 51_331_000), "no second alarm");
-        assert!(!standstill.look(2_040_000, 1_000_000), "back: no time is missing");
-        assert!(!standstill.look(2_050_000, 1_010_000));
+    fn a_forward_jump_of_the_wall_clock_is_reported_once() {
+        let mut detector = Standstill::new(500_000);
+        assert!(!detector.check(1_000_000, 50_000_000));
+        assert!(!detector.check(1_010_000, 50_011_000), "slewed by a tenth");
+        assert!(!detector.check(2_010_000, 51_111_000), "slewed for a whole second");
+        assert!(detector.check(2_020_000, 51_321_000), "paused for 200 ms");
+        assert!(!detector.check(2_030_000, 51_331_000), "no second alarm");
+        assert!(!detector.check(2_040_000, 1_000_000), "a backward jump is not a pause");
+        assert!(!detector.check(2_050_000, 1_010_000));
     }
 
     #[test]
-    fn a_marker_that_changes_is_noticed_once() {
+    fn a_change_of_the_marker_is_reported_once() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
-        let path = file.path().to_str().expect("its name is plain");
+        let path = file.path().to_str().expect("the path is UTF-8");
         std::fs::write(path, [1; 24]).expect("it can be written");
         let mut marker = DisruptionMarker::open(path);
         assert!(!marker.has_changed());

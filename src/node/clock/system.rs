@@ -1,13 +1,14 @@
-//! The clocks of the machine.
+//! The machine's boot clock and wall clock.
 //!
-//! Leases rest on the rate of the boot clock, [`boot_us`]. It is none of the system's own: time daemons
-//! steer CLOCK_MONOTONIC and CLOCK_BOOTTIME by up to a tenth of their rate while they put the wall
-//! clock right. CLOCK_MONOTONIC_RAW counts the oscillator as it runs, but stands still while the machine
-//! is suspended; for how long it was, the difference of the other two says, which are steered alike.
+//! Leases depend on the rate of the boot clock, [`boot_us`], so it cannot be any single system
+//! clock. Time daemons change the rate of CLOCK_MONOTONIC and CLOCK_BOOTTIME by up to 10% while
+//! they correct the wall clock. CLOCK_MONOTONIC_RAW is not adjusted, but stops while the machine is
+//! suspended. The boot clock is therefore CLOCK_MONOTONIC_RAW plus the suspended time, which is the
+//! difference of the other two clocks, since both are adjusted equally.
 //!
-//! So that tests of real processes can have clocks that drift, `ARAKOON_TEST_CLOCK_PPM` makes this
-//! process see a boot clock that runs so many millionths fast, or slow if negative, from the first
-//! look on. It is for tests only: beyond 500 either way leases do not keep what they promise.
+//! For tests of real processes, `ARAKOON_TEST_CLOCK_PPM` makes this process' boot clock run fast by
+//! that many parts per million, or slow if it is negative, from the first reading on. Never set it
+//! in production: leases are unsafe beyond 500 ppm in either direction.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -17,16 +18,16 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::planted::{Bug, plants};
 
-/// The variable that lets this process's boot clock drift.
+/// The environment variable that makes this process' boot clock drift.
 pub const TEST_DRIFT_VARIABLE: &str = "ARAKOON_TEST_CLOCK_PPM";
 
-/// The boot clock begins here, so that it is never negative: in a time namespace the system's may begin
-/// below what the oscillator was steered by.
-const BEGINS_US: i64 = 1 << 40;
-/// Two looks at clocks are of one moment if no more passed between them.
-const ONE_MOMENT_US: i64 = 20;
+/// An offset that keeps the boot clock positive. In a time namespace the sum of the system clocks
+/// can be negative.
+const OFFSET_US: i64 = 1 << 40;
+/// Two clock readings count as simultaneous if they are at most this far apart.
+const SIMULTANEOUS_US: i64 = 20;
 
-/// One look at the clocks that the boot clock is made of, in microseconds.
+/// One reading of the system clocks from which the boot clock is computed, in microseconds.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading {
     /// CLOCK_MONOTONIC_RAW.
@@ -38,17 +39,18 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// What has passed since the machine was booted, by its oscillator, also while it was suspended.
+    /// Returns the boot clock: the unadjusted time since boot, including suspension, plus a fixed
+    /// offset.
     pub fn elapsed_us(self) -> u64 {
         let elapsed_us = match plants(Bug::LeasesBySteeredClock) {
             true => self.boot_us,
             false => self.raw_us + (self.boot_us - self.monotonic_us),
         };
-        (BEGINS_US + elapsed_us).max(0) as u64
+        (OFFSET_US + elapsed_us).max(0) as u64
     }
 }
 
-/// Microseconds of the boot clock, which never goes back and runs while the machine sleeps.
+/// Returns the boot clock in microseconds. It is monotonic and includes the time spent suspended.
 pub fn boot_us() -> u64 {
     static DRIFT: OnceLock<Option<Drift>> = OnceLock::new();
     let now_us = machine_boot_us();
@@ -58,23 +60,23 @@ pub fn boot_us() -> u64 {
     }
 }
 
-/// How far from the right rate a test wants this process's boot clock, in millionths.
+/// Returns the drift that a test has set for this process' boot clock, in parts per million.
 pub fn test_drift_ppm() -> Option<i64> {
     std::env::var(TEST_DRIFT_VARIABLE).ok()?.parse().ok()
 }
 
-/// Milliseconds since the epoch, by the wall clock.
+/// Returns the wall clock in milliseconds since the epoch.
 pub fn wall_ms() -> u64 {
-    // A wall clock before 1970 counts as 1970; the log's clock does not follow it anyway.
+    // A wall clock before 1970 counts as 1970. The log clock would not follow it anyway.
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }
 
-/// Boot clock and wall clock at one moment, in microseconds.
+/// Returns simultaneous readings of the boot clock and the wall clock, in microseconds.
 pub fn boot_and_wall_us() -> (u64, u64) {
     loop {
         let boot_us = boot_us();
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        if self::boot_us().saturating_sub(boot_us) <= 10 * ONE_MOMENT_US as u64 {
+        if self::boot_us().saturating_sub(boot_us) <= 10 * SIMULTANEOUS_US as u64 {
             return (boot_us, wall.as_micros() as u64);
         }
     }
@@ -92,24 +94,25 @@ fn read_us(clock: ClockId) -> i64 {
     time.tv_sec * 1_000_000 + time.tv_nsec / 1000
 }
 
-/// How long the machine has been suspended since it was booted. `at_most_us`: two looks, one after the
-/// other, say that it was no longer; a thread that was held up between them has seen too much.
+/// Returns the total time for which the machine has been suspended since boot. `at_most_us` is an
+/// upper bound from two consecutive readings; it is too high if the thread was preempted between
+/// them.
 fn suspended_us(at_most_us: i64) -> i64 {
     static KNOWN_US: AtomicI64 = AtomicI64::new(i64::MIN);
     let known_us = KNOWN_US.load(Ordering::Relaxed);
-    if at_most_us <= known_us.saturating_add(ONE_MOMENT_US) {
+    if at_most_us <= known_us.saturating_add(SIMULTANEOUS_US) {
         return known_us;
     }
     loop {
         let before_us = read_us(ClockId::Monotonic);
         let suspended_us = read_us(ClockId::Boottime) - before_us;
-        if read_us(ClockId::Monotonic) - before_us <= ONE_MOMENT_US {
+        if read_us(ClockId::Monotonic) - before_us <= SIMULTANEOUS_US {
             return KNOWN_US.fetch_max(suspended_us, Ordering::Relaxed).max(suspended_us);
         }
     }
 }
 
-/// A clock that was right at `since_us` and has run at another rate since.
+/// A clock that was correct at `since_us` and has drifted by `ppm` since.
 struct Drift {
     since_us: u64,
     ppm: i64,
@@ -127,17 +130,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_boot_clock_counts_suspended_time_and_no_steering() {
+    fn the_boot_clock_counts_suspension_and_ignores_rate_adjustments() {
         let reading = |raw_us, monotonic_us, boot_us| Reading { raw_us, monotonic_us, boot_us };
         let before_us = reading(5_000, 5_000, 5_000).elapsed_us();
-        // A tenth too fast for a second, then a minute of sleep.
+        // One second at a rate adjusted by +10%, then a minute of suspension.
         let after = reading(1_005_000, 1_105_000, 61_105_000);
         assert_eq!(after.elapsed_us() - before_us, 61_000_000);
-        assert!(reading(10, 2_000_000, 0).elapsed_us() > 0, "a namespace may begin below");
+        assert!(
+            reading(10, 2_000_000, 0).elapsed_us() > 0,
+            "the clock is positive in a time namespace"
+        );
     }
 
     #[test]
-    fn the_machines_clock_goes_on_at_its_rate() {
+    fn the_boot_clock_is_monotonic_and_keeps_its_rate() {
         let (mut last_us, began) = (boot_us(), std::time::Instant::now());
         let first_us = last_us;
         while began.elapsed() < std::time::Duration::from_millis(50) {
@@ -146,7 +152,8 @@ mod tests {
             last_us = now_us;
         }
         let (passed_us, by_us) = (began.elapsed().as_micros() as u64, boot_us() - first_us);
-        // Both may be steered apart by a tenth, and the thread be held up between the last two looks.
+        // The two rates may differ by 10%, and the thread may be preempted between the last two
+        // readings.
         assert!(by_us >= passed_us * 8 / 10, "{by_us} us in {passed_us} us");
     }
 

@@ -1,10 +1,13 @@
-//! Disaster recovery, the core of `arakoon recover`: one survivor's data becomes the start of a new cluster.
+//! Disaster recovery, the core of `arakoon recover`: one survivor's data becomes the start of a new
+//! cluster.
 //!
-//! [`survey`] and [`outranks`] decide which survivor that is. [`recover`] replays its whole log, writes the result
-//! as a snapshot under a new cluster identity, and creates a log that begins after that snapshot. The new cluster
-//! is founded like any other, once all its nodes hold the snapshot (`paxos/founding.rs`).
+//! [`survey`] and [`outranks`] decide which survivor that is. [`recover`] replays its whole log,
+//! writes the result as a snapshot under a new cluster identity, and creates a log that begins
+//! after that snapshot. The new cluster is bootstrapped like any other, once all its nodes hold the
+//! snapshot.
 //!
-//! The node's old log and snapshots stay valid until `switch.rs` replaces them in one atomic step.
+//! The node's old log and snapshots stay valid until `startup/switch.rs` replaces them in one
+//! atomic step.
 
 mod salvage;
 #[cfg(test)]
@@ -20,33 +23,34 @@ use crate::keyspace::{ClusterRecord, Identity, Skipped};
 use crate::node::environment::ApplyJob;
 use crate::node::members_row::forget_members;
 use crate::node::snapshot::{Frozen, HeadDirectory, HeadInfo};
-use crate::node::startup::{OpenedNode, StartError, switch};
+use crate::node::startup::{OpenedNode, StartError, finish_switch, switch};
 use crate::paxos::{Ballot, DurableState, Incarnation, Index, NodeId, Position, Rank, Save, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{DrainProgress, FrozenView, Store, StoreError};
 use crate::transaction_log::{self, LogError, Reader, TransactionLog};
 
 pub use self::salvage::{Salvaged, salvage};
-pub use crate::node::startup::{CLUSTER_FILE, STAGING, finish_switch};
 
-/// Bytes of entries read at a time.
+/// The bytes of entries to read at a time.
 const READ_BYTES: usize = 1 << 20;
 
 /// Why a recovery failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    /// The node's files.
+    /// The node's log, snapshots or store cannot be read or written.
     #[error(transparent)]
     Files(StartError),
-    /// An entry of the log.
+    /// An entry of the log cannot be applied.
     #[error(transparent)]
     Apply(#[from] ApplyError),
-    /// The store cannot flush.
-    #[error("the disk is full: the store has no room for the replayed log")]
-    NoRoom,
+    /// The disk is too full for the store to flush.
+    #[error(
+        "the disk is full: the store cannot flush the replayed log; free some space and try again"
+    )]
+    DiskFull,
     /// The replayed state lacks a command that may have been acknowledged.
     #[error(
-        "a command of the log panics on this node; recover another survivor, or go on without that command \
+        "a command in the log panics on this node; recover another survivor, or continue without that command \
          by passing --skip-failed-commands"
     )]
     Skipped,
@@ -61,16 +65,16 @@ where
     }
 }
 
-/// What a node's directory holds.
+/// A summary of a surviving node's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Survivor {
-    /// How its log compares with those of other survivors.
+    /// The rank by which its log compares with those of other survivors.
     pub rank: Rank,
-    /// It knows the entries up to here to be chosen.
+    /// The last index that it knows to be chosen.
     pub chosen: Index,
-    /// The log's clock at its last update, in ms since the epoch.
+    /// The log clock at its last write, in ms since the epoch.
     pub updated_ms: Option<u64>,
-    /// The nodes of its cluster; 0 if that is not founded yet.
+    /// The number of members in its cluster; 0 before bootstrap.
     pub seats: usize,
 }
 
@@ -79,21 +83,21 @@ pub struct Survivor {
 pub struct NewCluster {
     /// Its new identity, by which it refuses the nodes of the old one.
     pub identity: Identity,
-    /// The nodes' names, by seat.
+    /// The members' names, by member id.
     pub members: Vec<String>,
-    /// The survivor's seat in it.
+    /// The survivor's member id in the new cluster.
     pub seat: NodeId,
     /// The survivor's new incarnation; raised if the old cluster has a higher one.
     pub incarnation: Incarnation,
-    /// The operator allows it to start without the commands that panic in the replay.
+    /// The operator allows the cluster to start without the commands that panic during the replay.
     pub skips_failed_commands: bool,
-    /// The sizes of the new log.
+    /// The options of the new log.
     pub log: transaction_log::Options,
-    /// The contents of the new [`CLUSTER_FILE`].
+    /// The contents of the new [`CLUSTER_FILE`](crate::node::startup::CLUSTER_FILE).
     pub cluster_file: Vec<u8>,
 }
 
-/// How far a recovery is.
+/// The progress of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// The log is replayed up to this entry.
@@ -102,7 +106,8 @@ pub enum Progress {
     Written(u64),
 }
 
-/// Reads what the directory of a stopped node holds, without opening its store. `None`: no data.
+/// Summarizes the directory of a stopped node without opening its store. Returns `None` if it holds
+/// no data.
 ///
 /// # Errors
 /// The files are damaged or belong to another node.
@@ -127,7 +132,7 @@ pub fn survey(
             opened => opened?,
         };
     let (reader, accepted) = (log.reader(), found.state.accepted);
-    // As at a start, a snapshot replaces a log that does not hold it.
+    // As at startup, a snapshot replaces a log that does not contain its last entry.
     if let Some(head) = &head
         && head.position.index >= found.base.index
         && reader.position_at(head.position.index) != Some(head.position)
@@ -153,7 +158,8 @@ fn last_update_ms(reader: &Reader) -> Result<Option<u64>, LogError> {
     Ok(None)
 }
 
-/// Whether the log of rank `other` may hold acknowledged writes that the log of rank `own` lacks.
+/// Returns whether the log of rank `other` may hold acknowledged writes that the log of rank `own`
+/// lacks.
 pub fn outranks(other: Rank, own: Rank) -> bool {
     match plants(Bug::RecoveryPrefersLongestLog) {
         true => other.index > own.index,
@@ -161,11 +167,11 @@ pub fn outranks(other: Rank, own: Rank) -> bool {
     }
 }
 
-/// Makes the opened node in `directory` the start of `cluster`. Returns the directory that keeps its old log and
-/// snapshots.
+/// Turns the opened node in `directory` into the first node of `cluster`. Returns the directory to
+/// which its old log and snapshots were moved.
 ///
 /// # Errors
-/// The node is then as it was, or is recovered once [`finish_switch`] has run.
+/// After an error the node is either unchanged, or recovered once [`finish_switch`] has run.
 pub fn recover(
     disk: &Arc<dyn Disk>,
     directory: &Path,
@@ -201,11 +207,12 @@ pub fn recover(
     Ok(switch::commit(&**disk, directory, &cluster.cluster_file)?)
 }
 
-/// Applies the whole log, and flushes as it goes so that memory stays within the store's bound.
+/// Applies the whole log, and flushes along the way so that memory stays within the store's bound.
 ///
-/// The nodes that are gone may have acknowledged entries that this one does not know to be chosen. Those must not
-/// reach the engine all the same: after an interruption the node would take them for chosen. The returned view keeps
-/// them out, and lets them spill to files.
+/// The lost nodes may have acknowledged entries that this node does not know to be chosen, so those
+/// are applied too. They must not reach the engine, because after an interruption the node would
+/// treat them as chosen. The returned view keeps them out of the engine, and lets them spill to
+/// files.
 fn replay(
     opened: &mut OpenedNode,
     progress: &mut dyn FnMut(Progress),
@@ -220,21 +227,21 @@ fn replay(
                     entry.value = Value::Establish { members: Vec::new() };
                 }
             }
-            // Snapshots that entries ask for are skipped.
+            // Snapshot requests in the log are ignored.
             drop(applier.apply(ApplyJob { entries: vec![(entry, Vec::new())] })?);
-            flush(store, last)?;
+            flush_full_memtables(store, last)?;
             progress(Progress::Replayed(applier.applied().index));
         }
     }
     Ok(at_chosen)
 }
 
-/// Moves full layers out of memory.
-fn flush(store: &Store, last: Index) -> Result<(), RecoverError> {
+/// Moves full memtables out of memory.
+fn flush_full_memtables(store: &Store, last: Index) -> Result<(), RecoverError> {
     while store.frozen_layers() > 0 {
         match store.drain_step(&|| last.0)? {
             DrainProgress::NoRoom if store.undrained().is_full() => {
-                return Err(RecoverError::NoRoom);
+                return Err(RecoverError::DiskFull);
             }
             step if step.worked() => {}
             _ => break,
@@ -243,7 +250,8 @@ fn flush(store: &Store, last: Index) -> Result<(), RecoverError> {
     Ok(())
 }
 
-/// The position at which the new cluster begins. Its round and incarnation exceed all that the survivor knows.
+/// Returns the position at which the new cluster begins. Its round and incarnation exceed all that
+/// the survivor knows.
 fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
     let (state, last) = (opened.log.state(), opened.log.last());
     let known = state.members.iter().copied().fold(opened.log.identity().incarnation, Ord::max);
@@ -255,13 +263,14 @@ fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
     Position { index: last.index.next(), ballot }
 }
 
-/// The replayed state, as that of the new cluster.
+/// Writes the new cluster's identity into the replayed state, and freezes it at `origin`.
 fn state_at(
     origin: Position,
     opened: &OpenedNode,
     cluster: &NewCluster,
 ) -> Result<Frozen, StoreError> {
-    // The new cluster's nodes may be of an older release; its master raises the version once it has heard them all.
+    // The version stays, because the new cluster's nodes may run an older release. The master
+    // raises it once it has heard from all of them.
     let version = ClusterRecord::read_version(&opened.store.read())?;
     let record =
         ClusterRecord { version, identity: cluster.identity, members: cluster.members.clone() };

@@ -1,4 +1,4 @@
-//! Recovery of one node on a simulated disk.
+//! Tests of disaster recovery on a simulated disk.
 
 use bytes::{Bytes, BytesMut};
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::command::batch::{encode_cluster, encode_command, seal};
 use crate::disk::SimulatedDisk;
 use crate::keyspace::{CLUSTER_VERSION, V1, View};
-use crate::node::startup::{NodeSettings, open};
+use crate::node::startup::{CLUSTER_FILE, NodeSettings, open};
 use crate::node::{EarlyStop, VersionSettings};
 use crate::paxos::{Entry, Member, Membership, Settings};
 use crate::store::{EngineChoice, MemoryEngine, MemoryFile, StoreOptions, StorePlace};
@@ -15,7 +15,7 @@ const OLD: Identity = Identity(1);
 const NEW: Identity = Identity(2);
 const LAYERS_BYTES_MAX: usize = 64 << 10;
 
-/// What outlives a process.
+/// The storage that survives a restart of the process.
 #[derive(Clone)]
 struct Machine {
     disk: SimulatedDisk,
@@ -38,7 +38,7 @@ fn ballot(round: u64) -> Ballot {
 }
 
 impl Machine {
-    /// A node of cluster version 1 whose entries after the first each set one key to 2 KiB.
+    /// Creates a node of cluster version 1 whose entries after the first each set one key to 2 KiB.
     fn with_log(seed: u64, last: u64, chosen: u64) -> Machine {
         let (journal, trust) = (MemoryFile::new(), MemoryFile::new());
         let (disk, engine) = (SimulatedDisk::new(seed), MemoryEngine::new());

@@ -1,7 +1,8 @@
-//! Catching up by a head: fetching it in chunks (`head_fetch.rs`), then putting it under log and store.
+//! The receiver's side of catching up from a snapshot: fetches it in chunks (`snapshot/fetch.rs`),
+//! then installs it.
 //!
-//! The order of an installation: head file, store, log; a crash in between is repaired at the start,
-//! because the head file says it all.
+//! A snapshot is installed in this order: the file, the store, the log. Startup repairs a crash in
+//! between, because the file holds everything that the other two need.
 
 use super::Driver;
 use crate::node::environment::{Environment, HeadJob};
@@ -13,7 +14,7 @@ use crate::paxos::NodeId;
 #[derive(Debug, Default)]
 pub(super) struct CatchUpState {
     fetch: Option<Fetch>,
-    /// The store holds this head, the log does not know yet.
+    /// A snapshot that is installed in the store, but not yet in the log.
     installed: Option<HeadInfo>,
 }
 
@@ -22,8 +23,8 @@ impl CatchUpState {
         self.installed.is_some() || self.fetch.as_ref().is_some_and(Fetch::is_complete)
     }
 
-    /// Whoever leads has caught up.
-    pub fn give_up(&mut self) {
+    /// Cancels an incomplete transfer. A node that becomes the leader has caught up.
+    pub fn cancel(&mut self) {
         self.fetch.take_if(|fetch| !fetch.is_complete());
     }
 
@@ -39,20 +40,21 @@ impl Driver {
         }
         let (now_us, leads) = (self.now_us(), self.replica.leader() == Some(from));
         match &mut self.catch_up.fetch {
-            // A new leader: its head may be the same one.
+            // A new leader may have the same snapshot, so the transfer continues there.
             Some(fetch) if leads => fetch.switch_to(from, now_us),
-            // Before a recovered cluster is founded, every node that has the snapshot offers it.
+            // Before a recovered cluster is bootstrapped, every node that has the snapshot offers
+            // it.
             Some(fetch) => fetch.fall_back_to(from),
             None => {
-                tracing::info!(%from, "too far behind for the log: fetches a head");
+                tracing::info!(%from, "too far behind to catch up from the log; fetching a snapshot");
                 self.catch_up.fetch = Some(Fetch::new(from, now_us));
             }
         }
-        self.catch_up_again(environment);
+        self.request_chunks(environment);
     }
 
-    /// Sends the requests that are due.
-    pub(super) fn catch_up_again(&mut self, environment: &mut dyn Environment) {
+    /// Sends the chunk requests that are due.
+    pub(super) fn request_chunks(&mut self, environment: &mut dyn Environment) {
         let now_us = self.now_us();
         let leader = self.replica.leader().filter(|leader| *leader != self.node());
         let Some(fetch) = &mut self.catch_up.fetch else { return };
@@ -64,7 +66,7 @@ impl Driver {
         }
     }
 
-    pub(super) fn take_chunk(
+    pub(super) fn on_chunk(
         &mut self,
         from: NodeId,
         chunk: HeadChunk,
@@ -77,7 +79,7 @@ impl Driver {
         }
     }
 
-    pub(super) fn take_chunk_kept(
+    pub(super) fn on_chunk_stored(
         &mut self,
         name: HeadName,
         kept_bytes: u64,
@@ -87,16 +89,16 @@ impl Driver {
         let now_us = self.now_us();
         let Some(fetch) = &mut self.catch_up.fetch else { return };
         if fetch.kept(name, kept_bytes, now_us) {
-            tracing::info!(index = %name.index, size_bytes, "the head is here: installs it");
+            tracing::info!(index = %name.index, size_bytes, "snapshot received; installing it");
             environment.head(HeadJob::Install(name));
         }
     }
 
-    pub(super) fn take_head_installed(&mut self, installed: Option<HeadInfo>) {
+    pub(super) fn on_snapshot_installed(&mut self, installed: Option<HeadInfo>) {
         self.catch_up.fetch = None;
         let Some(installed) = installed else { return };
         let node = self.node();
-        // It is one of this node's heads now.
+        // The fetched snapshot now counts as one of this node's own.
         self.heads.written(node, installed.name, installed.size);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
@@ -105,19 +107,19 @@ impl Driver {
         self.install_head_in_log();
     }
 
-    /// The store is at the head's index; the log follows as soon as the protocol lets it.
+    /// Resets the log to the snapshot that the store has loaded, as soon as Paxos allows it.
     pub(super) fn install_head_in_log(&mut self) {
         let Some(installed) = &self.catch_up.installed else { return };
         let (now_us, position) = (self.now_us(), installed.position);
         if self.replica.chosen() >= position.index
             || self.replica.head_installed(now_us, position, &installed.members)
         {
-            tracing::info!(index = %position.index, "caught up by a head");
+            tracing::info!(index = %position.index, "caught up from a snapshot");
             self.catch_up.installed = None;
         }
     }
 
-    pub(super) fn take_head_written(
+    pub(super) fn on_snapshot_written(
         &mut self,
         name: HeadName,
         size: HeadSize,
@@ -128,7 +130,7 @@ impl Driver {
         for other in self.others() {
             environment.send(other, NodeMessage::HeadDigest(name));
         }
-        self.head_requests.written();
+        self.log_pins.written();
         self.collapse_log(environment);
     }
 }

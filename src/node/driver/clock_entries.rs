@@ -1,81 +1,86 @@
-//! When the master proposes entries for the clock: they delete expired keys, and go on with large
-//! removals. Each does a bounded piece, so there may be thousands of them in a row.
+//! Paces the master's clock entries, which delete expired keys and continue large range deletions.
+//! Each entry does a bounded amount of work, so thousands may be needed in a row.
 //!
-//! One at a time, and after each a rest of twice as long as it took. So whatever is slow, the disk or
-//! the applier, has two thirds of its time for others. And since what is applied after it waits for
-//! it, one that took long to apply is followed by one that deletes fewer keys.
+//! One entry is in flight at a time, followed by a pause of twice its duration. The bottleneck,
+//! whether disk or applier, thus keeps two thirds of its time for clients. Later entries wait while
+//! a clock entry is applied, so after a slow one the next deletes fewer keys.
 
 use crate::command::batch::EXPIRED_PER_CLOCK_MAX;
 use crate::node::environment::Applied;
 use crate::paxos::Index;
 
-/// Rests in parts of what the entry took.
-const REST_TIMES: u64 = 2;
-/// The longest rest: a disk that stood still once says nothing about the next time.
-const REST_US_MAX: u64 = 100_000;
-/// To apply one should take so long at most.
+/// The pause after an entry, as a multiple of its duration.
+const PAUSE_FACTOR: u64 = 2;
+/// The longest pause. A single disk stall should not delay expiry for long.
+const PAUSE_US_MAX: u64 = 100_000;
+/// The target for the time to apply one entry.
 const APPLY_US: u64 = 4_000;
-/// When keys have waited for long to be deleted, their memory counts more.
+/// The target grows by [`APPLY_US`] each time expiry falls behind by this much, since freeing
+/// memory becomes more urgent.
 const LATE_MS: u64 = 10_000;
-/// Then it may take so many times as long.
-const LATE_TIMES_MAX: u64 = 4;
-/// No entry deletes fewer keys: each has its own cost.
+/// The target grows to at most this multiple.
+const LATE_FACTOR_MAX: u64 = 4;
+/// The lowest limit on keys per entry, because each entry has a fixed cost.
 const EXPIRED_KEYS_MIN: u16 = 50;
 
-/// The master's entries for the clock.
+/// The pacing state of the master's clock entries.
 #[derive(Debug)]
 pub(super) struct ClockEntries {
-    /// Proposed and not applied.
-    open: Option<Open>,
-    rests_until_us: u64,
+    /// The entry that is proposed and not applied yet.
+    in_flight: Option<InFlight>,
+    paused_until_us: u64,
     expired_keys_max: u16,
 }
 
 #[derive(Debug)]
-struct Open {
+struct InFlight {
     index: Index,
     since_us: u64,
-    /// How long the first of its keys had been expired.
+    /// How long the oldest expired key had been waiting for deletion.
     late_ms: u64,
-    /// [`Applied::expiry_us`] when it was proposed.
+    /// The value of [`Applied::expiry_us`] when the entry was proposed.
     expiry_us: u64,
 }
 
 impl Default for ClockEntries {
     fn default() -> Self {
         let expired_keys_max = EXPIRED_PER_CLOCK_MAX;
-        ClockEntries { open: None, rests_until_us: 0, expired_keys_max }
+        ClockEntries { in_flight: None, paused_until_us: 0, expired_keys_max }
     }
 }
 
 impl ClockEntries {
-    /// Whether one may be proposed now.
+    /// Returns whether a clock entry may be proposed now.
     pub fn may_propose(&self, now_us: u64) -> bool {
-        self.open.is_none() && now_us >= self.rests_until_us
+        self.in_flight.is_none() && now_us >= self.paused_until_us
     }
 
-    /// So many expired keys the next one is to delete at most.
+    /// Returns the most expired keys that the next entry may delete.
     pub fn expired_keys_max(&self) -> u16 {
         self.expired_keys_max
     }
 
-    /// One was proposed, `late_ms` after it was due.
+    /// Records that an entry was proposed, `late_ms` after it was due.
     pub fn proposed(&mut self, index: Index, late_ms: u64, applied: &Applied, now_us: u64) {
-        assert!(self.open.is_none(), "two entries for the clock at once");
+        assert!(self.in_flight.is_none(), "a clock entry is already in flight");
         let expiry_us = applied.expiry_us;
-        self.open = Some(Open { index, since_us: now_us, late_ms, expiry_us });
+        self.in_flight = Some(InFlight { index, since_us: now_us, late_ms, expiry_us });
     }
 
-    /// So much is applied.
+    /// Records the applier's progress. Once the entry in flight is applied, starts the pause and
+    /// adjusts the limit on keys.
     pub fn applied(&mut self, applied: &Applied, now_us: u64) {
-        let Some(open) = self.open.take_if(|open| open.index <= applied.index) else { return };
-        let took_us = now_us.saturating_sub(open.since_us);
-        self.rests_until_us = now_us + (REST_TIMES * took_us).min(REST_US_MAX);
-        let may_take_us = APPLY_US * (1 + open.late_ms / LATE_MS).min(LATE_TIMES_MAX);
+        let Some(in_flight) = self.in_flight.take_if(|in_flight| in_flight.index <= applied.index)
+        else {
+            return;
+        };
+        let took_us = now_us.saturating_sub(in_flight.since_us);
+        self.paused_until_us = now_us + (PAUSE_FACTOR * took_us).min(PAUSE_US_MAX);
+        let may_take_us = APPLY_US * (1 + in_flight.late_ms / LATE_MS).min(LATE_FACTOR_MAX);
         let keys = self.expired_keys_max;
-        // The applying alone: an entry that had to wait for others before it would be no quicker with
-        // fewer keys.
-        self.expired_keys_max = match applied.expiry_us - open.expiry_us {
+        // Only the time spent applying counts: fewer keys would not shorten the wait behind other
+        // entries.
+        self.expired_keys_max = match applied.expiry_us - in_flight.expiry_us {
             0 => keys,
             us if us > may_take_us => keys / 2,
             us if us < may_take_us / 2 => keys + keys / 4,
@@ -84,18 +89,18 @@ impl ClockEntries {
         .clamp(EXPIRED_KEYS_MIN, EXPIRED_PER_CLOCK_MAX);
     }
 
-    /// One is on its way.
-    pub fn is_open(&self) -> bool {
-        self.open.is_some()
+    /// Returns whether an entry is in flight.
+    pub fn is_in_flight(&self) -> bool {
+        self.in_flight.is_some()
     }
 
-    /// The last one is so recent that the next one waits.
-    pub fn rests(&self, now_us: u64) -> bool {
-        now_us < self.rests_until_us
+    /// Returns whether the pause after the last entry is still running.
+    pub fn is_paused(&self, now_us: u64) -> bool {
+        now_us < self.paused_until_us
     }
 
-    /// This node leads no more.
-    pub fn lead_ended(&mut self) {
+    /// Resets the state when this node stops leading.
+    pub fn leadership_ended(&mut self) {
         *self = ClockEntries::default();
     }
 }
@@ -109,49 +114,49 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_entry_is_followed_by_a_longer_rest() {
+    fn a_slow_entry_is_followed_by_a_longer_pause() {
         let mut entries = ClockEntries::default();
         assert!(entries.may_propose(0));
         entries.proposed(Index(7), 0, &applied(6, 0), 1000);
         assert!(!entries.may_propose(2_000_000));
         entries.applied(&applied(6, 0), 3000);
-        assert!(entries.is_open());
+        assert!(entries.is_in_flight());
         entries.applied(&applied(7, 0), 4000);
-        assert!(!entries.may_propose(9_999) && entries.rests(9_999));
+        assert!(!entries.may_propose(9_999) && entries.is_paused(9_999));
         assert!(entries.may_propose(10_000));
 
         entries.proposed(Index(9), 0, &applied(8, 0), 10_000);
         entries.applied(&applied(9, 0), 5_010_000);
-        assert!(entries.may_propose(5_010_000 + REST_US_MAX));
-        entries.lead_ended();
+        assert!(entries.may_propose(5_010_000 + PAUSE_US_MAX));
+        entries.leadership_ended();
         assert!(entries.may_propose(0));
     }
 
-    /// Proposes one that took `apply_us` to apply; how many keys the next one may delete.
+    /// Simulates an entry that takes `apply_us` to apply. Returns the next entry's limit on keys.
     fn next_max(entries: &mut ClockEntries, apply_us: u64, late_ms: u64) -> u16 {
-        let began_us = entries.rests_until_us;
+        let began_us = entries.paused_until_us;
         entries.proposed(Index(1), late_ms, &applied(0, 5000), began_us);
-        // It waited for a second, which says nothing.
+        // The entry also waits for a second, which must not affect the limit.
         entries.applied(&applied(2, 5000 + apply_us), began_us + 1_000_000);
         entries.expired_keys_max()
     }
 
     #[test]
-    fn what_was_slow_to_apply_deletes_less_the_next_time() {
+    fn a_slow_entry_lowers_the_limit_on_keys() {
         let mut entries = ClockEntries::default();
         assert_eq!(entries.expired_keys_max(), 1000);
         assert_eq!(next_max(&mut entries, 100, 0), 1000);
         assert_eq!(next_max(&mut entries, 4_001, 0), 500);
         assert_eq!(next_max(&mut entries, 2_000, 0), 500);
         assert_eq!(next_max(&mut entries, 100_000, 0), 250);
-        // Later it may take longer, but not for ever.
+        // The target grows when expiry is late, up to a bound.
         assert_eq!(next_max(&mut entries, 15_000, 30_000), 250);
         assert_eq!(next_max(&mut entries, 17_000, 3_000_000), 125);
         for _ in 0..10 {
             next_max(&mut entries, 100_000, 0);
         }
         assert_eq!(entries.expired_keys_max(), EXPIRED_KEYS_MIN);
-        // One that deleted nothing says nothing either.
+        // An entry that deleted nothing leaves the limit unchanged.
         assert_eq!(next_max(&mut entries, 0, 0), EXPIRED_KEYS_MIN);
         for _ in 0..20 {
             next_max(&mut entries, 100, 0);

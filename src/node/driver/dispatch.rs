@@ -1,13 +1,13 @@
-//! What the driver hands to the applier: chosen entries, in log order, and not too many at once.
+//! Hands chosen entries to the applier, in log order and with a bound on the bytes outstanding.
 
 use super::Driver;
 use crate::node::environment::{ApplyJob, Environment, ReadPurpose};
 use crate::paxos::Entry;
 use crate::planted::{Bug, plants};
 
-/// Bytes of entries handed to the applier and not applied yet.
+/// The most bytes of entries that may be dispatched and not applied yet.
 const APPLY_BYTES_MAX: usize = 8 << 20;
-/// Bytes of entries in one apply job.
+/// The target size of one apply job, in bytes.
 const APPLY_JOB_BYTES: usize = 1 << 20;
 impl Driver {
     /// Hands chosen entries to the applier.
@@ -25,9 +25,10 @@ impl Driver {
             let from = self.dispatched.next();
             match self.replica.cached_entries(from, APPLY_JOB_BYTES) {
                 Some(entries) => self.dispatch_entries(entries, environment),
-                None if from <= self.replica.base().index => return, // A head is on its way.
+                None if from <= self.replica.base().index => return, // A snapshot will cover it.
                 None => {
-                    // At the place of what is not on disk yet the log may still hold what that replaces.
+                    // Beyond the durable index, the log file may still hold entries that are being
+                    // replaced.
                     let to = self.replica.chosen().min(self.replica.durable());
                     if to < from {
                         return;
@@ -60,7 +61,7 @@ impl Driver {
         self.dispatched = last.index;
         let bytes = job.iter().map(|(entry, _)| entry.value.size_bytes()).sum();
         self.heads.logged(bytes as u64);
-        self.head_requests.logged(bytes as u64);
+        self.log_pins.logged(bytes as u64);
         self.dispatched_bytes.push_back((last.index, bytes));
         environment.apply(ApplyJob { entries: job });
     }

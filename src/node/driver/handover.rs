@@ -1,12 +1,12 @@
-//! A planned handover of the mastership: lossless, and short for clients.
+//! A planned handover of leadership, which loses no write and interrupts clients only briefly.
 //!
-//! The master goes on serving until its successor lacks little. Then it holds updates back in the
-//! queue, waits until the successor's log is as long as its own and everything in it is answered,
-//! hands its lease back, and nominates the successor, which campaigns at once (`paxos::handover`).
-//! What was held back is refused with TRYAGAIN: it was not proposed and never will be.
+//! The master serves clients until its successor has nearly caught up. Then it pauses writes in the
+//! queue, and waits until the successor has its whole log and every entry is applied. Finally it
+//! releases its lease and nominates the successor, which campaigns immediately (`paxos::handover`).
+//! The queued writes are refused with TRYAGAIN: they were not proposed and never will be.
 //!
-//! Safety does not rest on any of this: whoever is elected adopts what is chosen. A handover only
-//! sees to it that the election is quick.
+//! Safety does not depend on any of this, because every new leader adopts the chosen entries. A
+//! handover only makes the election fast.
 
 use super::Driver;
 use crate::node::environment::{Environment, HandOverOrder};
@@ -14,22 +14,23 @@ use crate::node::message::NodeMessage;
 use crate::node::status::HandOverState;
 use crate::paxos::{Ballot, FollowerStatus, Index, NodeId};
 
-/// Entries that the successor may lack when updates are held back.
+/// Writes are paused once the successor lacks at most this many entries.
 const NEARLY_CURRENT_ENTRIES: u64 = 256;
-/// How long updates are held back at most, before they go on for as long again.
-const HOLDS_US_MAX: u64 = 200_000;
-/// How long a master that was asked by a replica waits for it to catch up.
-const ASKED_WAITS_US: u64 = 10_000_000;
+/// The longest pause of writes. After an unsuccessful pause, writes resume for the same length of
+/// time.
+const PAUSE_US_MAX: u64 = 200_000;
+/// How long a master waits for a replica that asked for leadership to catch up.
+const REQUEST_TIMEOUT_US: u64 = 10_000_000;
 
-/// A handover under way.
+/// A handover in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HandOver {
     order: HandOverOrder,
     deadline_us: u64,
-    /// Since when updates are held back.
-    held_since_us: Option<u64>,
-    /// They are not held back again before then.
-    rest_until_us: u64,
+    /// The start of the current pause of writes, if there is one.
+    paused_since_us: Option<u64>,
+    /// Writes are not paused again before this time.
+    next_pause_at_us: u64,
 }
 
 impl Driver {
@@ -38,19 +39,19 @@ impl Driver {
             return;
         }
         let deadline_us = order.timeout_us.map_or(u64::MAX, |us| self.now_us().saturating_add(us));
-        tracing::info!(target = ?order.target, force = order.force, "hands over when it can");
+        tracing::info!(target = ?order.target, force = order.force, "handover requested; waiting for the successor to catch up");
         self.hand_over =
-            Some(HandOver { order, deadline_us, held_since_us: None, rest_until_us: 0 });
+            Some(HandOver { order, deadline_us, paused_since_us: None, next_pause_at_us: 0 });
     }
 
     pub(super) fn abort_hand_over(&mut self) {
         if self.hand_over.take().is_some() {
-            tracing::info!("the handover is aborted");
+            tracing::info!("handover aborted");
         }
     }
 
-    /// This node wants to be the master: the present one is asked, or, without one and by force,
-    /// the others' votes.
+    /// Asks the leader to hand over to this node. If there is no leader and `force` is set,
+    /// campaigns instead.
     pub(super) fn ask_for_mastership(&mut self, force: bool, environment: &mut dyn Environment) {
         match self.replica.leader() {
             Some(leader) if leader != self.node() => {
@@ -62,84 +63,94 @@ impl Driver {
         }
     }
 
-    /// A replica asks. Late or untrue, it costs a handover at most: only the leader of that very
-    /// ballot listens, and hands over only to who votes and has caught up.
-    pub(super) fn asked_for_mastership(&mut self, from: NodeId, ballot: Ballot) {
+    /// Handles a replica's request for leadership. A stale request causes at most a needless
+    /// handover: only the leader of that ballot reacts, and it hands over only to a voter that has
+    /// caught up.
+    pub(super) fn on_mastership_request(&mut self, from: NodeId, ballot: Ballot) {
         if self.replica.is_leader() && ballot == self.replica.state().promised {
-            let timeout_us = Some(ASKED_WAITS_US);
+            let timeout_us = Some(REQUEST_TIMEOUT_US);
             self.begin_hand_over(HandOverOrder { target: Some(from), force: false, timeout_us });
         }
     }
 
-    /// Nothing is proposed now.
-    pub(super) fn holds_updates(&self) -> bool {
-        self.hand_over.is_some_and(|it| it.held_since_us.is_some())
+    /// Returns whether a handover has paused writes.
+    pub(super) fn pauses_writes(&self) -> bool {
+        self.hand_over.is_some_and(|it| it.paused_since_us.is_some())
     }
 
     pub(super) fn hand_over_state(&self) -> HandOverState {
         match self.hand_over {
             None => HandOverState::None,
-            Some(HandOver { held_since_us: None, .. }) => HandOverState::Waiting,
+            Some(HandOver { paused_since_us: None, .. }) => HandOverState::Waiting,
             Some(_) => HandOverState::Holding,
         }
     }
 
-    pub(super) fn go_on_handing_over(&mut self, environment: &mut dyn Environment) {
-        let Some(mut under_way) = self.hand_over else { return };
+    pub(super) fn advance_handover(&mut self, environment: &mut dyn Environment) {
+        let Some(mut handover) = self.hand_over else { return };
         if !self.serves() {
             self.hand_over = None;
             return;
         }
         let now_us = self.now_us();
-        let late = now_us >= under_way.deadline_us;
-        let heir = self.heir(under_way.order.target);
-        // By force it may lack something, but it has to answer: for nobody would updates be held back.
-        if late && (!under_way.order.force || heir.is_none()) {
-            tracing::warn!("the successor did not catch up in time: goes on as the master");
+        let late = now_us >= handover.deadline_us;
+        let successor = self.successor(handover.order.target);
+        // A forced handover accepts a successor that is behind, but not an unresponsive one, for
+        // which writes would be paused in vain.
+        if late && (!handover.order.force || successor.is_none()) {
+            tracing::warn!(
+                "handover timed out before the successor caught up; this node remains the master"
+            );
             self.hand_over = None;
             return;
         }
         let last = self.replica.last().index;
-        let lacks = heir.as_ref().map_or(u64::MAX, |heir| last.0.saturating_sub(heir.matched.0));
-        match under_way.held_since_us {
+        let missing_entries = successor
+            .as_ref()
+            .map_or(u64::MAX, |successor| last.0.saturating_sub(successor.matched.0));
+        match handover.paused_since_us {
             None => {
-                let begins = lacks <= NEARLY_CURRENT_ENTRIES && now_us >= under_way.rest_until_us;
+                let begins = missing_entries <= NEARLY_CURRENT_ENTRIES
+                    && now_us >= handover.next_pause_at_us;
                 if begins || late {
-                    under_way.held_since_us = Some(now_us);
+                    handover.paused_since_us = Some(now_us);
                 }
             }
             Some(since_us) => {
-                let settled = self.nothing_in_flight() && self.applied.index >= last;
-                let waited = now_us >= since_us + HOLDS_US_MAX.min(self.lease_us());
-                match heir {
-                    Some(heir) if (settled && lacks == 0) || (late && (settled || waited)) => {
-                        return self.hand_over_now(heir.node, last, environment);
+                let settled = self.proposals.in_flight() == 0 && self.applied.index >= last;
+                let waited = now_us >= since_us + PAUSE_US_MAX.min(self.lease_us());
+                match successor {
+                    Some(successor)
+                        if (settled && missing_entries == 0) || (late && (settled || waited)) =>
+                    {
+                        return self.hand_over_now(successor.node, last, environment);
                     }
                     _ if waited => {
-                        under_way.held_since_us = None;
-                        under_way.rest_until_us = now_us + (now_us - since_us);
+                        handover.paused_since_us = None;
+                        handover.next_pause_at_us = now_us + (now_us - since_us);
                     }
                     _ => {}
                 }
             }
         }
-        self.hand_over = Some(under_way);
+        self.hand_over = Some(handover);
     }
 
-    fn hand_over_now(&mut self, heir: NodeId, last: Index, environment: &mut dyn Environment) {
-        tracing::info!(%heir, %last, "hands over");
+    fn hand_over_now(&mut self, successor: NodeId, last: Index, environment: &mut dyn Environment) {
+        tracing::info!(%successor, %last, "transferring leadership");
         self.hand_over = None;
         self.expect_successor();
-        self.replica.hand_over_to(heir, "it hands over");
+        self.replica.hand_over_to(successor, "planned handover");
         self.flush(environment);
     }
 
-    /// Who shall be master: it answers and votes.
-    fn heir(&self, target: Option<NodeId>) -> Option<FollowerStatus> {
+    /// Returns the responsive voter with the longest matching log, considering only `target` if it
+    /// is given.
+    fn successor(&self, target: Option<NodeId>) -> Option<FollowerStatus> {
         let lease_us = self.lease_us();
-        let can = |it: &FollowerStatus| {
+        let is_eligible = |it: &FollowerStatus| {
             it.votes && it.silent_us < lease_us && target.is_none_or(|node| node == it.node)
         };
-        self.replica.followers().into_iter().filter(can).max_by_key(|it| it.matched)
+        self.replica.followers().into_iter().filter(is_eligible).max_by_key(|it| it.matched)
     }
 }

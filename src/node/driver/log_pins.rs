@@ -1,8 +1,9 @@
-//! The sender's side of catching up by a snapshot.
+//! The sender's side of catching up from a snapshot.
 //!
-//! A follower that fetches a snapshot needs the log after it, however many newer snapshots are written meanwhile.
-//! So that part of the log is *pinned* until the follower has it. A pin ends early when the follower goes silent
-//! or does not gain on the leader, or when the disk is nearly full; the follower then starts over.
+//! A follower that fetches a snapshot needs the log after it, however many newer snapshots are
+//! written meanwhile. So that part of the log is *pinned* until the follower has it. A pin ends
+//! early when the follower stops responding or does not reduce its lag, or when the disk is nearly
+//! full. The follower then starts over.
 
 use std::collections::BTreeMap;
 
@@ -13,16 +14,16 @@ use crate::paxos::{Index, NodeId};
 
 /// A pin ends when its follower has been silent for this long.
 const SILENT_US_MAX: u64 = 30_000_000;
-/// A follower must have gained on the leader each time the log has grown by this much, or by
-/// [`STATES_LOGGED_MAX`] times the state if that is more.
+/// A follower must have reduced its lag each time the log has grown by this much, or by
+/// [`STATES_LOGGED_MAX`] times the size of the state if that is more.
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
 /// The pause after a replacement snapshot could not be written.
 const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
 
-/// The nodes that fetch a snapshot from this one.
+/// The pins of the nodes that fetch a snapshot from this one.
 #[derive(Debug, Default)]
-pub(super) struct HeadRequests {
+pub(super) struct LogPins {
     pins: BTreeMap<NodeId, Pin>,
     /// No replacement snapshot is started before then; `u64::MAX` while one is being written.
     write_at_us: u64,
@@ -35,31 +36,31 @@ struct Pin {
     /// The follower needs the entries after this one.
     after: Index,
     requested_at_us: u64,
-    /// Bytes logged since the follower last showed that it gains.
+    /// The bytes logged since the follower last reduced its lag.
     logged_bytes: u64,
-    /// The entries that it lacked then.
+    /// The number of entries that it lacked then.
     lag: u64,
 }
 
-impl HeadRequests {
-    /// The log has grown by this much.
+impl LogPins {
+    /// Records that the log has grown by this much.
     pub fn logged(&mut self, bytes: u64) {
         self.pins.values_mut().for_each(|pin| pin.logged_bytes += bytes);
     }
 
-    /// A snapshot was written on this node.
+    /// Records that this node has written a snapshot.
     pub fn written(&mut self) {
         self.write_at_us = 0;
     }
 
-    /// A snapshot could not be written on this node.
+    /// Records that this node failed to write a snapshot.
     pub fn write_failed(&mut self, now_us: u64) {
         self.write_at_us = now_us + WRITE_AGAIN_AFTER_US;
     }
 }
 
 impl Driver {
-    pub(super) fn take_head_request(
+    pub(super) fn on_snapshot_request(
         &mut self,
         from: NodeId,
         partial: Option<HeadName>,
@@ -67,7 +68,7 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         let base = self.replica.base().index;
-        // A snapshot is of use only if the log continues it.
+        // A snapshot is usable only if the log continues from it.
         let usable = |name: &HeadName| name.index >= base;
         let partial = partial.filter(usable);
         let Some(name) = partial.or(self.heads.newest().filter(usable)) else {
@@ -75,7 +76,7 @@ impl Driver {
         };
         let (head, now_us) = (name.index, self.now_us());
         let new = || Pin { head, after: head, requested_at_us: 0, logged_bytes: 0, lag: u64::MAX };
-        let pin = self.head_requests.pins.entry(from).or_insert_with(new);
+        let pin = self.log_pins.pins.entry(from).or_insert_with(new);
         if pin.head != head {
             *pin = new();
         }
@@ -83,27 +84,32 @@ impl Driver {
         environment.head(HeadJob::Serve { to: from, partial, offset_bytes });
     }
 
-    pub(super) fn take_head_damaged(&mut self, name: HeadName, environment: &mut dyn Environment) {
+    pub(super) fn on_snapshot_damaged(
+        &mut self,
+        name: HeadName,
+        environment: &mut dyn Environment,
+    ) {
         self.heads.remove(name);
         self.write_own_head(environment);
     }
 
-    /// Writes a snapshot without a log entry that asks for it: there may be no quorum, or no cluster yet, until the
-    /// node that waits for it has caught up.
+    /// Writes a snapshot on this node without proposing an entry. There may be no quorum, or no
+    /// cluster yet, until the node that needs the snapshot has caught up.
     fn write_own_head(&mut self, environment: &mut dyn Environment) {
         let position = self.replica.position_at(self.dispatched);
         if let Some(position) = position.filter(|position| position.index > Index(0))
-            && self.now_us() >= self.head_requests.write_at_us
+            && self.now_us() >= self.log_pins.write_at_us
             && !self.catch_up.installing()
         {
-            self.head_requests.write_at_us = u64::MAX;
+            self.log_pins.write_at_us = u64::MAX;
             environment.head(HeadJob::Write(position));
         }
     }
 
-    /// Moves each pin along with its follower, and ends those that are no longer needed or allowed.
-    pub(super) fn watch_head_requests(&mut self, environment: &mut dyn Environment) {
-        if self.head_requests.pins.is_empty() {
+    /// Advances each pin with its follower's progress, and ends the pins that are no longer needed
+    /// or allowed.
+    pub(super) fn update_log_pins(&mut self, environment: &mut dyn Environment) {
+        if self.log_pins.pins.is_empty() {
             return;
         }
         let (now_us, chosen) = (self.now_us(), self.replica.chosen());
@@ -111,7 +117,7 @@ impl Driver {
         let newest = self.heads.newest().map_or(Index(0), |name| name.index);
         let state_bytes = self.heads.newest_size().state_bytes;
         let logged_bytes_max = LOGGED_BYTES_MAX.max(state_bytes.saturating_mul(STATES_LOGGED_MAX));
-        let (pins, disk_nearly_full) = (&mut self.head_requests.pins, self.disk_nearly_full);
+        let (pins, disk_nearly_full) = (&mut self.log_pins.pins, self.disk_nearly_full);
         let before = pins.len();
         pins.retain(|node, pin| {
             let follower = followers.iter().find(|follower| follower.node == *node);
@@ -126,12 +132,12 @@ impl Driver {
             }
             let too_slow = pin.logged_bytes > logged_bytes_max;
             if too_slow {
-                tracing::warn!(%node, "a follower receives more slowly than the log grows; it starts over");
+                tracing::warn!(%node, "a follower catches up more slowly than the log grows; it will restart from a newer snapshot");
             }
             let caught_up = installed && matched >= newest;
-            // Only a pin behind the newest snapshot takes up disk space.
-            let lacks_room = disk_nearly_full && pin.after < newest;
-            let ends = caught_up || silent || too_slow || lacks_room;
+            // Only a pin below the newest snapshot costs extra disk space.
+            let needs_space = disk_nearly_full && pin.after < newest;
+            let ends = caught_up || silent || too_slow || needs_space;
             if ends {
                 environment.head(HeadJob::Release(*node));
             }
@@ -142,10 +148,10 @@ impl Driver {
         }
     }
 
-    /// Drops the part of the log that neither this node's snapshots nor a pin need.
+    /// Compacts the part of the log that neither this node's snapshots nor a pin need.
     pub(super) fn collapse_log(&self, environment: &mut dyn Environment) {
         if let Some(below) = self.heads.log_needed_from() {
-            let pinned = self.head_requests.pins.values().map(|pin| pin.after.next());
+            let pinned = self.log_pins.pins.values().map(|pin| pin.after.next());
             environment.collapse_log(pinned.fold(below, Ord::min));
         }
     }

@@ -1,9 +1,16 @@
-//! The driver: where the protocol, the log, the store and the clients meet. Plain synchronous code
-//! over [`Environment`]; a real node runs it on one thread, the simulator runs many in one.
+//! The driver: the state machine that connects Paxos, the log, the store and the clients. It is
+//! synchronous code over [`Environment`]. A real node runs it on one thread, and the simulator runs
+//! a whole cluster of drivers in one thread.
 //!
-//! Order: events before messages (a master that is deposed stops answering before its release can
-//! leave); saves before messages that need them (the replica holds those back); entries are applied
-//! in log order, once chosen, and answered by the applier.
+//! The driver keeps these orders:
+//!
+//! - It handles Paxos events before it sends messages, so a deposed master stops serving before its
+//!   lease release is sent.
+//! - It sends a message only after the saves that it depends on are durable. The replica withholds
+//!   such messages.
+//! - It dispatches entries once they are chosen, in log order. The applier replies to the clients.
+//!
+//! This file has the state and the main loop, [`Driver::step`]. Each submodule adds one concern.
 
 mod catch_up;
 mod clock_entries;
@@ -21,15 +28,15 @@ use std::sync::Arc;
 use self::catch_up::CatchUpState;
 use self::clock_entries::ClockEntries;
 use self::handover::HandOver;
-use self::log_pins::HeadRequests;
+use self::log_pins::LogPins;
 use self::proposals::Proposals;
-use self::skips::Skipping;
+use self::skips::SkipState;
 use crate::command::delete_only;
-use crate::node::clock::{SLEWED_MS_MAX, StampClock, WallClocks};
+use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, WallClockReports};
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::message::{HeadName, NodeMessage};
 use crate::node::refusal::Refusal;
-use crate::node::snapshot::{HeadPlan, HeadSize};
+use crate::node::snapshot::{HeadSize, SnapshotSchedule};
 use crate::node::status::{HandOverState, Role, Status};
 use crate::node::submission::Submission;
 use crate::node::version_gate::{MemberVersions, VersionGate, VersionSettings};
@@ -40,92 +47,93 @@ use crate::paxos::{
 
 pub use self::proposals::answer_within_us;
 
-/// A node with more chosen entries left to apply leaves elections to others: about a tenth of a
-/// second's work.
-const STANDS_WITHIN_ENTRIES: u64 = 256;
-/// How long a planned stop waits for what was proposed.
-const STOP_SETTLES_US: u64 = 100_000;
-/// How often `step` is called while something is due soon.
+/// A node with more chosen entries left to apply does not stand for election. This is about 100 ms
+/// of work.
+const CANDIDATE_BACKLOG_MAX: u64 = 256;
+/// How long a graceful stop waits for proposed entries, at most.
+const STOP_WAIT_US: u64 = 100_000;
+/// The interval between steps while [`Driver::is_waiting`].
 const SOON_US: u64 = 2_000;
-/// Entries proposed and not applied; past it updates wait in the queue.
+/// The most entries that may be proposed and not applied. Further writes wait in the queue.
 const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
 
-/// What a driver starts from.
-pub struct Start {
-    /// The protocol's settings.
+/// The settings and the recovered state from which a driver starts.
+pub struct DriverSetup {
+    /// The Paxos settings.
     pub settings: Settings,
     /// The members of the cluster.
     pub membership: Arc<Membership>,
-    /// What the log held.
+    /// The Paxos state that was recovered from the log.
     pub recovered: Recovered,
-    /// How far the store is.
+    /// The progress of the store.
     pub applied: Applied,
-    /// Heads that are here, oldest first, with their sizes.
+    /// This node's snapshots with their sizes, oldest first.
     pub heads: Vec<(HeadName, HeadSize)>,
-    /// Bytes of log between heads.
+    /// The bytes of log between two snapshots.
     pub head_every_bytes: u64,
-    /// Bytes in the log since the newest head.
+    /// The bytes of log since the newest snapshot.
     pub log_bytes_since_head: u64,
-    /// Which cluster version it supports, and when it raises the cluster's.
+    /// The highest supported cluster version, and the delay before a raise.
     pub versions: VersionSettings,
-    /// For all random choices.
+    /// The seed for all random choices.
     pub seed: u64,
-    /// The boot clock.
+    /// The current time on the boot clock.
     pub now_us: u64,
 }
 
-/// That this node leads.
+/// The state that exists only while this node is the leader.
 #[derive(Clone, Copy, Debug)]
-struct Lead {
+struct Leadership {
     establish: Index,
-    /// The latest time that any of those who elected it had kept; 0: none had.
+    /// The latest log clock among the nodes that elected it; 0 if none was synchronized.
     electors_time_ms: u64,
-    /// The clock as it was before. A lead that ends before its first entry is applied must leave
-    /// nothing behind: its clock may have jumped to a wrong wall clock.
+    /// The clock before the election. It is restored if the leadership ends before its first entry
+    /// is applied, because the clock may have jumped to a wrong wall clock.
     clock_before: StampClock,
 }
 
-/// One node.
+/// The state machine of one node.
 pub struct Driver {
     settings: Settings,
     membership: Arc<Membership>,
     replica: Replica,
     proposals: Proposals,
     clock: StampClock,
-    /// Of a master.
-    wall_clocks: WallClocks,
+    /// The other nodes' wall clock reports. Only a master uses them.
+    wall_clocks: WallClockReports,
     random: fastrand::Rng,
     now_us: u64,
 
-    lead: Option<Lead>,
+    lead: Option<Leadership>,
     applied: Applied,
-    /// Handed to the applier up to here.
+    /// The last index that was handed to the applier.
     dispatched: Index,
-    /// Bytes handed to it, per job, with the last index of the job.
+    /// The last index and the size of each job that the applier has not finished.
     dispatched_bytes: std::collections::VecDeque<(Index, usize)>,
     reading_for_apply: bool,
     clock_entries: ClockEntries,
-    /// An entry that says which cluster this is is on its way until then.
+    /// No further raise of the cluster version is proposed before this time, since one is in
+    /// flight.
     cluster_proposed_until_us: u64,
     version_gate: VersionGate,
     /// The cluster version that the log was last marked with.
     log_marked: u16,
 
-    heads: HeadPlan,
+    heads: SnapshotSchedule,
     catch_up: CatchUpState,
-    head_requests: HeadRequests,
+    log_pins: LogPins,
     disk_nearly_full: bool,
-    skipping: Skipping,
+    skips: SkipState,
     log_full: bool,
     stopping_since_us: Option<u64>,
     handed_over: bool,
     hand_over: Option<HandOver>,
-    /// Until then nobody knows yet whom this node handed over to.
+    /// Until this time the absence of a leader is attributed to a handover.
     successor_expected_until_us: u64,
-    /// The leader under this ballot has said what time it is, so it is the master.
-    stamped_under: Ballot,
+    /// The last ballot whose leader has sent a stamp, which shows that it is the master.
+    master_ballot: Ballot,
     stamp_sent_at_us: u64,
-    /// The node has said that its wall clock is off the log's, and not yet that it is not any more.
+    /// The node has logged that its wall clock is off, and has not logged a recovery since.
     clock_is_off: bool,
     /// See [`Status::updates_lack`].
     updates_lack: Vec<NodeId>,
@@ -136,9 +144,9 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// A driver that has not done anything yet.
-    pub fn new(start: Start) -> Driver {
-        let Start { settings, recovered, applied, now_us, .. } = start;
+    /// Creates a driver. It does nothing until the first [`Driver::step`].
+    pub fn new(start: DriverSetup) -> Driver {
+        let DriverSetup { settings, recovered, applied, now_us, .. } = start;
         let mut random = fastrand::Rng::with_seed(start.seed);
         let replica = Replica::new(settings.clone(), recovered, random.u64(..), now_us);
         let status = Arc::new(Status {
@@ -178,7 +186,7 @@ impl Driver {
             membership: start.membership,
             proposals: Proposals::new(settings.lease_us),
             clock: StampClock::new(applied.stamp_ms, now_us),
-            wall_clocks: WallClocks::default(),
+            wall_clocks: WallClockReports::default(),
             settings,
             replica,
             random,
@@ -192,17 +200,21 @@ impl Driver {
             cluster_proposed_until_us: 0,
             version_gate: VersionGate::new(start.versions),
             log_marked: 0,
-            heads: HeadPlan::new(start.heads, start.head_every_bytes, start.log_bytes_since_head),
+            heads: SnapshotSchedule::new(
+                start.heads,
+                start.head_every_bytes,
+                start.log_bytes_since_head,
+            ),
             catch_up: CatchUpState::default(),
-            head_requests: HeadRequests::default(),
-            skipping: Skipping::default(),
+            log_pins: LogPins::default(),
+            skips: SkipState::default(),
             disk_nearly_full: false,
             log_full: false,
             stopping_since_us: None,
             handed_over: false,
             hand_over: None,
             successor_expected_until_us: 0,
-            stamped_under: Ballot::ZERO,
+            master_ballot: Ballot::ZERO,
             stamp_sent_at_us: 0,
             clock_is_off: false,
             updates_lack: Vec::new(),
@@ -212,8 +224,8 @@ impl Driver {
         }
     }
 
-    /// Takes what happened, lets time pass, and does what follows. To be called for every input,
-    /// and at least every [`Driver::tick_every_us`].
+    /// Handles the inputs, advances time and starts the resulting work. Call it whenever there are
+    /// inputs, and at least every [`Driver::tick_every_us`].
     pub fn step(
         &mut self,
         now_us: u64,
@@ -223,12 +235,12 @@ impl Driver {
         self.now_us = self.now_us.max(now_us);
         for input in inputs {
             self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
-            self.take(input, environment);
+            self.on_input(input, environment);
         }
         self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
         let to_apply = self.replica.chosen().0.saturating_sub(self.applied.index.0);
         self.replica
-            .set_catching_up(to_apply > STANDS_WITHIN_ENTRIES || self.yields_to_confirmed_nodes());
+            .set_catching_up(to_apply > CANDIDATE_BACKLOG_MAX || self.yields_to_confirmed_nodes());
         if environment.stood_still() {
             self.replica.distrust_lease(self.now_us);
         }
@@ -236,83 +248,87 @@ impl Driver {
         let waits_for_store = self.dispatched < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
             || !environment.admits_updates();
-        if waits_for_store && environment.store_advances() {
+        if waits_for_store && environment.store_makes_progress() {
             self.proposals.wait_for_store(self.now_us, self.replica.chosen());
         }
         self.proposals.expire(self.now_us);
         self.note_contact();
         self.install_head_in_log();
         self.flush(environment);
-        // Before anything is stamped: after a pause the clock may have much to make up for.
-        self.keep_time(environment);
+        // The clock advances before any entry is stamped, because it may be far behind after a
+        // pause.
+        self.advance_log_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
         self.propose(environment);
         self.dispatch(environment);
-        self.go_on_handing_over(environment);
-        self.catch_up_again(environment);
-        self.watch_head_requests(environment);
+        self.advance_handover(environment);
+        self.request_chunks(environment);
+        self.update_log_pins(environment);
         self.stop_if_asked(environment);
         self.publish(environment);
     }
 
-    /// How often `step` is called when nothing happens, in microseconds.
+    /// Returns the interval between steps without inputs, in microseconds.
     pub fn tick_every_us(&self) -> u64 {
         (self.settings.lease_us / 50).clamp(1_000, 10_000)
     }
 
-    /// The same while [`Driver::is_waiting`].
+    /// Returns the shorter interval that applies while [`Driver::is_waiting`].
     pub fn tick_soon_us(&self) -> u64 {
         self.tick_every_us().min(SOON_US)
     }
 
-    /// Something becomes due before the next ordinary tick.
+    /// Returns whether work becomes due before the next regular tick.
     pub fn is_waiting(&self) -> bool {
-        self.clock_entries.rests(self.now_us)
+        self.clock_entries.is_paused(self.now_us)
     }
 
-    /// Whether something goes on as soon as more is applied, not only at the next step.
+    /// Returns whether the applier's progress should wake the driver, instead of waiting for the
+    /// next step.
     pub fn awaits_applied(&self) -> bool {
-        // A store that was just made from a head may be ahead of the log for a while.
+        // A store that was just loaded from a snapshot may briefly be ahead of the log.
         let unapplied = self.replica.last().index.0.saturating_sub(self.applied.index.0);
         let behind =
             self.dispatched < self.replica.chosen() || unapplied >= UNAPPLIED_ENTRIES_MAX / 2;
         let becomes_master = self.lead.is_some() && !self.established();
-        let for_the_clock = self.clock_entries.is_open();
-        behind || for_the_clock || becomes_master || self.stopping() || self.hand_over.is_some()
+        let awaits_clock_entry = self.clock_entries.is_in_flight();
+        behind
+            || awaits_clock_entry
+            || becomes_master
+            || self.stopping()
+            || self.hand_over.is_some()
     }
 
-    /// Something that was proposed waits for its outcome.
-    pub fn has_in_flight(&self) -> bool {
-        self.proposals.in_flight() > 0
-    }
-
-    /// A planned stop is complete: nothing is led and nothing pending.
+    /// Returns whether a graceful stop is complete, so that the driver may end.
     pub fn stopped(&self) -> bool {
         self.handed_over
     }
 
-    /// The cluster knows a later life of this seat than this one: start anew, above it.
+    /// Returns the incarnation that this node must exceed, if the cluster knows a later incarnation
+    /// of this member. The node must then restart.
     pub fn outlived(&self) -> Option<Incarnation> {
         self.outlived
     }
 
-    /// Where this node stands.
+    /// Returns the status that was last published.
     pub fn status(&self) -> &Arc<Status> {
         &self.status
     }
 
-    /// Whether it has kept the log's clock since some leader told it the time.
+    /// Returns whether this node's log clock has been synchronized with a leader since it started.
     pub fn keeps_time(&self) -> bool {
         self.settled_clock().kept_ms(self.now_us).is_some()
     }
 
-    /// For a leader: the latest time that any of those who elected it had kept; 0: none had.
+    /// Returns the latest log clock among the nodes that elected this leader; 0 if none was
+    /// synchronized, or if this node does not lead.
     pub fn electors_time_ms(&self) -> u64 {
         self.lead.map_or(0, |lead| lead.electors_time_ms)
     }
 
-    /// The clock, without what a lead has made of it of which no entry is applied yet.
+    /// Returns the log clock, ignoring the changes of a leadership whose first entry is not applied
+    /// yet.
     fn settled_clock(&self) -> StampClock {
         match self.lead {
             Some(lead) if self.applied.index < lead.establish => lead.clock_before,
@@ -320,20 +336,20 @@ impl Driver {
         }
     }
 
-    /// The protocol's state, for checks.
+    /// Returns the Paxos state, for the simulator's checks.
     pub fn replica(&self) -> &Replica {
         &self.replica
     }
 
-    fn take(&mut self, input: Input, environment: &mut dyn Environment) {
+    fn on_input(&mut self, input: Input, environment: &mut dyn Environment) {
         let now_us = self.now_us;
         match input {
             Input::Message { from, incarnation, message } => {
-                self.take_message(from, incarnation, message, environment);
+                self.on_message(from, incarnation, message, environment);
             }
-            Input::Submission(submission) => self.take_submission(submission),
+            Input::Submission(submission) => self.on_submission(submission),
             Input::Deferred(submission) => {
-                self.take_submission(Submission { read_at_us: now_us, ..submission });
+                self.on_submission(Submission { read_at_us: now_us, ..submission });
             }
             Input::Saved(id) => self.replica.saved(now_us, id),
             Input::Read(ReadPurpose::Replica(request), entries) => {
@@ -350,27 +366,27 @@ impl Driver {
                     self.dispatch_entries(entries, environment);
                 }
             }
-            Input::Applied(applied) => self.take_applied(applied),
+            Input::Applied(applied) => self.on_applied(applied),
             Input::HeadWritten { name, size } => {
-                self.take_head_written(name, size, environment);
+                self.on_snapshot_written(name, size, environment);
             }
             Input::HeadFailed(index) => {
                 self.heads.failed(index, now_us);
-                self.head_requests.write_failed(now_us);
+                self.log_pins.write_failed(now_us);
             }
-            Input::HeadDamaged(name) => self.take_head_damaged(name, environment),
+            Input::HeadDamaged(name) => self.on_snapshot_damaged(name, environment),
             Input::HeadChunkKept { name, kept_bytes, size_bytes } => {
-                self.take_chunk_kept(name, kept_bytes, size_bytes, environment);
+                self.on_chunk_stored(name, kept_bytes, size_bytes, environment);
             }
             Input::HeadInstalled(installed) => {
                 // Only a confirmed state is ever written as a snapshot.
                 self.applied.skipped.take_if(|_| installed.is_some());
-                self.take_head_installed(installed);
+                self.on_snapshot_installed(installed);
             }
             Input::Collapsed(base) => self.replica.collapse(base.min(self.replica.chosen())),
             Input::DiskNearlyFull(full) => self.disk_nearly_full = full,
             Input::LogFull(full) => self.log_full = full,
-            Input::SkipFailedCommands => self.skipping.confirms_any = true,
+            Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
             Input::WriteHead => self.heads.want(self.replica.is_leader()),
             Input::RaiseVersion(version) => self.version_gate.request(version),
@@ -381,18 +397,18 @@ impl Driver {
     }
 
     /// Queues a submission or refuses it. A nearly full disk still takes commands that only delete.
-    fn take_submission(&mut self, submission: Submission) {
+    fn on_submission(&mut self, submission: Submission) {
         let only_deletes = || {
             !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
         };
-        match self.refusal_of_updates() {
+        match self.write_refusal_now() {
             Some(Refusal::Misconf(_)) if only_deletes() => self.proposals.enqueue(submission),
             Some(refusal) => (submission.respond)(Err(refusal)),
             None => self.proposals.enqueue(submission),
         }
     }
 
-    fn take_message(
+    fn on_message(
         &mut self,
         from: NodeId,
         incarnation: Incarnation,
@@ -405,7 +421,7 @@ impl Driver {
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
             NodeMessage::Paxos(message) => {
-                // Its leader hands over, or gives up: another one comes soon.
+                // The leader is handing over or resigning, so a successor is expected soon.
                 let released = matches!(message, Message::Release { .. });
                 if released && self.replica.leader() == Some(from) {
                     self.expect_successor();
@@ -417,16 +433,16 @@ impl Driver {
                 if follows && ballot == self.replica.state().promised {
                     self.updates_lack = updates_lack.unwrap_or_default();
                     self.clock.hear(stamp_ms, self.now_us);
-                    self.stamped_under = self.replica.state().promised;
-                    self.tell_wall_clock(from, environment);
+                    self.master_ballot = self.replica.state().promised;
+                    self.report_wall_clock(from, environment);
                 }
             }
             NodeMessage::HeadDigest(name) => self.heads.compare(from, name),
             NodeMessage::HeadRequest { partial, offset_bytes } => {
-                self.take_head_request(from, partial, offset_bytes, environment);
+                self.on_snapshot_request(from, partial, offset_bytes, environment);
             }
-            NodeMessage::HeadChunk(chunk) => self.take_chunk(from, chunk, environment),
-            NodeMessage::AskForMastership { ballot } => self.asked_for_mastership(from, ballot),
+            NodeMessage::HeadChunk(chunk) => self.on_chunk(from, chunk, environment),
+            NodeMessage::AskForMastership { ballot } => self.on_mastership_request(from, ballot),
             NodeMessage::WallClock { ahead_ms } => {
                 self.wall_clocks.hear(from, ahead_ms, self.now_us);
             }
@@ -436,12 +452,12 @@ impl Driver {
             NodeMessage::SkipsRejected { snapshot } => {
                 self.on_skips_rejected(from, snapshot, environment);
             }
-            // They go to the server.
+            // The server handles pub/sub messages.
             NodeMessage::Publish { .. } | NodeMessage::Received { .. } => {}
         }
     }
 
-    fn take_applied(&mut self, applied: Applied) {
+    fn on_applied(&mut self, applied: Applied) {
         assert!(
             applied.index >= self.applied.index,
             "applied {applied:?} after {:?}",
@@ -453,7 +469,7 @@ impl Driver {
         self.clock_entries.applied(&applied, self.now_us);
     }
 
-    /// Carries out what the replica wants, until it wants nothing more.
+    /// Executes the replica's pending events, saves, messages and reads until none is left.
     fn flush(&mut self, environment: &mut dyn Environment) {
         loop {
             let ready = self.replica.take_ready();
@@ -465,7 +481,7 @@ impl Driver {
                 return;
             }
             for event in ready.events {
-                self.take_event(event, environment);
+                self.on_paxos_event(event, environment);
             }
             if !ready.saves.is_empty() {
                 environment.save(ready.saves);
@@ -479,23 +495,26 @@ impl Driver {
         }
     }
 
-    fn take_event(&mut self, event: Event, environment: &mut dyn Environment) {
+    fn on_paxos_event(&mut self, event: Event, environment: &mut dyn Environment) {
         match event {
             Event::Elected { ballot, establish, time_ms } => {
-                tracing::info!(%ballot, at = %establish, "elected");
-                self.lead =
-                    Some(Lead { establish, electors_time_ms: time_ms, clock_before: self.clock });
-                self.catch_up.give_up();
-                self.wall_clocks = WallClocks::default();
-                self.clock.lead(self.log_time_of_wall_ms(environment), time_ms, self.now_us);
+                tracing::info!(%ballot, at = %establish, "elected leader");
+                self.lead = Some(Leadership {
+                    establish,
+                    electors_time_ms: time_ms,
+                    clock_before: self.clock,
+                });
+                self.catch_up.cancel();
+                self.wall_clocks = WallClockReports::default();
+                self.clock.lead(self.log_clock_target_ms(environment), time_ms, self.now_us);
             }
             Event::Deposed { ballot, reason } => {
-                tracing::info!(%ballot, reason, "leads no more");
+                tracing::info!(%ballot, reason, "leadership ended");
                 self.clock = self.settled_clock();
                 self.lead = None;
-                self.heads.lead_ended();
+                self.heads.leadership_ended();
                 self.hand_over = None;
-                self.clock_entries.lead_ended();
+                self.clock_entries.leadership_ended();
                 self.publish(environment);
                 let refusal = self.refusal();
                 self.proposals.fail(&refusal);
@@ -503,14 +522,14 @@ impl Driver {
             }
             Event::HeadNeeded { from } => self.begin_catch_up(from, environment),
             Event::Outlived { above } => {
-                tracing::info!(%above, "the cluster knows a later life of this node");
+                tracing::info!(%above, "the cluster knows a later incarnation of this node; rejoining with a new incarnation");
                 self.outlived = Some(above);
             }
-            Event::Joined { voting: true } => tracing::info!("the cluster is founded"),
+            Event::Joined { voting: true } => tracing::info!("cluster bootstrapped"),
             Event::Joined { voting: false } => {
-                tracing::info!("found the cluster; joins without a vote until caught up");
+                tracing::info!("existing cluster found; joining without a vote until caught up");
             }
-            Event::Admitted => tracing::info!("admitted: this node votes again"),
+            Event::Admitted => tracing::info!("admitted to the cluster; this node now votes"),
         }
     }
 
@@ -518,30 +537,30 @@ impl Driver {
         self.clock.stamp_ms(self.now_us).max(self.applied.stamp_ms)
     }
 
-    /// What the log's clock should show by this node's wall clock.
-    fn log_time_of_wall_ms(&self, environment: &dyn Environment) -> u64 {
+    /// Returns the value that the log clock should have according to this node's wall clock.
+    fn log_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
         let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
         environment.wall_ms().saturating_add_signed(ahead_ms)
     }
 
-    /// By how much the log's clock is ahead of this node's wall clock.
+    /// Returns the log clock minus this node's wall clock.
     fn ahead_of_wall_ms(&self, environment: &dyn Environment) -> i64 {
         self.stamp_ms() as i64 - environment.wall_ms() as i64
     }
 
-    fn tell_wall_clock(&mut self, master: NodeId, environment: &mut dyn Environment) {
+    fn report_wall_clock(&mut self, master: NodeId, environment: &mut dyn Environment) {
         let ahead_ms = self.ahead_of_wall_ms(environment);
         let off_ms = ahead_ms.abs_diff(self.applied.ahead_ms);
-        if self.applied.cluster.is_some() && off_ms > SLEWED_MS_MAX.unsigned_abs() {
+        if self.applied.cluster.is_some() && off_ms > SLEW_OFFSET_MS_MAX.unsigned_abs() {
             environment.send(master, NodeMessage::WallClock { ahead_ms });
         }
     }
 
-    fn keep_time(&mut self, environment: &mut dyn Environment) {
+    fn advance_log_clock(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
             return;
         }
-        self.clock.slew(self.log_time_of_wall_ms(environment), self.now_us);
+        self.clock.slew(self.log_clock_target_ms(environment), self.now_us);
         if self.established() && self.now_us >= self.stamp_sent_at_us + self.settings.heartbeat_us()
         {
             self.stamp_sent_at_us = self.now_us;
@@ -553,16 +572,16 @@ impl Driver {
         }
     }
 
-    /// A planned stop waits until what was proposed is answered, then hands the lease back.
+    /// Advances a graceful stop: waits briefly for proposed entries, then releases the lease.
     fn stop_if_asked(&mut self, environment: &mut dyn Environment) {
         let Some(since_us) = self.stopping_since_us else { return };
         if self.handed_over {
             return;
         }
-        let waited = self.now_us >= since_us + self.settings.lease_us.min(STOP_SETTLES_US);
+        let waited = self.now_us >= since_us + self.settings.lease_us.min(STOP_WAIT_US);
         let settled = self.proposals.is_empty() && self.applied.index >= self.replica.last().index;
         if self.lead.is_none() || settled || waited {
-            self.replica.hand_over("it stops");
+            self.replica.hand_over("the node is shutting down");
             self.handed_over = true;
             self.flush(environment);
         }
@@ -572,26 +591,22 @@ impl Driver {
         self.stopping_since_us.is_some()
     }
 
-    /// Nothing that was proposed waits for its outcome.
-    fn nothing_in_flight(&self) -> bool {
-        !self.has_in_flight()
-    }
-
     fn lease_us(&self) -> u64 {
         self.settings.lease_us
     }
 
-    /// For a lease the clients of this node need not be told that nobody leads.
+    /// For the next lease period, clients get TRYAGAIN instead of CLUSTERDOWN while there is no
+    /// leader.
     fn expect_successor(&mut self) {
         self.successor_expected_until_us = self.now_us + self.settings.lease_us;
     }
 
-    /// This node's seat.
+    /// Returns this node's member id.
     pub fn node(&self) -> NodeId {
         self.settings.node
     }
 
-    /// The boot clock as of the last step.
+    /// Returns the boot clock as of the current or last step.
     fn now_us(&self) -> u64 {
         self.now_us
     }

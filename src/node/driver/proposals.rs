@@ -1,9 +1,10 @@
-//! Submissions on their way through the log: queued, proposed, handed to the applier.
+//! Tracks submissions from the queue until their entry is handed to the applier.
 //!
-//! Each is answered exactly once, and within its deadline unless its entry is chosen by then: not
-//! proposed means "not applied", proposed and not known to be chosen means UNCERTAIN. The deadline
-//! counts from the last progress of the queue, so under overload submissions wait and do not fail.
-//! The queue has no limit of its own: a connection has one submission out at a time.
+//! Each submission gets exactly one outcome, by its deadline unless its entry is chosen by then.
+//! One that was not proposed is refused as not applied. One that was proposed and is not known to
+//! be chosen gets UNCERTAIN. The deadline counts from the queue's last progress, so under overload
+//! submissions wait instead of failing. The queue needs no limit, because a connection has one
+//! submission at a time.
 
 use std::collections::VecDeque;
 
@@ -16,45 +17,45 @@ use crate::node::submission::{Submission, Waiter};
 use crate::paxos::{Index, Position, large_write_us};
 use crate::planted::{Bug, plants};
 
-/// No further entry is proposed while so many bytes are proposed and not handed to the applier. More could not be
-/// chosen within their deadline.
+/// No further entry is proposed while this many bytes are proposed and not handed to the applier.
+/// More could not be chosen within their deadline.
 const PROPOSED_BYTES_MAX: usize = 16 << 20;
-/// So many bytes of submissions make a batch that is large enough, whatever else is on its way.
+/// A batch of this size is proposed without waiting for the previous entry to be saved.
 pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
-/// Bytes in one entry, unless a single submission is larger.
+/// The most bytes in one entry, unless a single submission is larger.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// One entry that was proposed here and is not chosen yet.
+/// An entry that this node has proposed and not yet handed to the applier.
 struct Proposed {
     position: Position,
     waiters: Vec<Waiter>,
-    /// The earliest of its waiters.
+    /// The earliest deadline of its waiters; `u64::MAX` once they have timed out.
     deadline_us: u64,
     bytes: usize,
 }
 
-/// All submissions that have no outcome yet.
+/// The submissions that are queued or proposed.
 pub(super) struct Proposals {
     queue: VecDeque<Submission>,
     queue_bytes: usize,
     proposed: VecDeque<Proposed>,
     answer_within_us: u64,
-    /// The time of the driver's step.
+    /// The time of the driver's current step.
     now_us: u64,
-    /// When the queue last advanced, or the store that it waits for did. It is in the future while large entries may
-    /// still be syncing.
+    /// The last time at which the queue, or the store that it waits for, made progress. It is in
+    /// the future while large entries may still be syncing.
     progress_us: u64,
     /// The size of the batch that was sealed last.
     sealed_bytes: usize,
 }
 
-/// How long an answer may take: two leases, but 1 to 5 seconds.
+/// Returns the timeout of a submission: two leases, clamped to between 1 and 5 seconds.
 pub fn answer_within_us(lease_us: u64) -> u64 {
     (2 * lease_us).clamp(1_000_000, 5_000_000)
 }
 
 impl Proposals {
-    /// `lease_us` decides how long an answer may take.
+    /// Creates an empty queue whose timeout is derived from `lease_us`.
     pub fn new(lease_us: u64) -> Proposals {
         Proposals {
             queue: VecDeque::new(),
@@ -88,7 +89,8 @@ impl Proposals {
         self.queue.push_back(submission);
     }
 
-    /// Seals the next batch; `None` when nothing waits.
+    /// Seals the next batch, and returns its payload, waiters and deadline. Returns `None` if the
+    /// queue is empty or too many bytes are in flight.
     pub fn next_batch(&mut self, stamp_ms: u64, seed: u64) -> Option<(Bytes, Vec<Waiter>, u64)> {
         let in_flight_bytes = self.proposed.iter().map(|it| it.bytes).sum::<usize>();
         if in_flight_bytes >= PROPOSED_BYTES_MAX {
@@ -102,7 +104,7 @@ impl Proposals {
             if bytes > 0 && full {
                 break;
             }
-            let submission = self.queue.pop_front().expect("front was there");
+            let submission = self.queue.pop_front().expect("the queue is not empty");
             bytes += submission.items.len();
             charge += submission.charge;
             count += submission.count;
@@ -142,7 +144,8 @@ impl Proposals {
         submission.read_at_us.max(self.progress_us) + self.answer_within_us
     }
 
-    /// The store is behind but working. Restarts the deadlines of the queue and of the entries up to `chosen`.
+    /// Restarts the deadlines of the queue and of the entries up to `chosen`. The driver calls this
+    /// while the store is behind but making progress.
     pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
         self.progress_us = self.progress_us.max(now_us);
         for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
@@ -150,40 +153,42 @@ impl Proposals {
         }
     }
 
-    /// The entry at `position` is chosen: who waits for it?
+    /// Removes and returns the waiters of the chosen entry at `position`.
     pub fn take(&mut self, position: Position) -> Vec<Waiter> {
-        // What was passed over without being seen (a head took its place) can only be uncertain.
-        while let Some(mut passed) =
+        // An entry that was never dispatched, because a snapshot covered it, has an unknown
+        // outcome.
+        while let Some(mut skipped) =
             self.proposed.pop_front_if(|proposed| proposed.position.index < position.index)
         {
-            passed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
+            skipped.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
         }
         let here = self.proposed.pop_front_if(|proposed| proposed.position == position);
         here.map_or_else(Vec::new, |proposed| proposed.waiters)
     }
 
-    /// Answers what is overdue.
+    /// Fails the submissions whose deadline has passed.
     pub fn expire(&mut self, now_us: u64) {
         self.now_us = now_us;
         while let Some(submission) = self.queue.front() {
             if now_us < self.deadline_us(submission) {
                 break;
             }
-            let submission = self.queue.pop_front().expect("front was there");
+            let submission = self.queue.pop_front().expect("the queue is not empty");
             self.queue_bytes -= submission.items.len();
-            let reason = "the update was not proposed in time";
+            let reason = "the write timed out before it was proposed";
             (submission.respond)(Err(Refusal::TryAgain(reason)));
         }
         for proposed in &mut self.proposed {
             if now_us >= proposed.deadline_us {
-                // All of an entry at once: its waiters were read within one batch's gathering.
+                // All waiters of an entry time out together, since they arrived within one batch.
                 proposed.deadline_us = u64::MAX;
                 proposed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
             }
         }
     }
 
-    /// This node leads no more.
+    /// Fails all submissions when leadership ends: proposed ones with UNCERTAIN, queued ones with
+    /// `refusal`.
     pub fn fail(&mut self, refusal: &Refusal) {
         let unknown = match plants(Bug::RefusesWhatWasProposed) {
             true => refusal.clone(),
@@ -195,7 +200,7 @@ impl Proposals {
         self.refuse_queued(refusal);
     }
 
-    /// What was not proposed will not be.
+    /// Refuses the submissions that have not been proposed.
     pub fn refuse_queued(&mut self, refusal: &Refusal) {
         if plants(Bug::HeldUpdatesProposedLater) {
             return self.refuse_and_keep(refusal);
@@ -206,7 +211,7 @@ impl Proposals {
         }
     }
 
-    /// What [`Bug::HeldUpdatesProposedLater`] does.
+    /// Implements the planted fault [`Bug::HeldUpdatesProposedLater`].
     fn refuse_and_keep(&mut self, refusal: &Refusal) {
         for submission in &mut self.queue {
             let respond = std::mem::replace(&mut submission.respond, Box::new(|_| ()));
@@ -222,7 +227,7 @@ mod tests {
     use crate::node::Keepers;
 
     #[test]
-    fn submissions_wait_while_there_is_progress_and_fail_when_it_ends() {
+    fn submissions_time_out_only_without_progress() {
         let mut proposals = Proposals::new(500_000);
         let refused = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
         let items = Bytes::from(vec![0; PROPOSED_BYTES_MAX]);
@@ -244,7 +249,8 @@ mod tests {
         for index in 1..=5 {
             proposals.expire(index * 400_000);
             proposals.take(position(index - 1));
-            let (_, waiters, deadline_us) = proposals.next_batch(0, 0).expect("there is room");
+            let (_, waiters, deadline_us) =
+                proposals.next_batch(0, 0).expect("a batch can be sealed");
             proposals.proposed(position(index), waiters, deadline_us);
             assert!(proposals.next_batch(0, 0).is_none(), "too many bytes are in flight");
         }

@@ -1,4 +1,5 @@
-//! What the driver proposes, and when: entries as large as the load makes them, and the master's own.
+//! Decides what the driver proposes, and when: batches of client writes, and the master's own
+//! entries.
 
 use bytes::BytesMut;
 
@@ -8,14 +9,16 @@ use crate::command::batch;
 use crate::node::environment::Environment;
 use crate::paxos::Value;
 
-/// Entries proposed and not on this node's own disk; what comes meanwhile makes the next one. So a batch
-/// is as large as the load makes it, and the network between the nodes costs its delay only once.
+/// The most entries that may be proposed and not yet durable on this node. Writes that arrive
+/// meanwhile form the next batch. Batches thus grow with the load, and a write pays the network's
+/// latency only once.
 const UNSAVED_ENTRIES_MAX: u64 = 1;
-/// Entries proposed and not chosen: bounds what a lead that ends leaves UNCERTAIN.
+/// The most entries that may be proposed and not chosen. It bounds the writes that become UNCERTAIN
+/// when leadership ends.
 const UNCHOSEN_ENTRIES_MAX: u64 = 256;
 
 impl Driver {
-    /// Proposes what has gathered.
+    /// Proposes the queued submissions, then the master's own entries.
     pub(super) fn propose(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
             return;
@@ -24,10 +27,11 @@ impl Driver {
             let refusal = self.refusal();
             return self.proposals.refuse_queued(&refusal);
         }
-        if self.holds_updates() {
+        if self.pauses_writes() {
             return;
         }
-        // Before the updates, so that a new cluster applies even its first one by the newest rules.
+        // The raise comes first, so that a new cluster applies even its first write by the newest
+        // rules.
         if !self.stopping() {
             self.propose_raise(environment);
         }
@@ -39,12 +43,12 @@ impl Driver {
                 break;
             };
             let position =
-                self.replica.propose(Value::Batch(payload)).expect("the lead was checked above");
+                self.replica.propose(Value::Batch(payload)).expect("leadership was checked above");
             self.proposals.proposed(position, waiters, deadline_us);
             environment.updates_proposed();
             self.flush(environment);
         }
-        // Its own entries would keep a stop from settling.
+        // The master's own entries would keep a graceful stop from settling.
         if self.stopping_since_us.is_none() {
             self.propose_own(environment);
         }
@@ -59,21 +63,21 @@ impl Driver {
             && environment.admits_updates()
     }
 
-    /// By how much the log's clock is ahead of real time, when a majority has found that out.
+    /// Returns a new offset of the log clock from real time, once a majority agrees on one.
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
         self.applied.cluster?;
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
         let (seats, now_us) = (self.membership.count(), self.now_us);
         let ahead_ms = self.wall_clocks.look(own_ms, known_ms, seats, now_us)?;
         tracing::warn!(
-            "the log's clock was {} ms off real time, as the wall clocks of a majority say: corrected",
+            "the log clock was {} ms off real time according to a majority of wall clocks; correcting it",
             ahead_ms.abs_diff(known_ms)
         );
         Some(ahead_ms)
     }
 
-    /// Entries that the master needs itself: the clock's when a deadline is due,
-    /// and heads.
+    /// Proposes at most one of the master's own entries: a clock correction, a clock entry if keys
+    /// have expired, or a snapshot request.
     fn propose_own(&mut self, environment: &mut dyn Environment) {
         let mut items = BytesMut::new();
         let mut asks_for_head = false;
@@ -95,10 +99,8 @@ impl Driver {
         }
         let (stamp_ms, seed) = (self.stamp_ms(), self.random.u64(..));
         let payload = batch::seal(stamp_ms, seed, 1, &[items]);
-        let position = self
-            .replica
-            .propose(Value::Batch(payload))
-            .expect("the lead was checked by the caller");
+        let position =
+            self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         if asks_for_head {
             self.heads.proposed(position.index);
         }

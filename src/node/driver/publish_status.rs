@@ -1,10 +1,11 @@
-//! What others hear of the driver: whether it serves, why it does not, and where it stands.
+//! Computes the status that the driver publishes: whether the node serves, and the error for
+//! clients if it does not.
 
 use std::sync::Arc;
 
 use super::Driver;
 use super::proposals::answer_within_us;
-use crate::node::clock::OFF_REPORTED_MS;
+use crate::node::clock::REPORTED_OFFSET_MS;
 use crate::node::environment::Environment;
 use crate::node::refusal::Refusal;
 use crate::node::status::{Role, Status};
@@ -23,7 +24,7 @@ impl Driver {
         self.established() && self.now_us < self.replica.lease_until_us()
     }
 
-    /// Why nothing is answered here, for a node that does not serve.
+    /// Returns the error for requests to a node that does not serve.
     pub(super) fn refusal(&self) -> Refusal {
         if self.replica.is_leader() {
             return match self.established() {
@@ -41,27 +42,28 @@ impl Driver {
                 Refusal::Loading("the node is waiting for its cluster")
             }
             None if self.now_us < self.successor_expected_until_us => {
-                Refusal::TryAgain("the mastership is being handed over")
+                Refusal::TryAgain("leadership is being transferred")
             }
             None => Refusal::ClusterDown("no master is known"),
         }
     }
 
-    pub(super) fn refusal_of_updates(&self) -> Option<Refusal> {
+    pub(super) fn write_refusal_now(&self) -> Option<Refusal> {
         if !self.serves() {
             return Some(self.refusal());
         }
         if self.stopping_since_us.is_some() {
-            return Some(Refusal::TryAgain("the master hands over"));
+            return Some(Refusal::TryAgain("the master is shutting down"));
         }
         self.updates_refused()
     }
 
-    /// Who leads, and whether it can acknowledge anything.
+    /// Records whether a leader is known and, on the leader, which unresponsive nodes block writes.
     pub(super) fn note_contact(&mut self) {
         let leads = self.replica.is_leader();
         if leads {
-            // What is proposed waits for so long; a node that is silent for less is waited for.
+            // A node counts as unresponsive only after the timeout of a write. Writes wait out a
+            // shorter silence.
             let span_us = answer_within_us(self.settings.lease_us);
             self.updates_lack = self.replica.updates_lack(span_us);
         }
@@ -71,7 +73,7 @@ impl Driver {
         }
     }
 
-    /// The zones that have no node left, or nothing if that is not the reason.
+    /// Returns the zones in which every node is unresponsive.
     fn silent_zones(&self) -> Vec<&str> {
         let zones = &self.settings.zones;
         let silent = |seat: usize| self.updates_lack.contains(&NodeId(seat as u8));
@@ -91,9 +93,11 @@ impl Driver {
             let silent = silent.join(", ");
             let zones = self.silent_zones().join(", ");
             return Some(Refusal::NoReplicas(match zones.is_empty() {
-                true => format!("too few nodes answer the master; silent: {silent}"),
+                true => format!("too few nodes respond to the master; unresponsive: {silent}"),
                 false => {
-                    format!("no node of the zone {zones} answers the master; silent: {silent}")
+                    format!(
+                        "no node in zone {zones} responds to the master; unresponsive: {silent}"
+                    )
                 }
             }));
         }
@@ -123,17 +127,20 @@ impl Driver {
             Some(lead) if !plants(Bug::AnswersBeforeEstablished) => lead.establish,
             _ => Index(0),
         };
-        // Without a master's word since the start, the log's clock is not known here: it stands where the
-        // last run left it, or at 0.
+        // The log clock is unknown until it is synchronized with a master: it still has the value
+        // of the last run, or 0.
         let kept_ms = self.clock.kept_ms(self.now_us);
         let real_ms = |kept_ms: u64| kept_ms as i64 - self.applied.ahead_ms;
         let wall_off = kept_ms.map_or(0, |kept_ms| environment.wall_ms() as i64 - real_ms(kept_ms));
-        let clock_off_ms = if wall_off.unsigned_abs() > OFF_REPORTED_MS { wall_off } else { 0 };
+        let clock_off_ms = if wall_off.unsigned_abs() > REPORTED_OFFSET_MS { wall_off } else { 0 };
         if (clock_off_ms != 0) != self.clock_is_off {
             self.clock_is_off = clock_off_ms != 0;
             match clock_off_ms {
-                0 => tracing::info!("the log's clock and this node's wall clock agree again"),
-                _ => tracing::warn!(clock_off_ms, "this node's wall clock is off the log's clock"),
+                0 => tracing::info!("this node's wall clock agrees with the log clock again"),
+                _ => tracing::warn!(
+                    clock_off_ms,
+                    "this node's wall clock differs from the log clock; check time synchronization on all nodes"
+                ),
             }
         }
         let refusal = match self.serves() {
@@ -176,13 +183,13 @@ impl Driver {
         environment.publish(&self.status);
     }
 
-    /// Who serves now, as far as this node knows. A leader is not the master before it says so: it
-    /// tells the time only once it serves.
+    /// Returns the master, if this node knows one. Another node counts as the master once it has
+    /// sent a stamp, which a leader does only after its first entry is applied.
     fn master(&self) -> Option<NodeId> {
         let leader = self.replica.leader()?;
         let serves = match leader == self.settings.node {
             true => self.serves(),
-            false => self.stamped_under == self.replica.state().promised,
+            false => self.master_ballot == self.replica.state().promised,
         };
         serves.then_some(leader)
     }

@@ -32,51 +32,53 @@ const STAND_AFTER_LEASES: u64 = 4;
 /// A follower whose skips were rejected stops applying for this many leases, so that a snapshot can overtake it.
 const HALT_LEASES: u64 = 4;
 
-/// The driver's state for the protocol.
+/// The driver's state for confirming skipped commands.
 #[derive(Debug, Default)]
-pub(super) struct Skipping {
+pub(super) struct SkipState {
     /// The operator allows this node to confirm skips of entries from earlier ballots.
     pub confirms_any: bool,
     /// On a leader: the digest that each follower last reported.
     reports: BTreeMap<NodeId, u64>,
     /// On a leader: the entry of its latest confirmation.
     confirmation: Index,
-    /// On a leader: its applied index, and since when that has been unchanged and unconfirmed.
+    /// On a leader: its applied index, and the time since which that has been unchanged and
+    /// unconfirmed.
     stuck_since: Option<(Index, u64)>,
     reported_at_us: u64,
     halted_until_us: u64,
 }
 
 impl Driver {
-    /// Whether this node should leave elections to nodes whose state is confirmed.
+    /// Returns whether this node should leave elections to nodes whose state is confirmed.
     pub(super) fn yields_to_confirmed_nodes(&self) -> bool {
         let leaderless_us = self.now_us.saturating_sub(self.followed_until_us);
         self.applied.skipped.is_some()
-            && !self.skipping.confirms_any
+            && !self.skips.confirms_any
             && leaderless_us < STAND_AFTER_LEASES * self.settings.lease_us
     }
 
-    /// Whether applying is suspended until a snapshot replaces the state.
+    /// Returns whether applying is suspended until a snapshot replaces the state.
     pub(super) fn awaits_replacement(&self) -> bool {
-        self.applied.skipped.is_some() && self.now_us < self.skipping.halted_until_us
+        self.applied.skipped.is_some() && self.now_us < self.skips.halted_until_us
     }
 
-    /// Does this node's part while its state is unconfirmed.
+    /// While the state is unconfirmed, a follower reports its skips, and a leader confirms them or
+    /// resigns.
     pub(super) fn settle_skips(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
-            self.skipping.reports.clear();
+            self.skips.reports.clear();
         }
         let Some(skipped) = self.applied.skipped else {
-            (self.skipping.stuck_since, self.skipping.halted_until_us) = (None, 0);
+            (self.skips.stuck_since, self.skips.halted_until_us) = (None, 0);
             return;
         };
         if self.lead.is_some() {
             return self.confirm_or_resign(skipped, environment);
         }
-        self.skipping.stuck_since = None;
-        let is_due = self.now_us >= self.skipping.reported_at_us + self.settings.heartbeat_us();
+        self.skips.stuck_since = None;
+        let is_due = self.now_us >= self.skips.reported_at_us + self.settings.heartbeat_us();
         if let Some(leader) = self.replica.leader().filter(|_| is_due) {
-            self.skipping.reported_at_us = self.now_us;
+            self.skips.reported_at_us = self.now_us;
             let report = NodeMessage::Skipped { digest: skipped.digest, index: self.dispatched };
             environment.send(leader, report);
         }
@@ -84,26 +86,26 @@ impl Driver {
 
     fn confirm_or_resign(&mut self, skipped: Skipped, environment: &mut dyn Environment) {
         let is_own = self.lead.is_some_and(|lead| skipped.first_index > lead.establish.0);
-        let agreeing = self.skipping.reports.values().filter(|it| **it == skipped.digest).count();
+        let agreeing = self.skips.reports.values().filter(|it| **it == skipped.digest).count();
         let is_agreed = 2 * (agreeing + 1) > self.membership.count();
         // An entry that is not applied yet could change the digest.
         let is_settled = self.applied.index >= self.replica.last().index;
         if is_settled
             && is_agreed
-            && (is_own || self.skipping.confirms_any)
+            && (is_own || self.skips.confirms_any)
             && self.require_version(V2, environment)
         {
             return self.confirm(skipped, environment);
         }
         let applied = self.applied.index;
-        self.skipping.stuck_since.take_if(|(index, _)| *index != applied);
-        let (_, since_us) = *self.skipping.stuck_since.get_or_insert((applied, self.now_us));
+        self.skips.stuck_since.take_if(|(index, _)| *index != applied);
+        let (_, since_us) = *self.skips.stuck_since.get_or_insert((applied, self.now_us));
         if self.now_us >= since_us + RESIGN_AFTER_LEASES * self.settings.lease_us {
             tracing::error!(
                 "this node skipped a command after a panic, and the cluster has not confirmed that; giving up \
                  leadership. If every node logs this, restart one of them with --skip-failed-commands"
             );
-            self.replica.resign("its state is unconfirmed");
+            self.replica.resign("the node's state is unconfirmed after a panic");
             self.flush(environment);
         }
     }
@@ -115,14 +117,16 @@ impl Driver {
         let mut items = BytesMut::new();
         batch::encode_confirm_skips(&mut items, skipped.digest);
         let payload = batch::seal(self.stamp_ms(), 0, 1, &[items]);
-        let position = self.replica.propose(Value::Batch(payload)).expect("the caller leads");
+        let position =
+            self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         self.heads.proposed(position.index);
-        self.skipping.confirmation = position.index;
-        self.skipping.reports.clear();
+        self.skips.confirmation = position.index;
+        self.skips.reports.clear();
         self.flush(environment);
     }
 
-    /// Handles a follower's report that it has unconfirmed skips and applies no further than `index` so far.
+    /// Handles a follower's report of unconfirmed skips. `index` is the last entry that it has
+    /// started to apply.
     pub(super) fn on_skipped(
         &mut self,
         from: NodeId,
@@ -133,10 +137,9 @@ impl Driver {
         if self.lead.is_none() {
             return;
         }
-        self.skipping.reports.insert(from, digest);
+        self.skips.reports.insert(from, digest);
         // A follower that has not reached the confirmation may still find that it agrees.
-        if self.established() && self.skipping.confirmation <= index && index <= self.applied.index
-        {
+        if self.established() && self.skips.confirmation <= index && index <= self.applied.index {
             let snapshot = self.heads.newest().filter(|name| name.index > index);
             if snapshot.is_none() {
                 self.heads.want(true);
@@ -158,7 +161,7 @@ impl Driver {
         if !self.awaits_replacement() {
             tracing::warn!(leader = %from, "this node's state differs from the leader's after a panic; replacing it by a snapshot");
         }
-        self.skipping.halted_until_us = self.now_us + HALT_LEASES * self.settings.lease_us;
+        self.skips.halted_until_us = self.now_us + HALT_LEASES * self.settings.lease_us;
         if snapshot.is_some_and(|name| name.index > self.dispatched) {
             self.begin_catch_up(from, environment);
         }

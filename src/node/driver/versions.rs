@@ -17,7 +17,8 @@ impl Driver {
         self.applied.cluster.map_or(0, |(_, version)| version)
     }
 
-    /// Runs on every node, so that a new master does not start the wait for a raise again.
+    /// Marks the log with the applied cluster version, and records the members' versions. It runs
+    /// on every node, so that a new master does not restart the wait for a raise.
     pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
         // Only an applied raise counts. One that is merely in the log may be truncated, and then a rollback must work.
         if self.cluster_version() > self.log_marked {
@@ -35,12 +36,13 @@ impl Driver {
                 false => environment.peer_version(node),
             }
         });
-        // Only batches set the log's clock.
+        // Only batches set the log clock, so a stamp of 0 means that none was ever applied.
         let leads_empty_cluster = self.established() && self.applied.stamp_ms == 0;
         self.version_gate.observe(highest, leads_empty_cluster, self.now_us);
     }
 
-    /// Whether the cluster has this version. If not, the leader raises it as soon as all members support it.
+    /// Returns whether the cluster has this version. If not, the leader raises it as soon as all
+    /// members support it.
     pub(super) fn require_version(
         &mut self,
         version: u16,
@@ -67,7 +69,7 @@ impl Driver {
         let record = ClusterRecord { version, identity, members: self.membership.names() };
         batch::encode_cluster(&mut items, &record);
         let payload = batch::seal(self.stamp_ms(), self.random.u64(..), 1, &[items]);
-        self.replica.propose(Value::Batch(payload)).expect("the caller has checked the lead");
+        self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         self.cluster_proposed_until_us = self.now_us + 2 * self.settings.lease_us;
         self.flush(environment);
     }

@@ -1,10 +1,11 @@
-//! When a disk counts as nearly full: while there is still room for what memory has to bring to it.
+//! Decides when the disk counts as nearly full, early enough that the memtables can still be
+//! flushed.
 //!
-//! Layers that are not drained yet go to the engine whether updates are taken or not, so their bytes
-//! are kept free beside the reserve. A head may use up most of the reserve, since the log that it makes
-//! droppable gives more back, once it is drained (`node/drain/`); but not the layers' room.
-//! Others may fill the disk as well, such as nodes that share it: then what is in layers stays there,
-//! since an engine without room ends the node.
+//! Unflushed memtables go to the engine even if writes are refused, so their size must stay free in
+//! addition to the reserve. A snapshot may use most of the reserve, because it lets compaction free
+//! more than that once the store has flushed, but not the space for the memtables. Other programs,
+//! or nodes that share the disk, may fill it too. The memtables then stay in memory, because an
+//! engine that runs out of space stops the node.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,59 +13,60 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::disk::Disk;
 
-/// There is room again with one part in so many of the reserve more than what there has to be, so that
-/// a disk at its bound is not announced with each update.
-const ROOM_AGAIN_PART: u64 = 8;
-/// Heads leave one part in so many of the reserve, and draining does.
-const LEFT_PART: u64 = 4;
+/// Writes resume only with an extra margin of the reserve divided by this, so that a disk at the
+/// limit does not change state with every write.
+const MARGIN_DIVISOR: u64 = 8;
+/// Snapshots and flushes leave the reserve divided by this free.
+const KEPT_FREE_DIVISOR: u64 = 4;
 
-/// Where the node's files are, and how much is to stay free there.
+/// The node's directory, and the space that must stay free in it.
 #[derive(Clone)]
-pub(super) struct DiskPlace {
+pub(super) struct DataDirectory {
     pub disk: Arc<dyn Disk>,
     pub directory: PathBuf,
     pub reserve_bytes: u64,
 }
 
-impl DiskPlace {
-    /// How much is free.
+impl DataDirectory {
+    /// Returns the free space in bytes.
     ///
     /// # Errors
-    /// In words: the disk does not say.
+    /// The file system cannot be queried.
     pub fn free_bytes(&self) -> Result<u64, String> {
         let free_bytes = self.disk.bytes_free(&self.directory);
         free_bytes.map_err(|error| format!("{}: {error}", self.directory.display()))
     }
 
-    /// What draining may write there.
+    /// Returns the number of bytes that flushes may write.
     ///
     /// # Errors
-    /// As [`DiskPlace::free_bytes`].
-    pub fn room_to_drain(&self) -> Result<u64, String> {
-        Ok(room_to_drain(self.free_bytes()?, self.reserve_bytes))
+    /// See [`DataDirectory::free_bytes`].
+    pub fn flush_budget_bytes(&self) -> Result<u64, String> {
+        Ok(flush_budget_bytes(self.free_bytes()?, self.reserve_bytes))
     }
 }
 
-/// What there is on a disk, and what there has to be.
+/// The free space on the disk, and the demands on it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Room {
+pub(super) struct DiskUsage {
     pub free_bytes: u64,
     pub reserve_bytes: u64,
-    /// Of layers.
+    /// The size of the changes in unflushed memtables.
     pub undrained_bytes: u64,
     /// The log could not prepare its next segment.
     pub lacks_segment: bool,
 }
 
-impl Room {
-    /// Whether what could be done without has to go: well before updates are refused.
+impl DiskUsage {
+    /// Returns whether optional files, such as spare segments, should be removed. This happens well
+    /// before writes are refused.
     pub fn is_scarce(&self) -> bool {
         let reserve_bytes = self.reserve_bytes.saturating_mul(2);
         self.free_bytes < self.undrained_bytes.saturating_add(reserve_bytes)
     }
 }
 
-/// What watches the disk, and who asks it. Clones say the same.
+/// The latest assessment of the free space. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskWatch {
     nearly_full: Arc<AtomicBool>,
@@ -73,34 +75,35 @@ pub(super) struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// Looks at the disk; whether updates are to be refused from now on, or taken again, if that is news.
-    pub fn look(&self, room: Room) -> Option<bool> {
-        self.scarce.store(room.is_scarce(), Ordering::SeqCst);
-        let Room { free_bytes, reserve_bytes, undrained_bytes, lacks_segment } = room;
+    /// Updates the assessment. Returns whether the disk is nearly full, if that has changed.
+    pub fn update(&self, usage: DiskUsage) -> Option<bool> {
+        self.scarce.store(usage.is_scarce(), Ordering::SeqCst);
+        let DiskUsage { free_bytes, reserve_bytes, undrained_bytes, lacks_segment } = usage;
         let before = self.nearly_full.load(Ordering::SeqCst);
-        let margin = if before { reserve_bytes / ROOM_AGAIN_PART } else { 0 };
+        let margin = if before { reserve_bytes / MARGIN_DIVISOR } else { 0 };
         let needed = undrained_bytes.saturating_add(reserve_bytes).saturating_add(margin);
         let now = lacks_segment || free_bytes < needed;
         self.nearly_full.store(now, Ordering::SeqCst);
-        let heads_leave = undrained_bytes.saturating_add(reserve_bytes / LEFT_PART);
-        self.too_full_for_heads.store(free_bytes < heads_leave, Ordering::SeqCst);
+        let needed_after_snapshot =
+            undrained_bytes.saturating_add(reserve_bytes / KEPT_FREE_DIVISOR);
+        self.too_full_for_heads.store(free_bytes < needed_after_snapshot, Ordering::SeqCst);
         (now != before).then_some(now)
     }
 
-    /// As [`Room::is_scarce`] of what was last seen.
+    /// Returns [`DiskUsage::is_scarce`] for the latest measurement.
     pub fn is_scarce(&self) -> bool {
         self.scarce.load(Ordering::SeqCst)
     }
 
-    /// Whether a head that is being written takes room that is needed otherwise.
+    /// Returns whether a snapshot that is being written must be cancelled to free its space.
     pub fn is_too_full_for_heads(&self) -> bool {
         self.too_full_for_heads.load(Ordering::SeqCst)
     }
 }
 
-/// What draining may write there so that room is left for what else there is.
-fn room_to_drain(free_bytes: u64, reserve_bytes: u64) -> u64 {
-    free_bytes.saturating_sub(reserve_bytes / LEFT_PART)
+/// Returns the number of bytes that flushes may write while leaving a part of the reserve free.
+fn flush_budget_bytes(free_bytes: u64, reserve_bytes: u64) -> u64 {
+    free_bytes.saturating_sub(reserve_bytes / KEPT_FREE_DIVISOR)
 }
 
 #[cfg(test)]
@@ -108,35 +111,44 @@ mod tests {
     use super::*;
 
     fn look(watch: &DiskWatch, free_bytes: u64, lacks_segment: bool) -> Option<bool> {
-        watch.look(Room { free_bytes, reserve_bytes: 80, undrained_bytes: 100, lacks_segment })
+        watch.update(DiskUsage {
+            free_bytes,
+            reserve_bytes: 80,
+            undrained_bytes: 100,
+            lacks_segment,
+        })
     }
 
     #[test]
-    fn what_is_not_drained_yet_is_kept_free_beside_the_reserve() {
+    fn unflushed_bytes_stay_free_in_addition_to_the_reserve() {
         let watch = DiskWatch::default();
         assert_eq!(look(&watch, 180, false), None);
         assert_eq!(look(&watch, 179, false), Some(true));
-        assert_eq!(look(&watch, 189, false), None, "news only once there is some room more");
+        assert_eq!(look(&watch, 189, false), None, "the margin is not free yet");
         assert_eq!(look(&watch, 190, false), Some(false));
         let all = u64::MAX;
-        let room =
-            Room { free_bytes: 1, reserve_bytes: all, undrained_bytes: all, lacks_segment: false };
-        assert_eq!(watch.look(room), Some(true));
+        let usage = DiskUsage {
+            free_bytes: 1,
+            reserve_bytes: all,
+            undrained_bytes: all,
+            lacks_segment: false,
+        };
+        assert_eq!(watch.update(usage), Some(true));
     }
 
     #[test]
-    fn what_can_be_done_without_goes_first() {
-        let room = |free_bytes: u64| Room {
+    fn space_is_scarce_before_writes_are_refused() {
+        let usage = |free_bytes: u64| DiskUsage {
             free_bytes,
             reserve_bytes: 80,
             undrained_bytes: 100,
             lacks_segment: false,
         };
-        assert_eq!([room(259).is_scarce(), room(260).is_scarce()], [true, false]);
+        assert_eq!([usage(259).is_scarce(), usage(260).is_scarce()], [true, false]);
     }
 
     #[test]
-    fn a_log_without_room_for_its_next_segment_fills_the_disk() {
+    fn a_missing_next_segment_counts_as_a_full_disk() {
         let watch = DiskWatch::default();
         assert_eq!(look(&watch, 1000, true), Some(true));
         assert_eq!(look(&watch, 1000, true), None);
@@ -144,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_head_may_use_the_reserve_but_not_the_layers_room() {
+    fn a_snapshot_may_use_the_reserve_but_not_the_space_for_memtables() {
         let watch = DiskWatch::default();
         look(&watch, 120, false);
         assert!(!watch.is_too_full_for_heads());
@@ -154,6 +166,6 @@ mod tests {
 
     #[test]
     fn draining_leaves_a_part_of_the_reserve() {
-        assert_eq!([19, 20, 27].map(|free_bytes| room_to_drain(free_bytes, 80)), [0, 0, 7]);
+        assert_eq!([19, 20, 27].map(|free_bytes| flush_budget_bytes(free_bytes, 80)), [0, 0, 7]);
     }
 }

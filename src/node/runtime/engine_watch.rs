@@ -1,5 +1,6 @@
-//! The thread that ends the node when the store's engine has failed behind its back: when a thread of the
-//! engine died, or a call into it never returns. Everybody else may be waiting for just that call.
+//! A watchdog thread that stops the node when the store's engine fails silently: one of the
+//! engine's threads has died, or a call into it never returns. It needs its own thread, because all
+//! others may be waiting for that call.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,33 +10,35 @@ use std::time::Duration;
 use super::report::Fatal;
 use crate::store::Store;
 
-const EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Watches until it is told that the store is closed.
+/// The watchdog, which runs until [`EngineWatch::end`].
 pub(super) struct EngineWatch {
     closed: Arc<AtomicBool>,
     thread: JoinHandle<()>,
 }
 
 impl EngineWatch {
+    /// Starts the thread.
+    ///
     /// # Errors
-    /// The operating system has no thread for us.
+    /// The thread cannot be spawned.
     pub fn start(store: Store, fatal: Fatal) -> std::io::Result<EngineWatch> {
         let closed = Arc::<AtomicBool>::default();
-        let told = closed.clone();
+        let is_closed = closed.clone();
         let watch = move || {
-            while !told.load(Ordering::SeqCst) {
+            while !is_closed.load(Ordering::SeqCst) {
                 if let Err(error) = store.check_engine() {
                     return fatal(&format!("the store failed: {error}"));
                 }
-                thread::park_timeout(EVERY);
+                thread::park_timeout(CHECK_INTERVAL);
             }
         };
         let thread = thread::Builder::new().name("engine watch".to_string()).spawn(watch)?;
         Ok(EngineWatch { closed, thread })
     }
 
-    /// The store is closed.
+    /// Stops the thread. Call it after the store is closed.
     pub fn end(self) {
         self.closed.store(true, Ordering::SeqCst);
         self.thread.thread().unpark();

@@ -1,60 +1,65 @@
-//! What a node does beside its updates, each on a thread of its own: writing heads, preparing log
-//! segments and watching the disk. Draining is in `drain/`.
+//! The housekeeping thread: prepares log segments and monitors the free space on the disk.
 
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::disk_watch::{DiskPlace, Room};
-use super::shared::{Common, REST};
+use super::disk_watch::{DataDirectory, DiskUsage};
+use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::node::environment::Input;
 use crate::transaction_log::{LogError, SegmentPreparer};
 
-/// Segments are prepared ahead once nothing was appended for so long.
-const CALM: Duration = Duration::from_millis(300);
+/// Spare segments are prepared once nothing has been appended for this long.
+const IDLE_AFTER: Duration = Duration::from_millis(300);
 
-pub(super) fn run(preparer: &SegmentPreparer, place: &DiskPlace, common: &Common) {
+pub(super) fn run(
+    preparer: &SegmentPreparer,
+    data_directory: &DataDirectory,
+    context: &ThreadContext,
+) {
     let (mut appended, mut since, mut is_scarce) = (0, Instant::now(), true);
     let mut was_log_full = false;
-    while !common.stopping.load(Ordering::SeqCst) {
+    while !context.stopping.load(Ordering::SeqCst) {
         if std::mem::replace(&mut appended, preparer.appended()) != appended {
             since = Instant::now();
         }
-        let calm = !is_scarce && since.elapsed() >= CALM;
+        let is_idle = !is_scarce && since.elapsed() >= IDLE_AFTER;
         let mut worked = false;
         let mut lacks_segment = false;
-        match preparer.prepare_step(calm) {
+        match preparer.prepare_step(is_idle) {
             Ok(more) => worked = more,
-            // Appending goes on in the segment in use.
+            // Appends continue in the current segment.
             Err(LogError::Full { .. }) => lacks_segment = true,
-            Err(error) => return (common.fatal)(&format!("the transaction log failed: {error}")),
+            Err(error) => return (context.fatal)(&format!("the transaction log failed: {error}")),
         }
-        let free_bytes = match place.free_bytes() {
+        let free_bytes = match data_directory.free_bytes() {
             Ok(free_bytes) => free_bytes,
-            Err(error) => return (common.fatal)(&error),
+            Err(error) => return (context.fatal)(&error),
         };
-        let reserve_bytes = place.reserve_bytes;
-        let undrained_bytes = common.store.undrained().changes_bytes as u64;
-        let room = Room { free_bytes, reserve_bytes, undrained_bytes, lacks_segment };
-        is_scarce = room.is_scarce();
+        let reserve_bytes = data_directory.reserve_bytes;
+        let undrained_bytes = context.store.undrained().changes_bytes as u64;
+        let usage = DiskUsage { free_bytes, reserve_bytes, undrained_bytes, lacks_segment };
+        is_scarce = usage.is_scarce();
         if is_scarce && let Err(error) = preparer.remove_spares() {
-            return (common.fatal)(&format!("the transaction log failed: {error}"));
+            return (context.fatal)(&format!("the transaction log failed: {error}"));
         }
-        if let Some(full) = common.disk_watch.look(room) {
+        if let Some(full) = context.disk_watch.update(usage) {
             let text = match full {
-                true => "the disk is nearly full: refuses updates as master",
-                false => "the disk has room again: updates are taken",
+                true => {
+                    "the disk is nearly full; as master this node refuses writes until space is freed"
+                }
+                false => "the disk has enough free space again; accepting writes",
             };
             tracing::warn!(free_bytes, reserve_bytes, undrained_bytes, lacks_segment, "{text}");
-            common.inbox.push(Input::DiskNearlyFull(full));
+            context.inbox.push(Input::DiskNearlyFull(full));
         }
         let is_log_full = lacks_segment && preparer.is_nearly_used();
         if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
-            common.inbox.push(Input::LogFull(is_log_full));
+            context.inbox.push(Input::LogFull(is_log_full));
         }
         if worked {
             continue;
         }
-        thread::sleep(REST);
+        thread::sleep(IDLE_SLEEP);
     }
 }

@@ -1,56 +1,55 @@
-//! A queue between threads: many push, one takes everything that is there at once.
+//! A worker thread's queue. Many threads push, and the worker takes all queued jobs at once.
 
 use parking_lot::{Condvar, Mutex};
 
-/// An unbounded queue; what bounds it is the flow control of those who push.
-pub struct Mailbox<T> {
-    letters: Mutex<Letters<T>>,
+/// An unbounded queue. The producers' own flow control limits its size.
+pub struct JobQueue<T> {
+    state: Mutex<State<T>>,
     arrived: Condvar,
 }
 
-struct Letters<T> {
+struct State<T> {
     queue: Vec<T>,
     closed: bool,
 }
 
-impl<T> Default for Mailbox<T> {
+impl<T> Default for JobQueue<T> {
     fn default() -> Self {
-        let letters = Letters { queue: Vec::new(), closed: false };
-        Mailbox { letters: Mutex::new(letters), arrived: Condvar::new() }
+        let state = State { queue: Vec::new(), closed: false };
+        JobQueue { state: Mutex::new(state), arrived: Condvar::new() }
     }
 }
 
-impl<T> Mailbox<T> {
-    /// Adds one. After [`Mailbox::close`] it is dropped.
-    pub fn push(&self, letter: T) {
-        let mut letters = self.letters.lock();
-        if !letters.closed {
-            letters.queue.push(letter);
-            drop(letters);
+impl<T> JobQueue<T> {
+    /// Queues a job. After [`JobQueue::close`] the job is dropped.
+    pub fn push(&self, job: T) {
+        let mut state = self.state.lock();
+        if !state.closed {
+            state.queue.push(job);
+            drop(state);
             self.arrived.notify_one();
         }
     }
 
-    /// Puts one in the place of all that wait.
-    pub fn replace(&self, letter: T) {
-        self.letters.lock().queue.clear();
-        self.push(letter);
+    /// Replaces all queued jobs with this one.
+    pub fn replace(&self, job: T) {
+        self.state.lock().queue.clear();
+        self.push(job);
     }
 
-    /// Swaps all letters into `into`, which must be empty; waits for the first. False: it is closed and
-    /// everything was taken.
+    /// Waits for a job, then moves all queued jobs to `into`, which must be empty. Returns false
+    /// once the queue is closed and empty.
     pub fn take(&self, into: &mut Vec<T>) -> bool {
-        assert!(into.is_empty(), "{} letters were not read", into.len());
-        let mut letters = self.letters.lock();
-        self.arrived
-            .wait_while(&mut letters, |letters| letters.queue.is_empty() && !letters.closed);
-        std::mem::swap(&mut letters.queue, into);
-        !letters.closed || !into.is_empty()
+        assert!(into.is_empty(), "{} jobs were not processed", into.len());
+        let mut state = self.state.lock();
+        self.arrived.wait_while(&mut state, |state| state.queue.is_empty() && !state.closed);
+        std::mem::swap(&mut state.queue, into);
+        !state.closed || !into.is_empty()
     }
 
-    /// Nothing more is taken in; what is there can still be taken out.
+    /// Rejects further jobs. Queued jobs can still be taken.
     pub fn close(&self) {
-        self.letters.lock().closed = true;
+        self.state.lock().closed = true;
         self.arrived.notify_all();
     }
 }

@@ -1,14 +1,13 @@
-//! The log thread: appends and syncs what the driver has to save, in the order in which it was given,
-//! and drops what nobody needs any more.
+//! The log thread: appends and syncs the driver's saves in order, and compacts the log.
 //!
-//! All that has gathered while the last sync ran is written and synced together.
+//! All saves that arrive during one sync are written and synced together (group commit).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::job_queue::Mailbox;
+use super::job_queue::JobQueue;
 use super::report::{Fatal, timed};
 use crate::node::environment::Input;
 use crate::node::inbox::Inbox;
@@ -22,36 +21,36 @@ enum Job {
     Mark(u16),
 }
 
-/// The transaction log of a running node.
-pub(super) struct Saving {
-    /// Used by the log thread alone while that runs.
+/// The transaction log of a running node, and its job queue.
+pub(super) struct LogWriter {
+    /// Only the log thread uses the log while that thread runs.
     log: Mutex<TransactionLog>,
-    jobs: Mailbox<Job>,
+    jobs: JobQueue<Job>,
     inbox: Arc<Inbox>,
     fatal: Fatal,
     keep_bytes: u64,
-    /// Below here heads do not need the log.
+    /// The highest index below which the driver has requested compaction.
     below: AtomicU64,
 }
 
-impl Saving {
-    /// `keep_bytes` of the log below what could be dropped are kept for nodes that lag.
-    pub fn new(log: TransactionLog, inbox: Arc<Inbox>, fatal: Fatal, keep_bytes: u64) -> Saving {
-        let (log, jobs, below) = (Mutex::new(log), Mailbox::default(), AtomicU64::new(0));
-        Saving { log, jobs, inbox, fatal, keep_bytes, below }
+impl LogWriter {
+    /// Creates the writer. Compaction keeps at least `keep_bytes` of the log for lagging followers.
+    pub fn new(log: TransactionLog, inbox: Arc<Inbox>, fatal: Fatal, keep_bytes: u64) -> LogWriter {
+        let (log, jobs, below) = (Mutex::new(log), JobQueue::default(), AtomicU64::new(0));
+        LogWriter { log, jobs, inbox, fatal, keep_bytes, below }
     }
 
-    /// The end of the log. Of use once [`Saving::run`] has returned.
+    /// Returns the last index in the log. Call it after [`LogWriter::run`] has returned.
     pub fn last(&self) -> Index {
         self.log.lock().last().index
     }
 
-    /// Has this saved; answered by [`Input::Saved`].
+    /// Queues saves. The result is [`Input::Saved`].
     pub fn save(&self, saves: Vec<Save>) {
         self.jobs.push(Job::Save(saves));
     }
 
-    /// Has what is below dropped, but for what is kept.
+    /// Queues compaction of the log below this index, keeping the tail that lagging followers need.
     pub fn collapse(&self, below: Index) {
         self.below.fetch_max(below.0, Ordering::SeqCst);
         self.jobs.push(Job::Collapse(below));
@@ -62,20 +61,21 @@ impl Saving {
         self.jobs.push(Job::Mark(cluster_version));
     }
 
-    /// The store has synced more: what it alone still needed may go.
-    pub fn collapse_again(&self) {
+    /// Repeats the last compaction request after the store has synced more, and thus needs less of
+    /// the log.
+    pub fn retry_compaction(&self) {
         let below = self.below.load(Ordering::SeqCst);
         if below > 0 {
             self.jobs.push(Job::Collapse(Index(below)));
         }
     }
 
-    /// What waits is still done, then [`Saving::run`] returns.
+    /// Closes the queue. [`LogWriter::run`] returns after the queued jobs are done.
     pub fn close(&self) {
         self.jobs.close();
     }
 
-    /// The log thread.
+    /// Runs the jobs until the queue is closed.
     pub fn run(&self, store: &Store) {
         let mut jobs = Vec::new();
         while self.jobs.take(&mut jobs) {
@@ -104,13 +104,14 @@ impl Saving {
 
     fn append(&self, log: &mut TransactionLog, saves: &[Save]) -> Result<(), LogError> {
         let Some(last) = saves.last() else { return Ok(()) };
-        timed("the log's write", || log.append_all(saves))?;
-        timed("the log's sync", || log.sync())?;
+        timed("slow log write", || log.append_all(saves))?;
+        timed("slow log sync", || log.sync())?;
         self.inbox.push(Input::Saved(last.id));
         Ok(())
     }
 
-    /// Drops what two heads cover and the store has synced, but keeps some for nodes that lag.
+    /// Drops the entries below `below` that the store has synced, but keeps a tail for lagging
+    /// followers.
     fn drop_below(
         &self,
         log: &mut TransactionLog,
@@ -119,7 +120,7 @@ impl Saving {
     ) -> Result<(), LogError> {
         let before = log.base().index;
         let (mut low, mut high) = (before.0, below.0.min(store.synced() + 1));
-        // The highest index from which on the log still holds what is to be kept.
+        // Binary search for the highest index from which the log still holds `keep_bytes`.
         while low < high {
             let middle = low.midpoint(high) + 1;
             match log.bytes_since(Index(middle)) >= self.keep_bytes {
@@ -151,7 +152,7 @@ mod tests {
 
     const ENTRIES: u64 = 100;
 
-    /// Of 1 KiB each.
+    /// Returns a log with entries of 1 KiB each.
     fn log() -> TransactionLog {
         let disk = Arc::new(SimulatedDisk::new(1));
         let incarnation = Incarnation(1);
@@ -169,27 +170,27 @@ mod tests {
     }
 
     #[test]
-    fn the_log_that_only_the_store_needed_goes_once_the_store_has_synced() {
+    fn the_log_is_compacted_once_the_store_has_synced() {
         let (store, _) = Store::open(StoreOptions::default(), StorePlace::in_memory()).unwrap();
         (1..=ENTRIES).for_each(|index| store.entry().commit(index));
         let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
-        let saving = Saving::new(log(), Arc::default(), fatal, 10 << 10);
-        // Where the log begins after all that was asked for.
+        let log_writer = LogWriter::new(log(), Arc::default(), fatal, 10 << 10);
+        // Runs the queued jobs and returns the index after which the log starts.
         let base = || {
-            saving.save(Vec::new());
+            log_writer.save(Vec::new());
             let mut jobs = Vec::new();
-            saving.jobs.take(&mut jobs);
-            saving.work(jobs.into_iter(), &store).unwrap();
-            saving.log.lock().base().index.0
+            log_writer.jobs.take(&mut jobs);
+            log_writer.work(jobs.into_iter(), &store).unwrap();
+            log_writer.log.lock().base().index.0
         };
-        saving.collapse_again();
-        saving.collapse(Index(80));
-        assert_eq!(base(), 0, "the store has nothing of it");
+        log_writer.retry_compaction();
+        log_writer.collapse(Index(80));
+        assert_eq!(base(), 0, "the store has not synced any entry");
         store.freeze_for_drain();
         while store.drain_step(&|| ENTRIES).is_ok_and(|progress| progress.worked()) {}
         store.sync().unwrap();
-        assert_eq!(base(), 0, "nobody asked");
-        saving.collapse_again();
+        assert_eq!(base(), 0, "no compaction was requested");
+        log_writer.retry_compaction();
         let base = base();
         assert!((40..80).contains(&base), "the log begins after {base}");
     }

@@ -1,18 +1,17 @@
-//! A real node: a thread for the driver, and one for each kind of work that may
-//! block.
+//! The threads of a real node: one for the driver, and one for each kind of work that may block.
 //!
-//! | thread | does | is told by | tells the driver |
+//! | Thread | Work | Triggered by | Inputs to the driver |
 //! |---|---|---|---|
-//! | driver | [`Driver::step`] and the connections to the other nodes; never work for clients (`server/io_threads.rs`) | its inbox | |
-//! | log | appends, syncs, drops (`node/saving.rs`) | its jobs | `Saved`, `Collapsed` |
-//! | apply | writes to the store, answers clients (`node/applying.rs`) | `StoreJob` | `Applied`, `HeadInstalled` |
-//! | read | reads the log for catch-up, serves and keeps parts of heads | `ReadJob` | `Read`, `HeadChunkKept` |
-//! | head | writes heads, at its own pace (`node/chores.rs`) | `Frozen` | `HeadWritten`, `HeadFailed` |
-//! | drain | moves layers to the engine (`node/drain/`) | the clock | |
-//! | housekeeping | prepares log segments, watches the disk | the clock | `DiskNearlyFull` |
-//! | engine watch | looks whether the store's engine is well (`node/engine_watch.rs`) | the clock | |
+//! | driver | [`Driver::step`] and the peer connections; never work for clients | the inbox and a timer | |
+//! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Collapsed` |
+//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `HeadInstalled` |
+//! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `HeadChunkKept` |
+//! | snapshot | writes snapshots at a throttled pace | `Frozen` | `HeadWritten`, `HeadFailed` |
+//! | flush | flushes memtables to the engine | a timer | |
+//! | housekeeping | prepares log segments and monitors free space | a timer | `DiskNearlyFull`, `LogFull` |
+//! | engine watch | checks the health of the store's engine | a timer | |
 //!
-//! A failing disk ends the process at once ([`Fatal`]); nothing is retried.
+//! A disk failure ends the process immediately ([`Fatal`]) and is never retried.
 
 mod apply_thread;
 mod disk_watch;
@@ -39,19 +38,19 @@ use tokio::runtime::Handle as Runtime;
 use tokio::task::JoinHandle as Task;
 use tokio::time::MissedTickBehavior;
 
-use self::disk_watch::{DiskPlace, DiskWatch};
+use self::disk_watch::{DataDirectory, DiskWatch};
 use self::engine_watch::EngineWatch;
-use self::log_thread::Saving;
-use self::shared::Common;
-use self::thread_environment::World;
+use self::log_thread::LogWriter;
+use self::shared::ThreadContext;
+use self::thread_environment::ThreadEnvironment;
 use crate::disk::Disk;
 use crate::keyspace::EventClasses;
-use crate::node::apply::ClusterKnown;
+use crate::node::apply::ClusterListener;
 use crate::node::clock;
 use crate::node::clock::{DisruptionMarker, Standstill};
 use crate::node::driver::Driver;
 use crate::node::environment::Input;
-use crate::node::event::OnNews;
+use crate::node::event::EventListener;
 use crate::node::handle::Handle;
 use crate::node::inbox::Inbox;
 use crate::node::refusal::Refusal;
@@ -61,76 +60,77 @@ use crate::paxos::{Incarnation, NodeId};
 pub use self::outbox::{Outbox, PeerOutbox};
 pub use self::report::Fatal;
 
-/// What a node needs besides what it recovered.
-pub struct Surroundings {
+/// The dependencies and settings that a node needs besides its recovered state.
+pub struct NodeDependencies {
     /// The node's directory.
     pub directory: PathBuf,
-    /// The files.
+    /// The file system.
     pub disk: Arc<dyn Disk>,
-    /// The other nodes.
+    /// Sends messages to the other nodes.
     pub outbox: Box<dyn Outbox>,
-    /// Closes clients that are not in READONLY mode.
+    /// Closes the connections of clients that are not in READONLY mode.
     pub close_clients: Arc<dyn Fn() + Send + Sync>,
-    /// Told which cluster this is, when an entry or a head says so.
-    pub cluster_known: ClusterKnown,
-    /// Told of every change of the master that this node knows of, and of its loss.
+    /// Called with the cluster's record whenever an entry or a snapshot sets it.
+    pub cluster_known: ClusterListener,
+    /// Called when the known master changes, with `None` when it is lost.
     pub master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
-    /// Bytes of log kept below what could be dropped.
+    /// The bytes of log that compaction keeps for lagging followers.
     pub log_keep_bytes: u64,
-    /// Bytes that must stay free on the disk, beside what memory still has to bring to it; below
-    /// that updates are refused.
+    /// The bytes that must stay free on the disk in addition to the unflushed memtables. Writes are
+    /// refused below that.
     pub disk_reserve_bytes: u64,
-    /// Told what sessions may wait for.
-    pub on_news: OnNews,
-    /// Which events subscribers are told of until the cluster says otherwise.
+    /// Receives the events that sessions may be waiting for.
+    pub on_news: EventListener,
+    /// The keyspace notification classes that apply until CONFIG SET stores others through the log.
     pub events_at_first: EventClasses,
-    /// Ends the process.
+    /// Ends the process after a fatal error.
     pub fatal: Fatal,
 }
 
-/// How the driver ended.
+/// Why the driver ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ended {
-    /// As asked.
+    /// A graceful stop is complete.
     Stopped,
-    /// The cluster knows a later life of this seat.
+    /// The cluster knows a later incarnation of this member. The node must restart above this one.
     Outlived(Incarnation),
 }
 
-/// A node that runs.
+/// A running node.
 pub struct Node {
     handle: Handle,
-    common: Common,
+    context: ThreadContext,
     driver: Task<Ended>,
     workers: Vec<JoinHandle<()>>,
     engine_watch: EngineWatch,
 }
 
 impl Node {
-    /// Starts the threads, and the driver on that runtime, which must be of one thread.
+    /// Starts the worker threads, and starts the driver on `runtime`, which must be
+    /// single-threaded.
     ///
     /// # Errors
-    /// The operating system has no thread for us.
+    /// A thread cannot be spawned, or the store cannot be read.
     pub fn start(
         opened: OpenedNode,
-        surroundings: Surroundings,
+        dependencies: NodeDependencies,
         runtime: &Runtime,
     ) -> std::io::Result<Node> {
         let OpenedNode { log, heads, store, mut applier, start, .. } = opened;
-        applier.tell_cluster(surroundings.cluster_known.clone());
-        applier.tell_news(surroundings.on_news.clone());
+        applier.set_cluster_listener(dependencies.cluster_known.clone());
+        applier.tell_news(dependencies.on_news.clone());
         applier
-            .tell_events(surroundings.events_at_first, log.last())
+            .enable_notifications(dependencies.events_at_first, log.last())
             .map_err(std::io::Error::other)?;
-        let (reader, drained_log, preparer) = (log.reader(), log.reader(), log.preparer());
+        let (reader, flush_reader, preparer) = (log.reader(), log.reader(), log.preparer());
         let counts = applier.counts();
-        let (inbox, fatal) = (Arc::<Inbox>::default(), surroundings.fatal);
+        let (inbox, fatal) = (Arc::<Inbox>::default(), dependencies.fatal);
         let log_durable = Arc::new(AtomicU64::new(start.recovered.last.0));
-        let keep_bytes = surroundings.log_keep_bytes;
-        let saving = Saving::new(log, inbox.clone(), fatal.clone(), keep_bytes);
-        let common = Common {
+        let keep_bytes = dependencies.log_keep_bytes;
+        let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), keep_bytes);
+        let context = ThreadContext {
             inbox,
-            saving: Arc::new(saving),
+            log_writer: Arc::new(log_writer),
             store_jobs: Arc::default(),
             read_jobs: Arc::default(),
             frozen: Arc::default(),
@@ -143,124 +143,136 @@ impl Node {
             fatal,
         };
         let handle =
-            Handle::new(common.inbox.clone(), store, Arc::new(clock::boot_us)).with_counts(counts);
-        let shared_outbox = Arc::new(parking_lot::Mutex::new(surroundings.outbox));
+            Handle::new(context.inbox.clone(), store, Arc::new(clock::boot_us)).with_counts(counts);
+        let outbox_mutex = Arc::new(parking_lot::Mutex::new(dependencies.outbox));
         let mut workers = Vec::new();
         let mut spawn = |name: &str, work: Box<dyn FnOnce() + Send>| {
             thread::Builder::new().name(name.to_string()).spawn(work).map(|it| workers.push(it))
         };
-        let shared = common.clone();
-        spawn("log", Box::new(move || shared.saving.run(&shared.store)))?;
-        let shared = common.clone();
+        let shared = context.clone();
+        spawn("log", Box::new(move || shared.log_writer.run(&shared.store)))?;
+        let shared = context.clone();
         spawn("apply", Box::new(move || apply_thread::run(applier, &shared)))?;
-        let (shared, outbox) = (common.clone(), shared_outbox.clone());
+        let (shared, outbox) = (context.clone(), outbox_mutex.clone());
         spawn("read", Box::new(move || read_thread::run(&reader, &shared, &outbox)))?;
-        let shared = common.clone();
-        spawn("head", Box::new(move || snapshot_thread::run(&shared)))?;
-        let shared = common.clone();
+        let shared = context.clone();
+        spawn("snapshot", Box::new(move || snapshot_thread::run(&shared)))?;
+        let shared = context.clone();
         let head_every_bytes = start.head_every_bytes;
-        let Surroundings { directory, disk, disk_reserve_bytes: reserve_bytes, .. } = surroundings;
-        let place = DiskPlace { disk, directory, reserve_bytes };
-        let drained_place = place.clone();
+        let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
+            dependencies;
+        let data_directory = DataDirectory { disk, directory, reserve_bytes };
+        let flush_directory = data_directory.clone();
         spawn(
-            "drain",
+            "flush",
             Box::new(move || {
-                flush::run(&drained_log, head_every_bytes, &drained_place, &shared);
+                flush::run(&flush_reader, head_every_bytes, &flush_directory, &shared);
             }),
         )?;
-        let shared = common.clone();
-        spawn("housekeeping", Box::new(move || housekeeping::run(&preparer, &place, &shared)))?;
-        let engine_watch = EngineWatch::start(common.store.clone(), common.fatal.clone())?;
-        let mut world = World {
-            common: common.clone(),
+        let shared = context.clone();
+        spawn(
+            "housekeeping",
+            Box::new(move || housekeeping::run(&preparer, &data_directory, &shared)),
+        )?;
+        let engine_watch = EngineWatch::start(context.store.clone(), context.fatal.clone())?;
+        let mut environment = ThreadEnvironment {
+            context: context.clone(),
             handle: handle.clone(),
-            on_news: surroundings.on_news,
-            told: Default::default(),
-            outbox: shared_outbox,
-            close_clients: surroundings.close_clients,
+            on_news: dependencies.on_news,
+            last_published: Default::default(),
+            outbox: outbox_mutex,
+            close_clients: dependencies.close_clients,
             master: None,
-            standstill: Standstill::new(start.settings.lease_us),
+            pause_detector: Standstill::new(start.settings.lease_us),
             disruptions: DisruptionMarker::of_machine(),
-            looks_again_at_us: 0,
+            next_pause_check_us: 0,
             proposed_at_us: Cell::default(),
             backlog: Default::default(),
-            master_changed: surroundings.master_changed,
+            master_changed: dependencies.master_changed,
         };
-        let driver = runtime.spawn(async move { run_driver(Driver::new(start), &mut world).await });
-        Ok(Node { handle, common, driver, workers, engine_watch })
+        let driver =
+            runtime.spawn(async move { run_driver(Driver::new(start), &mut environment).await });
+        Ok(Node { handle, context, driver, workers, engine_watch })
     }
 
-    /// For the connections of clients.
+    /// Returns the handle that client connections use.
     pub fn handle(&self) -> &Handle {
         &self.handle
     }
 
-    /// Where messages from other nodes go.
+    /// Returns the inbox for messages from other nodes.
     pub fn inbox(&self) -> Arc<Inbox> {
-        self.common.inbox.clone()
+        self.context.inbox.clone()
     }
 
-    /// Hands over what is led; then the driver ends.
+    /// Requests a graceful stop: the node hands over leadership, then the driver ends.
     pub fn stop(&self) {
-        self.common.inbox.push(Input::Stop);
+        self.context.inbox.push(Input::Stop);
     }
 
-    /// Waits for the driver's end. To be asked until it has answered, and not again.
+    /// Waits for the driver to end. It may be cancelled and called again, but not after it has
+    /// returned.
     pub async fn ended(&mut self) -> Ended {
         (&mut self.driver).await.expect("a panic ends the process")
     }
 
-    /// Stops the threads and closes the store. To be called when the driver has ended.
+    /// Stops the threads and closes the store. Call it after the driver has ended.
     pub fn close(self) {
-        self.common.stopping.store(true, Ordering::SeqCst);
-        // What was handed out is still done: the log first, since the store may not pass it.
-        self.common.saving.close();
-        self.common.store_jobs.close();
-        self.common.read_jobs.close();
-        self.common.frozen.close();
+        self.context.stopping.store(true, Ordering::SeqCst);
+        // Queued jobs still run. The log is closed first, because the store must not get ahead of
+        // it.
+        self.context.log_writer.close();
+        self.context.store_jobs.close();
+        self.context.read_jobs.close();
+        self.context.frozen.close();
         for worker in self.workers {
             worker.join().expect("a panic ends the process");
         }
-        // The log's thread has done all that it was told, so all that is applied is in the log.
-        let durable = self.common.saving.last().0;
-        if let Err(error) = self.common.store.close(durable) {
-            tracing::warn!(%error, "the store was not closed cleanly; it is checked at the start");
+        // The log thread has finished all its jobs, so every applied entry is durable in the log.
+        let durable = self.context.log_writer.last().0;
+        if let Err(error) = self.context.store.close(durable) {
+            tracing::warn!(%error, "the store was not closed cleanly; it will be checked at the next start");
         }
         self.engine_watch.end();
     }
 }
 
-async fn run_driver(driver: Driver, world: &mut World) -> Ended {
+async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ended {
     let mut inputs = Vec::new();
-    let ended = drive(driver, &mut inputs, world).await;
-    // What came after the last step was not proposed; what still comes finds the inbox closed.
-    world.common.inbox.close();
+    let ended = drive(driver, &mut inputs, environment).await;
+    // Submissions that arrived after the last step were not proposed. Later ones find the inbox
+    // closed.
+    environment.context.inbox.close();
     inputs.clear();
-    world.common.inbox.take(&mut inputs);
+    environment.context.inbox.take(&mut inputs);
     for input in inputs {
         if let Input::Submission(submission) = input {
-            (submission.respond)(Err(Refusal::TryAgain("the master hands over")));
+            (submission.respond)(Err(Refusal::TryAgain("the master is shutting down")));
         }
     }
     ended
 }
 
-async fn drive(mut driver: Driver, inputs: &mut Vec<Input>, world: &mut World) -> Ended {
+async fn drive(
+    mut driver: Driver,
+    inputs: &mut Vec<Input>,
+    environment: &mut ThreadEnvironment,
+) -> Ended {
     let mut tick = tokio::time::interval(Duration::from_micros(driver.tick_every_us()));
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut soon = tokio::time::interval(Duration::from_micros(driver.tick_soon_us()));
     soon.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let inbox = world.common.inbox.clone();
+    let inbox = environment.context.inbox.clone();
     loop {
-        driver.step(clock::boot_us(), inputs.drain(..), world);
-        world.common.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
+        driver.step(clock::boot_us(), inputs.drain(..), environment);
+        environment.context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
         if let Some(above) = driver.outlived() {
             return Ended::Outlived(above);
         }
         if driver.stopped() {
             return Ended::Stopped;
         }
-        // The connections to the other nodes share this thread.
+        // The peer connections share this thread.
         tokio::task::yield_now().await;
         tokio::select! {
             biased;

@@ -1,4 +1,4 @@
-//! The connections to the other nodes, as the driver's outbox.
+//! Sends the driver's messages over the peer connections.
 
 use std::sync::{Arc, OnceLock};
 
@@ -10,19 +10,20 @@ use crate::node::message::NodeMessage;
 use crate::paxos::{Message, NodeId};
 use crate::peers::{Channel, Peers};
 
-/// Sends messages to other nodes; the real one is `peers::Peers`.
+/// Sends messages to other nodes.
 pub trait Outbox: Send {
-    /// Sends, perhaps in vain; never waits.
+    /// Sends a message, which may be lost. Never blocks.
     fn send(&self, to: NodeId, message: &NodeMessage);
     /// See [`crate::node::Environment::peer_version`].
     fn peer_version(&self, node: NodeId) -> Option<u16>;
 }
 
-/// The connections to the other nodes, once they are there; a node alone has none.
+/// The outbox of a real node. It drops messages until the connections are set, which never happens
+/// in a single-node cluster.
 #[derive(Default)]
 pub struct PeerOutbox {
     peers: OnceLock<Peers>,
-    /// The cluster's identity and version, which may be known before the connections are there.
+    /// The cluster's identity and version, which may be known before the connections are set.
     cluster: Mutex<Option<(Identity, u16)>>,
 }
 
@@ -35,7 +36,7 @@ impl Outbox for Arc<PeerOutbox> {
                 | NodeMessage::Stamp { .. } => Channel::Heartbeat,
                 _ => Channel::Protocol,
             };
-            // In vain is fine: whoever needs it sends it again.
+            // A lost message is harmless: every protocol retransmits what it needs.
             let _ = peers.send(to, channel, message.encode());
         }
     }
@@ -46,7 +47,7 @@ impl Outbox for Arc<PeerOutbox> {
 }
 
 impl PeerOutbox {
-    /// From now on they are there. To be called once.
+    /// Sets the connections. It must be called at most once.
     pub fn set(&self, peers: Peers) {
         assert!(self.peers.set(peers).is_ok(), "the peers are set once");
         let known = *self.cluster.lock();
@@ -55,20 +56,20 @@ impl PeerOutbox {
         }
     }
 
-    /// Sends what is about clients' subscriptions; false: that node cannot be reached, or does not keep up. Many
-    /// and long messages must delay neither entries nor heartbeats, so they go beside the heads.
+    /// Sends a pub/sub frame. Returns false if the node is unreachable or too slow. These frames
+    /// share the bulk channel with snapshots, so that they delay neither entries nor heartbeats.
     pub fn send_to_subscribers(&self, to: NodeId, frame: Bytes) -> bool {
         self.peers.get().is_some_and(|peers| peers.send(to, Channel::Bulk, frame))
     }
 
-    /// Writes what is queued, and closes the connections.
+    /// Sends the queued messages and closes the connections.
     pub async fn shutdown(&self) {
         if let Some(peers) = self.peers.get() {
             peers.shutdown().await;
         }
     }
 
-    /// This node has learned which cluster its data belong to, and that cluster's version.
+    /// Sets the identity and version of the cluster that this node's data belongs to.
     pub fn set_cluster(&self, identity: Identity, version: u16) {
         *self.cluster.lock() = Some((identity, version));
         if let Some(peers) = self.peers.get() {
@@ -77,13 +78,13 @@ impl PeerOutbox {
         }
     }
 
-    /// Why that node and this one do not talk, if one of them refuses.
+    /// Returns the reason why the handshake with a node was refused, by either side.
     pub fn refusal(&self, node: NodeId) -> Option<String> {
         self.peers.get()?.refusal(node)
     }
 
-    /// Whether that node and this one reach each other.
-    pub fn stand(&self, node: NodeId) -> bool {
+    /// Returns whether the connections to and from a node are both established.
+    pub fn is_connected(&self, node: NodeId) -> bool {
         let status = self.peers.get().map(|peers| peers.status(node)).unwrap_or_default();
         status.sending && status.receiving
     }

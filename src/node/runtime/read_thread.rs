@@ -1,20 +1,24 @@
 //! The read thread: reads old log entries, and serves and stores snapshot chunks.
 
 use super::outbox::Outbox;
-use super::shared::{Common, ReadJob};
+use super::shared::{ReadJob, ThreadContext};
 use crate::node::environment::Input;
 use crate::node::message::NodeMessage;
 use crate::transaction_log::{LogError, Reader};
 
-/// Bytes of entries that one read of the log returns, roughly.
+/// The approximate number of bytes that one read of the log returns.
 const READ_BYTES: usize = 1 << 20;
 
-pub(super) fn run(reader: &Reader, common: &Common, outbox: &parking_lot::Mutex<Box<dyn Outbox>>) {
+pub(super) fn run(
+    reader: &Reader,
+    context: &ThreadContext,
+    outbox: &parking_lot::Mutex<Box<dyn Outbox>>,
+) {
     let mut jobs = Vec::new();
-    while common.read_jobs.take(&mut jobs) {
+    while context.read_jobs.take(&mut jobs) {
         for job in jobs.drain(..) {
-            if let Err(error) = read(job, reader, common, outbox) {
-                return (common.fatal)(&error);
+            if let Err(error) = read(job, reader, context, outbox) {
+                return (context.fatal)(&error);
             }
         }
     }
@@ -23,7 +27,7 @@ pub(super) fn run(reader: &Reader, common: &Common, outbox: &parking_lot::Mutex<
 fn read(
     job: ReadJob,
     reader: &Reader,
-    common: &Common,
+    context: &ThreadContext,
     outbox: &parking_lot::Mutex<Box<dyn Outbox>>,
 ) -> Result<(), String> {
     match job {
@@ -31,27 +35,27 @@ fn read(
             let (from, to) = purpose.range();
             let entries = match reader.read(from, to, READ_BYTES) {
                 Ok(entries) => entries,
-                // Dropped meanwhile; the replica asks again or sends a head.
+                // The entries were compacted meanwhile. The replica asks again or sends a snapshot.
                 Err(LogError::Gone { .. }) => Vec::new(),
                 Err(error) => return Err(format!("the transaction log cannot be read: {error}")),
             };
-            common.inbox.push(Input::Read(purpose, entries));
+            context.inbox.push(Input::Read(purpose, entries));
         }
         ReadJob::Serve { to, partial, offset_bytes } => {
-            match common.heads.serve(to, partial, offset_bytes) {
+            match context.heads.serve(to, partial, offset_bytes) {
                 Ok(Some(chunk)) => outbox.lock().send(to, &NodeMessage::HeadChunk(chunk)),
                 Ok(None) => {}
-                Err(damaged) => common.inbox.push(Input::HeadDamaged(damaged.0)),
+                Err(damaged) => context.inbox.push(Input::HeadDamaged(damaged.0)),
             }
         }
-        ReadJob::Release(node) => common.heads.release(node),
+        ReadJob::Release(node) => context.heads.release(node),
         ReadJob::Keep(chunk) => {
-            let kept_bytes = common.heads.keep(&chunk).map_err(|error| error.to_string())?;
+            let kept_bytes = context.heads.keep(&chunk).map_err(|error| error.to_string())?;
             let (name, size_bytes) = (chunk.name, chunk.size_bytes);
-            common.inbox.push(Input::HeadChunkKept { name, kept_bytes, size_bytes });
+            context.inbox.push(Input::HeadChunkKept { name, kept_bytes, size_bytes });
         }
         ReadJob::HeadWritten(name, size) => {
-            common.inbox.push(Input::HeadWritten { name, size });
+            context.inbox.push(Input::HeadWritten { name, size });
         }
     }
     Ok(())

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// What takes longer is told at the level `debug`, under [`SLOW_TARGET`].
+/// An operation that takes this long is logged at level `debug`, under [`SLOW_TARGET`].
 const SLOW: Duration = Duration::from_millis(50);
 
-/// `--log arakoon::slow=debug` tells what clients waited for: the disk, the store, or the machine.
+/// `--log arakoon::slow=debug` shows whether clients waited for the disk, the store or the machine.
 const SLOW_TARGET: &str = "arakoon::slow";
 
-/// Does a piece of work, and tells if it was slow.
+/// Runs `work`, and logs `what` with the duration if it was slow.
 pub(super) fn timed<T>(what: &'static str, work: impl FnOnce() -> T) -> T {
     let began = Instant::now();
     let result = work();
@@ -20,5 +20,5 @@ pub(super) fn timed<T>(what: &'static str, work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Called with what makes it impossible to go on; ends the process.
+/// Called with the description of a fatal error. It ends the process.
 pub type Fatal = Arc<dyn Fn(&str) + Send + Sync>;

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use super::disk_watch::DiskWatch;
-use super::job_queue::Mailbox;
-use super::log_thread::Saving;
+use super::job_queue::JobQueue;
+use super::log_thread::LogWriter;
 use super::report::Fatal;
 use crate::node::environment::{ApplyJob, ReadPurpose};
 use crate::node::inbox::Inbox;
@@ -15,12 +15,12 @@ use crate::node::snapshot::{Frozen, HeadDirectory, HeadSize};
 use crate::paxos::{NodeId, Position};
 use crate::store::Store;
 
-/// How long housekeeping and draining rest when there is nothing to do; so often free space is looked
-/// at, much more often than a fast disk needs to write the reserve.
-pub(super) const REST: Duration = Duration::from_millis(20);
+/// How long the housekeeping and flush threads sleep when idle. Free space is checked at this
+/// interval, which is much shorter than a fast disk needs to fill the reserve.
+pub(super) const IDLE_SLEEP: Duration = Duration::from_millis(20);
 
-/// One rest is no longer than this.
-pub(super) const REST_MAX: Duration = Duration::from_millis(100);
+/// The longest single sleep of a throttled thread.
+pub(super) const SLEEP_MAX: Duration = Duration::from_millis(100);
 
 pub(super) enum StoreJob {
     Apply(ApplyJob),
@@ -36,20 +36,20 @@ pub(super) enum ReadJob {
     HeadWritten(HeadName, HeadSize),
 }
 
-/// What all threads share.
+/// The state that all threads of a node share.
 #[derive(Clone)]
-pub(super) struct Common {
+pub(super) struct ThreadContext {
     pub(super) inbox: Arc<Inbox>,
-    pub(super) saving: Arc<Saving>,
-    pub(super) store_jobs: Arc<Mailbox<StoreJob>>,
-    pub(super) read_jobs: Arc<Mailbox<ReadJob>>,
-    pub(super) frozen: Arc<Mailbox<Frozen>>,
+    pub(super) log_writer: Arc<LogWriter>,
+    pub(super) store_jobs: Arc<JobQueue<StoreJob>>,
+    pub(super) read_jobs: Arc<JobQueue<ReadJob>>,
+    pub(super) frozen: Arc<JobQueue<Frozen>>,
     pub(super) stopping: Arc<AtomicBool>,
-    /// The driver goes on only when more is applied.
+    /// The driver is waiting for the applier's progress, and must be woken for it.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
-    /// This node's log is on disk up to here, and says what the replica says; what the store may drain.
-    /// Written by the driver before it hands out what is to be applied: when the log is to lose its end,
-    /// this falls before what comes in its place can be applied.
+    /// The log is durable and matches the replica up to this index, so the store may flush up to
+    /// here. The driver stores it before it dispatches entries. When the end of the log is
+    /// replaced, the index therefore drops before the new entries can be applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
     pub(super) heads: HeadDirectory,

@@ -5,41 +5,42 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::flush::memory_urgency;
-use super::shared::{Common, REST_MAX, ReadJob};
+use super::shared::{ReadJob, SLEEP_MAX, ThreadContext};
 use crate::node::environment::Input;
 use crate::node::snapshot::HeadFileError;
 use crate::store::StoreError;
 
-/// A head is written in pieces of this size, with a rest after each: at least so long,
-const HEAD_PIECE_BYTES: u64 = 1 << 20;
+/// The thread sleeps after each piece of this size, for at least [`SLEEP_MIN`].
+const PIECE_BYTES: u64 = 1 << 20;
 
-const HEAD_REST: Duration = Duration::from_millis(1);
+const SLEEP_MIN: Duration = Duration::from_millis(1);
 
-/// and so many times as long as the piece took while updates come. Less as layers fill memory, since
-/// none is drained before the head is written.
-const HEAD_RESTS_AMID_UPDATES: f64 = 4.0;
+/// While writes arrive, the thread sleeps this many times as long as the last piece took. The
+/// factor shrinks as memtables fill memory, because none can be flushed until the snapshot is
+/// written.
+const SLEEP_FACTOR: f64 = 4.0;
 
-pub(super) fn run(common: &Common) {
+pub(super) fn run(context: &ThreadContext) {
     let mut waiting = Vec::new();
-    while common.frozen.take(&mut waiting) {
-        // Only the newest matters; the older ones would keep layers from draining.
+    while context.frozen.take(&mut waiting) {
+        // Only the newest state is written. Older ones would keep memtables from being flushed.
         let Some(frozen) = waiting.drain(..).next_back() else { continue };
-        let mut next_rest_bytes = HEAD_PIECE_BYTES;
-        let (mut began, mut applied) = (Instant::now(), common.store.applied());
-        let written = common.heads.write(&frozen, |done_bytes| {
-            if done_bytes >= next_rest_bytes {
-                next_rest_bytes = done_bytes + HEAD_PIECE_BYTES;
-                let before = std::mem::replace(&mut applied, common.store.applied());
-                let rests = if applied > before { HEAD_RESTS_AMID_UPDATES } else { 0.0 };
-                let urgency = memory_urgency(&common.store.undrained());
-                let rest = began.elapsed().mul_f64(rests * (1.0 - urgency));
-                thread::sleep(rest.clamp(HEAD_REST, REST_MAX));
+        let mut next_sleep_bytes = PIECE_BYTES;
+        let (mut began, mut applied) = (Instant::now(), context.store.applied());
+        let written = context.heads.write(&frozen, |done_bytes| {
+            if done_bytes >= next_sleep_bytes {
+                next_sleep_bytes = done_bytes + PIECE_BYTES;
+                let before = std::mem::replace(&mut applied, context.store.applied());
+                let factor = if applied > before { SLEEP_FACTOR } else { 0.0 };
+                let urgency = memory_urgency(&context.store.undrained());
+                let sleep = began.elapsed().mul_f64(factor * (1.0 - urgency));
+                thread::sleep(sleep.clamp(SLEEP_MIN, SLEEP_MAX));
                 began = Instant::now();
             }
-            if common.stopping.load(Ordering::SeqCst) {
+            if context.stopping.load(Ordering::SeqCst) {
                 return Err(HeadFileError::Stopped);
             }
-            match common.disk_watch.is_too_full_for_heads() {
+            match context.disk_watch.is_too_full_for_heads() {
                 true => Err(HeadFileError::NoRoom),
                 false => Ok(()),
             }
@@ -50,21 +51,21 @@ pub(super) fn run(common: &Common) {
             Ok(head) => {
                 tracing::info!(
                     index = %head.name.index, bytes = head.size.file_bytes,
-                    hash = head.name.short_hash(), "wrote a head"
+                    hash = head.name.short_hash(), "snapshot written"
                 );
-                common.read_jobs.push(ReadJob::HeadWritten(head.name, head.size));
+                context.read_jobs.push(ReadJob::HeadWritten(head.name, head.size));
             }
-            // A head from another node took the place of the state that this one was of.
+            // A snapshot from another node has replaced the state that was being written.
             Err(HeadFileError::Store(StoreError::Replaced)) => {
-                common.inbox.push(Input::HeadFailed(index));
+                context.inbox.push(Input::HeadFailed(index));
             }
             Err(HeadFileError::Stopped) => {}
-            // Nothing relies on it yet. A leader asks for another one after a while.
+            // Nothing depends on this snapshot yet. The leader requests another one later.
             Err(error) if error.is_full_disk() => {
-                tracing::warn!(%error, "no room for a head; the log stays as long as it is");
-                common.inbox.push(Input::HeadFailed(index));
+                tracing::warn!(%error, "not enough disk space for a snapshot; the log cannot be compacted until space is freed");
+                context.inbox.push(Input::HeadFailed(index));
             }
-            Err(error) => return (common.fatal)(&format!("a head cannot be written: {error}")),
+            Err(error) => return (context.fatal)(&format!("cannot write a snapshot: {error}")),
         }
     }
 }

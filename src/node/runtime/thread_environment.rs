@@ -1,51 +1,52 @@
-//! The driver's world in a real node: its disk, the other nodes, and the threads that work for it.
+//! The [`Environment`] of a real node, which passes the driver's jobs to the worker threads.
 
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::flush::update_delay;
+use super::flush::write_delay;
 use super::outbox::Outbox;
-use super::shared::{Common, ReadJob, StoreJob};
+use super::shared::{ReadJob, StoreJob, ThreadContext};
 use crate::node::clock;
 use crate::node::clock::{DisruptionMarker, Standstill};
 use crate::node::environment::{ApplyJob, Environment, HeadJob, ReadPurpose};
-use crate::node::event::{News, OnNews};
+use crate::node::event::{EventListener, News};
 use crate::node::handle::Handle;
 use crate::node::message::{HeadName, NodeMessage};
 use crate::node::status::Status;
 use crate::paxos::{Index, NodeId, Save};
 use crate::store::Undrained;
 
-/// How often the driver looks whether the machine stood still, at most.
-const LOOK_EVERY_US: u64 = 1_000;
-/// A store whose memory is full counts as stalled when its engine has taken nothing for so long.
+/// The shortest interval between two checks for a pause of the machine.
+const PAUSE_CHECK_INTERVAL_US: u64 = 1_000;
+/// A store with full memtables counts as stalled when its backlog has not changed for this long.
 const STORE_STALLED_US: u64 = 10_000_000;
 
-/// The driver's world.
-pub(super) struct World {
-    pub(super) common: Common,
+/// The environment of a real node.
+pub(super) struct ThreadEnvironment {
+    pub(super) context: ThreadContext,
     pub(super) handle: Handle,
-    pub(super) on_news: OnNews,
-    /// As last told: how far all logs are on their disks, added up; the newest head, and how many have failed.
-    pub(super) told: (u64, (Option<HeadName>, u64)),
+    pub(super) on_news: EventListener,
+    /// The values at the last publication, whose changes cause events: the sum of all nodes'
+    /// durable indexes, the newest snapshot, and the number of failed snapshots.
+    pub(super) last_published: (u64, (Option<HeadName>, u64)),
     pub(super) outbox: Arc<parking_lot::Mutex<Box<dyn Outbox>>>,
     pub(super) close_clients: Arc<dyn Fn() + Send + Sync>,
-    /// As last told to `master_changed`.
+    /// The value that was last passed to `master_changed`.
     pub(super) master: Option<NodeId>,
-    pub(super) standstill: Standstill,
+    pub(super) pause_detector: Standstill,
     pub(super) disruptions: DisruptionMarker,
-    pub(super) looks_again_at_us: u64,
-    /// When an entry with updates was last proposed.
+    pub(super) next_pause_check_us: u64,
+    /// The time at which an entry with client writes was last proposed.
     pub(super) proposed_at_us: Cell<u64>,
-    /// The store's backlog when it was last seen to change, and when that was.
+    /// The store's backlog, and the time at which it was last seen to change.
     pub(super) backlog: (Undrained, u64),
     pub(super) master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
 }
 
-impl Environment for World {
+impl Environment for ThreadEnvironment {
     fn save(&mut self, saves: Vec<Save>) {
-        self.common.saving.save(saves);
+        self.context.log_writer.save(saves);
     }
 
     fn send(&mut self, to: NodeId, message: NodeMessage) {
@@ -53,37 +54,38 @@ impl Environment for World {
     }
 
     fn read(&mut self, purpose: ReadPurpose) {
-        self.common.read_jobs.push(ReadJob::Log(purpose));
+        self.context.read_jobs.push(ReadJob::Log(purpose));
     }
 
     fn apply(&mut self, job: ApplyJob) {
-        self.common.store_jobs.push(StoreJob::Apply(job));
+        self.context.store_jobs.push(StoreJob::Apply(job));
     }
 
     fn head(&mut self, job: HeadJob) {
         match job {
             HeadJob::Serve { to, partial, offset_bytes } => {
-                self.common.read_jobs.push(ReadJob::Serve { to, partial, offset_bytes });
+                self.context.read_jobs.push(ReadJob::Serve { to, partial, offset_bytes });
             }
-            HeadJob::Release(node) => self.common.read_jobs.push(ReadJob::Release(node)),
-            HeadJob::Write(position) => self.common.store_jobs.push(StoreJob::Freeze(position)),
-            HeadJob::Keep(chunk) => self.common.read_jobs.push(ReadJob::Keep(chunk)),
-            HeadJob::Install(name) => self.common.store_jobs.push(StoreJob::Install(name)),
+            HeadJob::Release(node) => self.context.read_jobs.push(ReadJob::Release(node)),
+            HeadJob::Write(position) => self.context.store_jobs.push(StoreJob::Freeze(position)),
+            HeadJob::Keep(chunk) => self.context.read_jobs.push(ReadJob::Keep(chunk)),
+            HeadJob::Install(name) => self.context.store_jobs.push(StoreJob::Install(name)),
         }
     }
 
     fn collapse_log(&mut self, below: Index) {
-        self.common.saving.collapse(below);
+        self.context.log_writer.collapse(below);
     }
 
     fn publish(&mut self, status: &Arc<Status>) {
-        // Nothing of this step is applied yet.
-        self.common.log_durable.store(status.durable.0, Ordering::SeqCst);
+        // No entry of this step has been applied yet; see `log_durable`.
+        self.context.log_durable.store(status.durable.0, Ordering::SeqCst);
         self.handle.publish(status);
         let synced = status.followers.iter().map(|follower| follower.matched.0).sum::<u64>();
         let synced = synced.wrapping_add(status.durable.0);
-        let head = (status.head, self.common.heads.failures());
-        let (synced_before, head_before) = std::mem::replace(&mut self.told, (synced, head));
+        let head = (status.head, self.context.heads.failures());
+        let (synced_before, head_before) =
+            std::mem::replace(&mut self.last_published, (synced, head));
         if synced != synced_before {
             (self.on_news)(News::Synced);
         }
@@ -101,18 +103,18 @@ impl Environment for World {
     }
 
     fn over_bound(&self) -> bool {
-        self.common.store.undrained().is_full()
+        self.context.store.undrained().is_full()
     }
 
     fn admits_updates(&self) -> bool {
-        let undrained = self.common.store.undrained();
-        let delay_us = update_delay(&undrained).as_micros() as u64;
+        let undrained = self.context.store.undrained();
+        let delay_us = write_delay(&undrained).as_micros() as u64;
         let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
         !undrained.is_full() && (delay_us == 0 || !is_early())
     }
 
-    fn store_advances(&mut self) -> bool {
-        let (undrained, now_us) = (self.common.store.undrained(), clock::boot_us());
+    fn store_makes_progress(&mut self) -> bool {
+        let (undrained, now_us) = (self.context.store.undrained(), clock::boot_us());
         if undrained != self.backlog.0 {
             self.backlog = (undrained, now_us);
         }
@@ -128,7 +130,7 @@ impl Environment for World {
     }
 
     fn mark_log(&mut self, cluster_version: u16) {
-        self.common.saving.mark(cluster_version);
+        self.context.log_writer.mark(cluster_version);
     }
 
     fn wall_ms(&self) -> u64 {
@@ -137,11 +139,11 @@ impl Environment for World {
 
     fn stood_still(&mut self) -> bool {
         let (boot_us, wall_us) = clock::boot_and_wall_us();
-        if boot_us < self.looks_again_at_us {
+        if boot_us < self.next_pause_check_us {
             return false;
         }
-        self.looks_again_at_us = boot_us + LOOK_EVERY_US;
-        // Both, so that neither tells of the same standstill later.
-        self.standstill.look(boot_us, wall_us) | self.disruptions.has_changed()
+        self.next_pause_check_us = boot_us + PAUSE_CHECK_INTERVAL_US;
+        // Evaluate both, so that neither reports the same pause again later.
+        self.pause_detector.check(boot_us, wall_us) | self.disruptions.has_changed()
     }
 }

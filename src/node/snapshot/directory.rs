@@ -1,8 +1,8 @@
-//! The head files of one node: written aside, checked, renamed; served to others and taken from
-//! them; two are kept.
+//! The snapshot files of one node. A snapshot is written or fetched under a temporary name,
+//! verified, and then renamed. The two newest are kept.
 //!
-//! Names in the directory: `INDEX.head` for heads, `INDEX.HASH.part` for one being fetched,
-//! `writing` for one being written (INDEX: 16 hexadecimal digits).
+//! The file names are "INDEX.head" for a complete snapshot, "INDEX.HASH.part" for one that is being
+//! fetched, and "writing" for one that is being written. INDEX has 16 hexadecimal digits.
 
 use std::collections::BTreeMap;
 use std::io::{self};
@@ -24,48 +24,48 @@ use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
 use crate::store::{FrozenView, Store, StoreError};
 
-/// Rows that a store is made of before it is asked whether to stop.
-const LOADED_AT_ONCE: u64 = 1024;
+/// The number of rows that are loaded between two checks for a stop request.
+const ROWS_PER_STOP_CHECK: u64 = 1024;
 const WRITING: &str = "writing";
 const PART: &str = ".part";
 
-/// The state at an entry that asked for a head.
+/// The frozen state from which a snapshot is written.
 pub struct Frozen {
-    /// That entry.
+    /// The last entry that the state includes.
     pub position: Position,
-    /// The log's clock there.
+    /// The log clock at that entry.
     pub stamp_ms: u64,
-    /// Changes made to keys since the node began.
+    /// The number of changes to keys between the start of the process and that entry.
     pub changes: u64,
-    /// All rows as they were then.
+    /// An immutable view of all rows.
     pub view: FrozenView,
 }
 
-/// How large a head is.
+/// The size of a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HeadSize {
-    /// Its file.
+    /// The size of the compressed file.
     pub file_bytes: u64,
-    /// All rows in it, which the file has compressed.
+    /// The uncompressed size of all rows.
     pub state_bytes: u64,
 }
 
-/// A head that is here.
+/// The metadata of a snapshot on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeadInfo {
-    /// Index and hash.
+    /// The snapshot's index and hash.
     pub name: HeadName,
-    /// The entry whose state it is.
+    /// The last entry that it includes.
     pub position: Position,
-    /// The life of each seat then.
+    /// The incarnation of each member at that entry, by member id.
     pub members: Vec<Incarnation>,
-    /// The log's clock then.
+    /// The log clock at that entry.
     pub stamp_ms: u64,
-    /// Of file and state.
+    /// The sizes of the file and of the state.
     pub size: HeadSize,
 }
 
-/// All heads of one node. Clones share them; usable from several threads.
+/// The snapshots of one node. Clones share their state, and may be used from several threads.
 #[derive(Clone)]
 pub struct HeadDirectory {
     pub(super) disk: Arc<dyn Disk>,
@@ -73,13 +73,13 @@ pub struct HeadDirectory {
     cluster_id: String,
     /// Snapshots of a cluster version above this one are not loaded.
     highest_version: u16,
-    /// Oldest first.
+    /// The complete snapshots, oldest first.
     pub(super) heads: Arc<Mutex<Vec<HeadInfo>>>,
     writing: Arc<AtomicBool>,
-    /// The last one that was begun could not be written.
+    /// The last attempt to write a snapshot failed.
     failed: Arc<AtomicBool>,
     failures: Arc<AtomicU64>,
-    /// Changes since the node began that the newest head has.
+    /// See [`HeadDirectory::saved_changes`].
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
     pub(super) served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
@@ -88,7 +88,8 @@ pub struct HeadDirectory {
 }
 
 impl HeadDirectory {
-    /// Lists what is there; a file that is no head of this version is left alone, with a warning.
+    /// Opens the directory, removes temporary files and lists the snapshots. An unreadable snapshot
+    /// is logged and left in place.
     pub fn open(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -96,8 +97,9 @@ impl HeadDirectory {
     ) -> Result<HeadDirectory, HeadFileError> {
         let at = |error| HeadFileError::Io { path: directory.to_path_buf(), error };
         disk.create_directory(directory).map_err(at)?;
-        // A head may have got its name in a run that ended before the name was on disk. The log is
-        // about to rely on it, and would then start after a head that the next power cut takes away.
+        // The previous run may have ended between renaming a snapshot and syncing the directory.
+        // The log is about to rely on that snapshot, so a power failure must no longer be able to
+        // undo the rename.
         if !plants(Bug::HeadNameNotSynced) {
             disk.sync_directory(directory).map_err(at)?;
         }
@@ -117,14 +119,14 @@ impl HeadDirectory {
         let mut heads = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
             if !name.ends_with(".head") {
-                // What was being written or fetched when the node stopped.
+                // This file was being written or fetched when the node stopped.
                 this.disk.remove(&directory.join(&name)).map_err(at)?;
                 continue;
             }
             match this.read_info(&directory.join(&name)) {
                 Ok(info) => heads.push(info),
                 Err(error @ HeadFileError::Foreign { .. }) => return Err(error),
-                Err(error) => tracing::error!(%error, "this head cannot be used"),
+                Err(error) => tracing::error!(%error, "ignoring an unreadable snapshot"),
             }
         }
         heads.sort_by_key(|head: &HeadInfo| head.name.index);
@@ -132,7 +134,7 @@ impl HeadDirectory {
         Ok(this)
     }
 
-    /// Oldest first.
+    /// Returns the snapshots, oldest first.
     pub fn list(&self) -> Vec<HeadInfo> {
         self.heads.lock().clone()
     }
@@ -142,28 +144,28 @@ impl HeadDirectory {
         HeadDirectory { highest_version, ..self }
     }
 
-    /// The one with the highest index.
+    /// Returns the snapshot with the highest index.
     pub fn newest(&self) -> Option<HeadInfo> {
         self.heads.lock().last().cloned()
     }
 
-    /// Whether one is being written now.
+    /// Returns whether a snapshot is being written.
     pub fn is_writing(&self) -> bool {
         self.writing.load(Ordering::Relaxed)
     }
 
-    /// Whether the last one that was begun could not be written, for want of room. A head that came
-    /// from another node in between, or a stop, is no failure.
+    /// Returns whether the last attempt to write a snapshot failed. An attempt that was cancelled
+    /// by a stop, or by the installation of a fetched snapshot, does not count.
     pub fn last_failed(&self) -> bool {
         self.failed.load(Ordering::Relaxed)
     }
 
-    /// How many have failed so since the node began.
+    /// Returns the number of failed attempts since the process started.
     pub fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }
 
-    /// How many changes since the node began the newest head has.
+    /// Returns how many of the changes since the process started are in the newest snapshot.
     pub fn saved_changes(&self) -> u64 {
         self.saved.load(Ordering::Relaxed)
     }
@@ -173,13 +175,14 @@ impl HeadDirectory {
         self.saved.store(changes, Ordering::Relaxed);
     }
 
-    /// Bytes of all heads.
+    /// Returns the total size of the snapshot files.
     pub fn bytes_on_disk(&self) -> u64 {
         self.heads.lock().iter().map(|head| head.size.file_bytes).sum()
     }
 
-    /// Writes a head, reads it back and checks it, and only then gives it its name. `pace` is
-    /// called now and then with the bytes done, to slow the work down, or to end it.
+    /// Writes a snapshot, verifies it by reading it back, and only then gives it its final name.
+    /// `pace` is called after each row with the bytes done so far. It may sleep to throttle the
+    /// work, or return an error to cancel it.
     pub fn write(
         &self,
         frozen: &Frozen,
@@ -243,11 +246,12 @@ impl HeadDirectory {
         writer.finish().map_err(head_at(&path))?;
         file.sync().map_err(io_at(&path))?;
         self.reader(&path)?.verify().map_err(head_at(&path))?;
-        self.name_it(&path)
+        self.commit_file(&path)
     }
 
-    /// Gives a checked file its place among the heads, durably, and drops all but two.
-    fn name_it(&self, path: &Path) -> Result<HeadInfo, HeadFileError> {
+    /// Durably renames a verified file to its final name, and removes all but the two newest
+    /// snapshots.
+    fn commit_file(&self, path: &Path) -> Result<HeadInfo, HeadFileError> {
         let info = self.read_info(path)?;
         let to = self.path(info.name.index);
         self.disk.rename(path, &to).map_err(io_at(&to))?;
@@ -264,19 +268,19 @@ impl HeadDirectory {
         Ok(info)
     }
 
-    /// Adds a part to a head that is being fetched. Returns how much of it is here: 0 when there is
-    /// nothing for the part to follow.
+    /// Stores a chunk of a snapshot that is being fetched. Returns the offset of the chunk's end,
+    /// or 0 if the partial file does not exist.
     pub fn keep(&self, chunk: &HeadChunk) -> Result<u64, HeadFileError> {
         let path = self.part_path(chunk.name);
         if chunk.offset_bytes == 0 {
-            // Of others too, which were given up: one is fetched at a time, and none of them is adopted
-            // meanwhile.
+            // This also removes abandoned transfers. That is safe, because only one snapshot is
+            // fetched at a time, and none is being installed now.
             self.remove_parts()?;
             self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
         }
         let file = match self.disk.open(&path, Open::Write) {
             Ok(file) => file,
-            // Adopted or removed meanwhile: the part was repeated.
+            // The file was installed or removed meanwhile, so this chunk is a duplicate.
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
             Err(error) => return Err(io_at(&path)(error)),
         };
@@ -284,8 +288,8 @@ impl HeadDirectory {
         Ok(chunk.offset_bytes + chunk.bytes.len() as u64)
     }
 
-    /// Checks a fetched head as a whole and makes it one of this node's. `Ok(None)`: it is damaged,
-    /// or not what it was called; it was removed.
+    /// Verifies a fetched snapshot and adds it to this node's snapshots. If it is damaged or does
+    /// not match `name`, removes it and returns `Ok(None)`.
     pub fn adopt(&self, name: HeadName) -> Result<Option<HeadInfo>, HeadFileError> {
         let path = self.part_path(name);
         let checked = self.reader(&path).and_then(|reader| {
@@ -296,10 +300,10 @@ impl HeadDirectory {
             Ok(info) if info.name == name => {
                 let file = self.disk.open(&path, Open::Write).map_err(io_at(&path))?;
                 file.sync().map_err(io_at(&path))?;
-                self.name_it(&path).map(Some)
+                self.commit_file(&path).map(Some)
             }
             Ok(_) | Err(HeadFileError::Head { .. } | HeadFileError::Foreign { .. }) => {
-                tracing::warn!(index = %name.index, "a fetched head is damaged: fetches it again");
+                tracing::warn!(index = %name.index, "the fetched snapshot is damaged; fetching it again");
                 self.remove_if_there(&path)?;
                 Ok(None)
             }
@@ -307,24 +311,25 @@ impl HeadDirectory {
         }
     }
 
-    /// A head that was fetched is not needed any more.
+    /// Removes a fetched snapshot that is no longer needed.
     pub fn discard(&self, name: HeadName) -> Result<(), HeadFileError> {
         self.remove_if_there(&self.part_path(name))
     }
 
-    /// Reads one of this node's heads as a whole and checks it.
+    /// Reads and verifies the whole of one of this node's snapshots.
     pub fn verify(&self, name: HeadName) -> Result<(), HeadFileError> {
         let path = self.path(name.index);
         self.reader(&path)?.verify().map_err(head_at(&path))
     }
 
-    /// Makes the store's state that of a head.
+    /// Replaces the store's state with a snapshot.
     pub fn load(&self, name: HeadName, store: &Store) -> Result<(), HeadFileError> {
         self.load_unless_stopped(name, store, &|| false)
     }
 
-    /// The same, but ends with [`HeadFileError::Stopped`] once `stops` says so. The store is closed then,
-    /// and after it was opened again the same head is loaded from there on.
+    /// Like [`HeadDirectory::load`], but fails with [`HeadFileError::Stopped`] once `stops` returns
+    /// true. The store is then closed. After it is reopened, loading the same snapshot resumes
+    /// where it stopped.
     pub fn load_unless_stopped(
         &self,
         name: HeadName,
@@ -347,7 +352,7 @@ impl HeadDirectory {
         let rows = match &loaded {
             None => reader.rows(),
             Some(last) => {
-                tracing::info!("goes on where the last start was stopped");
+                tracing::info!("resuming the interrupted rebuild of the store");
                 reader.rows_from(last).map_err(head_at(&path))?
             }
         };
@@ -357,12 +362,16 @@ impl HeadDirectory {
                 continue;
             }
             rebuild.push(row, &value)?;
-            if rebuild.rows() % LOADED_AT_ONCE == 0 && stops() {
+            if rebuild.rows() % ROWS_PER_STOP_CHECK == 0 && stops() {
                 rebuild.stop()?;
                 return Err(HeadFileError::Stopped);
             }
             if rebuild.rows() % 1_000_000 == 0 {
-                tracing::info!(rows = rebuild.rows(), of = reader.footer().rows, "rebuilding");
+                tracing::info!(
+                    rows = rebuild.rows(),
+                    of = reader.footer().rows,
+                    "store rebuild in progress"
+                );
             }
         }
         rebuild.finish(name.index.0)?;

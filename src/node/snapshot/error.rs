@@ -7,54 +7,54 @@ use crate::head::HeadError;
 use crate::keyspace::NewerVersion;
 use crate::store::StoreError;
 
-/// A head file cannot be used.
+/// Why a snapshot file cannot be written, read or loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum HeadFileError {
-    /// Its content.
+    /// The file is damaged or has an unknown format.
     #[error("{path}: {error}")]
     Head {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The problem with its content.
         error: HeadError,
     },
-    /// The file system.
+    /// A file system operation failed.
     #[error("{path}: {error}")]
     Io {
-        /// Which file.
+        /// The file or directory.
         path: PathBuf,
-        /// What it said.
+        /// The operating system's error.
         error: io::Error,
     },
-    /// The store that it came from, or that it goes to.
+    /// The store failed while it was exported or loaded.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The snapshot is of a cluster version that this program does not support.
     #[error("{path}: {error}")]
     Newer {
-        /// Which file.
+        /// The file.
         path: PathBuf,
         /// The two versions.
         error: NewerVersion,
     },
-    /// The node stops; the head is not needed.
-    #[error("the node stops")]
+    /// The work was cancelled because the node is stopping.
+    #[error("the node is shutting down")]
     Stopped,
-    /// The disk is nearly full, and the head could come later.
+    /// The write was cancelled because the disk is nearly full.
     #[error("the disk is nearly full")]
     NoRoom,
-    /// It belongs to another cluster.
-    #[error("{path} is a head of the cluster {cluster_id:?}")]
+    /// The snapshot belongs to another cluster.
+    #[error("{path} is a snapshot of another cluster, {cluster_id:?}")]
     Foreign {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Whose.
+        /// The cluster that the file names.
         cluster_id: String,
     },
 }
 
 impl HeadFileError {
-    /// There was no room for it.
+    /// Returns whether the cause is a lack of disk space.
     pub fn is_full_disk(&self) -> bool {
         match self {
             HeadFileError::Io { error, .. } => {

@@ -11,11 +11,12 @@ use crate::paxos::NodeId;
 
 /// Requests are repeated after this long without progress.
 const TIMEOUT_US: u64 = 1_000_000;
-/// Each timeout doubles the time that a chunk may take, at most this often: 32 s for 512 KiB.
+/// Each timeout doubles the time that a chunk may take, at most this many times: 32 s for 512 KiB.
 const SLOWDOWNS_MAX: u32 = 5;
-/// One more chunk may be in flight for each such part of the round trip: about 100 MB/s.
+/// The window grows by one chunk for each such share of the round-trip time, which allows about 100
+/// MB/s.
 const ROUND_TRIP_US_PER_CHUNK: u64 = 5_000;
-/// Chunks in flight, which bounds the memory of both nodes.
+/// The most chunks in flight, which bounds the memory use of both nodes.
 const WINDOW_MAX: u64 = 32;
 
 /// One snapshot transfer.
@@ -30,10 +31,11 @@ pub(in crate::node) struct Fetch {
     started: bool,
     began_at_us: u64,
     /// The time of the last progress or timeout.
-    moved_at_us: u64,
-    /// Chunks that are being written. Another file must not be started meanwhile.
+    progress_at_us: u64,
+    /// The number of chunks that are being written. Another file must not be started meanwhile.
     writing: usize,
-    /// Chunks that may be in flight now. It grows by one with each chunk, and is one after a timeout.
+    /// The number of chunks that may be in flight now. It grows by one with each chunk, and is one
+    /// after a timeout.
     window: u64,
     window_max: u64,
     slowdowns: u32,
@@ -61,7 +63,7 @@ impl Fetch {
             file: None,
             started: false,
             began_at_us: now_us,
-            moved_at_us: now_us,
+            progress_at_us: now_us,
             writing: 0,
             window: 1,
             window_max: 1,
@@ -69,7 +71,7 @@ impl Fetch {
         }
     }
 
-    /// Whether the whole file is on disk.
+    /// Returns whether the whole file is on disk.
     pub fn is_complete(&self) -> bool {
         self.file.as_ref().is_some_and(|file| file.kept_bytes == file.size_bytes)
     }
@@ -80,7 +82,7 @@ impl Fetch {
         CatchUp { kept_bytes, size_bytes }
     }
 
-    /// Continues with another sender at once.
+    /// Continues with another sender immediately.
     pub fn switch_to(&mut self, from: NodeId, now_us: u64) {
         self.fallback = from;
         if self.from != from {
@@ -88,25 +90,25 @@ impl Fetch {
         }
     }
 
-    /// Continues with this sender if the present one times out.
+    /// Continues with this sender if the current one times out.
     pub fn fall_back_to(&mut self, from: NodeId) {
         self.fallback = from;
     }
 
     fn request_again(&mut self, now_us: u64) {
         (self.from, self.started) = (self.fallback, false);
-        (self.window, self.moved_at_us) = (1, now_us);
+        (self.window, self.progress_at_us) = (1, now_us);
         if let Some(file) = &mut self.file {
             file.requested_bytes = file.received_bytes;
             file.early.clear();
         }
     }
 
-    /// The next request that is due, and its recipient.
+    /// Returns the next request that is due, and its recipient.
     pub fn next_request(&mut self, now_us: u64) -> Option<(NodeId, NodeMessage)> {
         let chunk_bytes = self.file.as_ref().map_or(0, |file| file.chunk_bytes);
         let timeout_us = TIMEOUT_US + 2 * chunk_bytes * ((1 << self.slowdowns) - 1);
-        if self.writing == 0 && now_us >= self.moved_at_us + timeout_us {
+        if self.writing == 0 && now_us >= self.progress_at_us + timeout_us {
             self.slowdowns = SLOWDOWNS_MAX.min(self.slowdowns + u32::from(self.file.is_some()));
             self.request_again(now_us);
         }
@@ -123,7 +125,7 @@ impl Fetch {
         Some((self.from, NodeMessage::HeadRequest { partial: Some(file.name), offset_bytes }))
     }
 
-    /// Takes a chunk. Returns the chunks that are to be written now, in order.
+    /// Handles a received chunk. Returns the chunks that can be written now, in order.
     pub fn receive(&mut self, from: NodeId, chunk: HeadChunk, now_us: u64) -> Vec<HeadChunk> {
         let end = chunk.offset_bytes.checked_add(chunk.bytes.len() as u64);
         let within = end.is_some_and(|end| end <= chunk.size_bytes) && !chunk.bytes.is_empty();
@@ -148,7 +150,8 @@ impl Fetch {
         chunks
     }
 
-    /// Whether the chunk belongs to the file being fetched. The first chunk of another file replaces that one.
+    /// Returns whether the chunk belongs to the file being fetched. The first chunk of another file
+    /// switches the transfer to that file.
     fn follow(&mut self, chunk: &HeadChunk, now_us: u64) -> bool {
         let known = self.file.as_ref().map(|file| (file.name, file.size_bytes));
         if known == Some((chunk.name, chunk.size_bytes)) {
@@ -180,14 +183,15 @@ impl Fetch {
         true
     }
 
-    /// A chunk was written, and `kept_bytes` of the file are on disk. Returns whether that completed it.
+    /// Records that a chunk was written and `kept_bytes` of the file are on disk. Returns whether
+    /// the file is complete.
     pub fn kept(&mut self, name: HeadName, kept_bytes: u64, now_us: u64) -> bool {
         let Some(file) = self.file.as_mut().filter(|file| file.name == name && self.writing > 0)
         else {
             return false;
         };
         self.writing -= 1;
-        self.moved_at_us = now_us;
+        self.progress_at_us = now_us;
         file.kept_bytes = kept_bytes.min(file.received_bytes);
         if kept_bytes == 0 && self.writing == 0 {
             // The partial file is gone.
@@ -236,14 +240,14 @@ mod tests {
     }
 
     #[test]
-    fn a_long_link_is_kept_full() {
+    fn a_high_latency_link_is_saturated() {
         let (seconds, sent) = transfer(1_000, 200_000, 50_000_000);
         assert!(seconds < 13.0, "{seconds} s for what the link carries in 10.5 s");
         assert_eq!(sent, 1_000);
     }
 
     #[test]
-    fn a_slow_link_carries_few_chunks_twice() {
+    fn a_slow_link_causes_few_retransmissions() {
         let (seconds, sent) = transfer(100, 10_000, 200_000);
         assert!(seconds < 300.0, "{seconds} s for what the link carries in 262 s");
         assert!(sent < 115, "{sent} chunks were sent");

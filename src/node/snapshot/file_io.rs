@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::disk::DiskFile;
 use crate::head::ReadAt;
 
-/// Bytes gathered before they are written.
+/// The size of the write buffer.
 const BUFFER_BYTES: usize = 256 << 10;
 
 pub(super) struct FileSource(pub Arc<dyn DiskFile>);

@@ -15,5 +15,5 @@ mod tests;
 pub use directory::{Frozen, HeadDirectory, HeadInfo, HeadSize};
 pub use error::HeadFileError;
 pub(super) use fetch::Fetch;
-pub(super) use schedule::HeadPlan;
+pub(super) use schedule::SnapshotSchedule;
 pub use serve::DamagedHead;

@@ -1,139 +1,149 @@
-//! When heads are made, which are here, and whether all nodes agree on them.
+//! Decides when a snapshot is due, and checks that all nodes' snapshots of an index have the same
+//! hash.
 
 use super::directory::HeadSize;
 use crate::node::message::HeadName;
 use crate::paxos::{Index, NodeId};
 
-/// Digests of other nodes' heads that are remembered.
+/// The number of snapshot digests that are remembered for comparison.
 const DIGESTS_MAX: usize = 32;
 
-/// One that failed, most likely for want of room, is asked for again after so long,
-const AGAIN_AFTER_US: u64 = 60_000_000;
-/// and twice as long each time, so often.
-const AGAIN_DOUBLED_MAX: u32 = 6;
+/// The delay before a failed snapshot is requested again. The usual cause is a full disk.
+const RETRY_AFTER_US: u64 = 60_000_000;
+/// The delay doubles after each failure, at most this many times.
+const RETRY_DOUBLINGS_MAX: u32 = 6;
 
-/// A large state lets the log grow to so many times what is otherwise between two heads.
-const GROWN_MAX: u64 = 4;
+/// A large state stretches the interval between snapshots by at most this factor.
+const INTERVAL_FACTOR_MAX: u64 = 4;
 
-/// The heads of this node, and what is known of the others'.
+/// The driver's record of this node's snapshots and of the other nodes' digests.
 #[derive(Debug)]
-pub(in crate::node) struct HeadPlan {
-    /// Written and checked, oldest first; two are kept.
-    here: Vec<(HeadName, HeadSize)>,
+pub(in crate::node) struct SnapshotSchedule {
+    /// This node's verified snapshots, oldest first. At most two are kept.
+    local: Vec<(HeadName, HeadSize)>,
     every_bytes: u64,
     since_bytes: u64,
-    /// Somebody asked for one.
+    /// A snapshot was explicitly requested, for example by SAVE.
     wanted: bool,
-    /// The newest entry that this node had all nodes write a head at, until this node's own head of
-    /// it, or of a later one, is here or has failed, or it leads no longer.
-    asked: Option<Index>,
-    /// When the one that was asked for last, and failed, is asked for again.
-    again_at_us: Option<u64>,
-    /// Failures in a row.
+    /// The index of this leader's latest snapshot request. It is cleared when this node's own
+    /// snapshot at or after that index is written or fails, or when leadership ends.
+    outstanding: Option<Index>,
+    /// The time at which a failed snapshot is requested again.
+    retry_at_us: Option<u64>,
+    /// The number of consecutive failures.
     failures: u32,
     digests: Vec<(NodeId, HeadName)>,
     /// An index, and two nodes whose snapshots of it differ.
     mismatch: Option<(Index, [NodeId; 2])>,
 }
 
-impl HeadPlan {
-    pub fn new(here: Vec<(HeadName, HeadSize)>, every_bytes: u64, since_bytes: u64) -> HeadPlan {
-        HeadPlan {
-            here,
+impl SnapshotSchedule {
+    pub fn new(
+        local: Vec<(HeadName, HeadSize)>,
+        every_bytes: u64,
+        since_bytes: u64,
+    ) -> SnapshotSchedule {
+        SnapshotSchedule {
+            local,
             every_bytes,
             since_bytes,
             wanted: false,
-            asked: None,
-            again_at_us: None,
+            outstanding: None,
+            retry_at_us: None,
             failures: 0,
             digests: Vec::new(),
             mismatch: None,
         }
     }
 
-    /// So many bytes of entries went to the applier.
+    /// Records that this many bytes of entries were handed to the applier.
     pub fn logged(&mut self, bytes: u64) {
         self.since_bytes = self.since_bytes.saturating_add(bytes);
     }
 
-    /// A head should be proposed: enough was logged since the last one. So that a large state is not
-    /// written over and over that is half of the newest head's file at least, and as much as there is
-    /// state, up to a bound, since the log has to be on the disk as well. Or the last one failed a while
-    /// ago: without one the log stays, and with it a full disk.
+    /// Returns whether the leader should propose a snapshot: one was requested, a retry is due, or
+    /// enough has been logged. Failures are retried because the log cannot be compacted without a
+    /// snapshot, so a full disk would stay full.
+    ///
+    /// A large state must not be rewritten constantly. So the threshold is at least half the newest
+    /// snapshot's file, and also the size of the state, which is capped because the log needs disk
+    /// space too.
     pub fn due(&self, now_us: u64) -> bool {
         let newest = self.newest_size();
-        let of_state = newest.state_bytes.min(self.every_bytes.saturating_mul(GROWN_MAX));
+        let of_state = newest.state_bytes.min(self.every_bytes.saturating_mul(INTERVAL_FACTOR_MAX));
         self.wanted
-            || self.again_at_us.is_some_and(|at_us| at_us <= now_us)
+            || self.retry_at_us.is_some_and(|at_us| at_us <= now_us)
             || self.since_bytes >= self.every_bytes.max(of_state).max(newest.file_bytes / 2)
     }
 
-    /// One is due now, whatever was logged, unless one that was asked for is still to come: each
-    /// freezes a layer on all nodes, and no layer drains while an older head is being written.
-    /// Forgotten when the node does not lead.
+    /// Makes a snapshot due now if this node leads and has no request outstanding. Each snapshot
+    /// freezes a memtable on all nodes, and no memtable is flushed while an older snapshot is being
+    /// written.
     pub fn want(&mut self, leads: bool) {
-        self.wanted = leads && self.asked.is_none();
+        self.wanted = leads && self.outstanding.is_none();
     }
 
-    /// The entry at `index`, which asks for a head, was proposed.
+    /// Records that the entry at `index` requests a snapshot.
     pub fn proposed(&mut self, index: Index) {
         self.since_bytes = 0;
         self.wanted = false;
-        self.again_at_us = None;
-        self.asked = Some(index);
+        self.retry_at_us = None;
+        self.outstanding = Some(index);
     }
 
-    /// This node's head at `index` will not come.
+    /// Records that this node's snapshot at `index` failed, and schedules a retry.
     pub fn failed(&mut self, index: Index, now_us: u64) {
-        if self.asked.take_if(|asked| *asked <= index).is_some() {
-            let doubled = self.failures.min(AGAIN_DOUBLED_MAX);
-            self.again_at_us = Some(now_us + (AGAIN_AFTER_US << doubled));
+        if self.outstanding.take_if(|outstanding| *outstanding <= index).is_some() {
+            let doubled = self.failures.min(RETRY_DOUBLINGS_MAX);
+            self.retry_at_us = Some(now_us + (RETRY_AFTER_US << doubled));
             self.failures += 1;
         }
     }
 
-    /// This node leads no longer: what it proposed may never be chosen.
-    pub fn lead_ended(&mut self) {
+    /// Forgets all requests when leadership ends, since a proposed one may never be chosen.
+    pub fn leadership_ended(&mut self) {
         self.wanted = false;
-        self.asked = None;
-        self.again_at_us = None;
+        self.outstanding = None;
+        self.retry_at_us = None;
     }
 
     pub fn newest(&self) -> Option<HeadName> {
-        self.here.last().map(|(name, _)| *name)
+        self.local.last().map(|(name, _)| *name)
     }
 
-    /// The size of the newest snapshot.
+    /// Returns the size of the newest snapshot.
     pub fn newest_size(&self) -> HeadSize {
-        self.here.last().map_or(HeadSize::default(), |(_, size)| *size)
+        self.local.last().map_or(HeadSize::default(), |(_, size)| *size)
     }
 
-    /// This snapshot was damaged and has been removed.
+    /// Forgets a snapshot that was damaged and has been removed.
     pub fn remove(&mut self, name: HeadName) {
-        self.here.retain(|(here, _)| *here != name);
+        self.local.retain(|(local, _)| *local != name);
     }
 
-    /// The log is not needed below the older of the two newest heads.
+    /// Returns the first index that the log must keep: the one after the older of the two
+    /// snapshots. Returns `None` while there are fewer than two.
     pub fn log_needed_from(&self) -> Option<Index> {
-        let older = self.here.len().checked_sub(2)?;
-        Some(self.here[older].0.index.next())
+        let older = self.local.len().checked_sub(2)?;
+        Some(self.local[older].0.index.next())
     }
 
     pub fn written(&mut self, node: NodeId, name: HeadName, size: HeadSize) {
         self.since_bytes = 0;
-        self.asked.take_if(|asked| *asked <= name.index);
-        self.again_at_us = None;
+        self.outstanding.take_if(|outstanding| *outstanding <= name.index);
+        self.retry_at_us = None;
         self.failures = 0;
-        self.here.retain(|(here, _)| here.index != name.index);
-        self.here.push((name, size));
-        self.here.sort_by_key(|(here, _)| here.index);
-        if self.here.len() > 2 {
-            self.here.remove(0);
+        self.local.retain(|(local, _)| local.index != name.index);
+        self.local.push((name, size));
+        self.local.sort_by_key(|(local, _)| local.index);
+        if self.local.len() > 2 {
+            self.local.remove(0);
         }
         self.compare(node, name);
     }
 
-    /// Heads of one index have one hash on all nodes; anything else is silent divergence.
+    /// Records a node's digest and compares it with the others of that index. Different hashes mean
+    /// that the nodes' states have diverged.
     pub fn compare(&mut self, node: NodeId, name: HeadName) {
         let known = self.digests.iter().find(|(_, known)| known.index == name.index);
         if let Some((other, known)) = known
@@ -142,12 +152,13 @@ impl HeadPlan {
             tracing::error!(
                 index = %name.index, %node, %other,
                 "STORES DIFFER: two nodes hold different states at one index; \
-                 wipe the directory of the wrong one and start it again"
+                 delete the data directory of the wrong node and restart it"
             );
             self.mismatch = Some((name.index, [node, *other]));
         }
         self.digests.push((node, name));
-        // The two agree again once the wrong one has been wiped.
+        // The mismatch ends when both nodes report the same later snapshot, after the wrong one was
+        // wiped.
         self.mismatch.take_if(|(index, nodes)| {
             *index < name.index && nodes.iter().all(|node| self.digests.contains(&(*node, name)))
         });
@@ -170,99 +181,99 @@ mod tests {
     }
 
     #[test]
-    fn the_log_goes_below_the_older_of_two_heads() {
-        let mut plan = HeadPlan::new(Vec::new(), 100, 0);
-        plan.written(NodeId(0), name(10, 1), HeadSize::default());
-        assert_eq!(plan.log_needed_from(), None, "one head is not enough");
-        plan.written(NodeId(0), name(20, 2), HeadSize::default());
-        assert_eq!(plan.log_needed_from(), Some(Index(11)));
-        plan.written(NodeId(0), name(30, 3), HeadSize::default());
-        assert_eq!(plan.log_needed_from(), Some(Index(21)));
+    fn the_log_is_needed_after_the_older_of_two_snapshots() {
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
+        schedule.written(NodeId(0), name(10, 1), HeadSize::default());
+        assert_eq!(schedule.log_needed_from(), None, "one snapshot is not enough");
+        schedule.written(NodeId(0), name(20, 2), HeadSize::default());
+        assert_eq!(schedule.log_needed_from(), Some(Index(11)));
+        schedule.written(NodeId(0), name(30, 3), HeadSize::default());
+        assert_eq!(schedule.log_needed_from(), Some(Index(21)));
     }
 
     #[test]
-    fn one_that_is_asked_for_is_written_or_fails_before_the_next() {
-        let mut plan = HeadPlan::new(Vec::new(), 100, 0);
-        plan.want(true);
-        assert!(plan.due(0));
-        plan.proposed(Index(20));
+    fn only_one_requested_snapshot_is_outstanding() {
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
+        schedule.want(true);
+        assert!(schedule.due(0));
+        schedule.proposed(Index(20));
         for _ in 0..3 {
-            plan.want(true);
-            assert!(!plan.due(0), "the first is not here yet");
+            schedule.want(true);
+            assert!(!schedule.due(0), "the first is still outstanding");
         }
-        plan.written(NodeId(0), name(10, 1), HeadSize::default());
-        plan.failed(Index(19), 0);
-        plan.want(true);
-        assert!(!plan.due(0), "those were older ones");
+        schedule.written(NodeId(0), name(10, 1), HeadSize::default());
+        schedule.failed(Index(19), 0);
+        schedule.want(true);
+        assert!(!schedule.due(0), "older snapshots do not complete the request");
 
-        plan.written(NodeId(0), name(20, 2), HeadSize::default());
-        assert!(!plan.due(0), "what was wanted meanwhile is not remembered");
-        plan.want(true);
-        assert!(plan.due(0));
+        schedule.written(NodeId(0), name(20, 2), HeadSize::default());
+        assert!(!schedule.due(0), "requests in the meantime are dropped");
+        schedule.want(true);
+        assert!(schedule.due(0));
 
-        plan.proposed(Index(30));
-        plan.failed(Index(30), 0);
-        plan.want(true);
-        assert!(plan.due(0), "after a failure");
+        schedule.proposed(Index(30));
+        schedule.failed(Index(30), 0);
+        schedule.want(true);
+        assert!(schedule.due(0), "after a failure");
 
-        plan.proposed(Index(40));
-        plan.lead_ended();
-        plan.want(false);
-        assert!(!plan.due(0), "only a leader may propose");
-        plan.want(true);
-        assert!(plan.due(0), "in the next lead");
+        schedule.proposed(Index(40));
+        schedule.leadership_ended();
+        schedule.want(false);
+        assert!(!schedule.due(0), "only a leader may propose");
+        schedule.want(true);
+        assert!(schedule.due(0), "in the next leadership");
     }
 
     #[test]
-    fn one_that_failed_is_asked_for_again_ever_later() {
-        let mut plan = HeadPlan::new(Vec::new(), 100, 0);
+    fn a_failed_snapshot_is_retried_with_backoff() {
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
         let mut now_us = 5;
         for attempt in 0..10_u64 {
-            plan.proposed(Index(attempt));
-            plan.failed(Index(attempt), now_us);
-            let later_us = now_us + (AGAIN_AFTER_US << attempt.min(AGAIN_DOUBLED_MAX.into()));
-            assert!(!plan.due(later_us - 1) && plan.due(later_us), "attempt {attempt}");
+            schedule.proposed(Index(attempt));
+            schedule.failed(Index(attempt), now_us);
+            let later_us = now_us + (RETRY_AFTER_US << attempt.min(RETRY_DOUBLINGS_MAX.into()));
+            assert!(!schedule.due(later_us - 1) && schedule.due(later_us), "attempt {attempt}");
             now_us = later_us;
         }
-        plan.written(NodeId(0), name(20, 2), HeadSize::default());
-        assert!(!plan.due(u64::MAX), "there is one now");
-        plan.proposed(Index(30));
-        plan.failed(Index(30), 0);
-        assert!(plan.due(AGAIN_AFTER_US), "the first failure again");
-        plan.lead_ended();
-        assert!(!plan.due(u64::MAX), "only a leader may propose");
+        schedule.written(NodeId(0), name(20, 2), HeadSize::default());
+        assert!(!schedule.due(u64::MAX), "a snapshot was written");
+        schedule.proposed(Index(30));
+        schedule.failed(Index(30), 0);
+        assert!(schedule.due(RETRY_AFTER_US), "the backoff was reset");
+        schedule.leadership_ended();
+        assert!(!schedule.due(u64::MAX), "only a leader may propose");
     }
 
     #[test]
-    fn enough_log_makes_one_due_whatever_was_asked_for() {
-        let mut plan = HeadPlan::new(Vec::new(), 100, 0);
-        plan.proposed(Index(10));
-        plan.logged(100);
-        assert!(plan.due(0));
-        // Of a large state it takes more,
+    fn enough_log_makes_a_snapshot_due_despite_an_outstanding_request() {
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
+        schedule.proposed(Index(10));
+        schedule.logged(100);
+        assert!(schedule.due(0));
+        // A larger state raises the threshold.
         for (state_bytes, file_bytes, enough) in
             [(50, 50, 100), (300, 100, 300), (1000, 100, 400), (9000, 1000, 500)]
         {
-            plan.written(NodeId(0), name(10, 1), HeadSize { file_bytes, state_bytes });
-            plan.logged(enough - 1);
-            assert!(!plan.due(0), "{state_bytes}");
-            plan.logged(1);
-            assert!(plan.due(0), "{state_bytes}");
+            schedule.written(NodeId(0), name(10, 1), HeadSize { file_bytes, state_bytes });
+            schedule.logged(enough - 1);
+            assert!(!schedule.due(0), "{state_bytes}");
+            schedule.logged(1);
+            assert!(schedule.due(0), "{state_bytes}");
         }
     }
 
     #[test]
     fn different_hashes_at_one_index_are_reported() {
-        let mut plan = HeadPlan::new(Vec::new(), 100, 0);
-        plan.compare(NodeId(1), name(10, 1));
-        plan.written(NodeId(0), name(10, 1), HeadSize::default());
-        assert_eq!(plan.mismatch(), None);
-        plan.compare(NodeId(2), name(10, 2));
-        assert_eq!(plan.mismatch(), Some((Index(10), NodeId(2))));
-        plan.written(NodeId(0), name(20, 3), HeadSize::default());
-        plan.compare(NodeId(1), name(20, 3));
-        assert!(plan.mismatch().is_some(), "the node that differed has not reported yet");
-        plan.compare(NodeId(2), name(20, 3));
-        assert_eq!(plan.mismatch(), None);
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
+        schedule.compare(NodeId(1), name(10, 1));
+        schedule.written(NodeId(0), name(10, 1), HeadSize::default());
+        assert_eq!(schedule.mismatch(), None);
+        schedule.compare(NodeId(2), name(10, 2));
+        assert_eq!(schedule.mismatch(), Some((Index(10), NodeId(2))));
+        schedule.written(NodeId(0), name(20, 3), HeadSize::default());
+        schedule.compare(NodeId(1), name(20, 3));
+        assert!(schedule.mismatch().is_some(), "the node that differed has not reported yet");
+        schedule.compare(NodeId(2), name(20, 3));
+        assert_eq!(schedule.mismatch(), None);
     }
 }

@@ -1,7 +1,8 @@
-//! Serving snapshot files to other nodes.
+//! Serves snapshot files to other nodes.
 //!
-//! The file that a node fetches is held open, so a transfer survives the replacement of that snapshot. The receiver
-//! verifies what it got, and starts over if that is damaged; only then does the sender read the whole file to check it.
+//! The file that a node fetches is held open, so a transfer survives the replacement of that
+//! snapshot. The receiver verifies the file, and starts over if it is damaged. Only then does the
+//! sender read the whole file to verify it.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::head::{HeadError, HeadReader};
 use crate::node::message::{HeadChunk, HeadName};
 use crate::paxos::NodeId;
 
-/// Bytes of a head in one message.
+/// The most bytes of a snapshot in one message.
 pub(super) const CHUNK_BYTES: usize = 512 << 10;
 
 /// This snapshot cannot be read or fails its checks. It has been removed.
@@ -108,7 +109,7 @@ impl HeadDirectory {
         }
         let mut bytes = vec![0; (size_bytes - offset_bytes).min(chunk_bytes as u64) as usize];
         if served.file.read_at(&mut bytes, offset_bytes).map_err(io_at(&path))? < bytes.len() {
-            return Err(head_at(&path)(HeadError::Damaged("the file was cut short".to_owned())));
+            return Err(head_at(&path)(HeadError::Damaged("the file is truncated".to_owned())));
         }
         if offset_bytes + bytes.len() as u64 == size_bytes {
             self.sent_whole.lock().insert(to, name);
@@ -116,7 +117,8 @@ impl HeadDirectory {
         Ok((served, HeadChunk { name, size_bytes, offset_bytes, bytes: bytes.into() }))
     }
 
-    /// Whether the file is at fault, rather than a passing condition such as a lack of file descriptors.
+    /// Returns whether the error shows that the file is damaged, rather than a temporary condition
+    /// such as a lack of file descriptors.
     fn shows_damage(&self, name: HeadName, error: &HeadFileError) -> bool {
         match error {
             // A newer snapshot may have replaced it just now.

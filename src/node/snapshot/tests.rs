@@ -1,4 +1,4 @@
-//! Heads on a disk that forgets.
+//! Tests of snapshot files on a simulated disk that loses unsynced data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -33,10 +33,10 @@ fn frozen() -> Frozen {
     }
 }
 
-/// The simulator found it: the log was reset to a head that was fetched but whose name was not on
-/// disk yet; the next power cut left a log that starts after a head which is not there.
+/// Startup may reset the log to a fetched snapshot whose rename is not durable yet. A power failure
+/// must not then leave a log that starts after a missing snapshot.
 #[test]
-fn a_head_that_was_found_at_the_start_survives_a_power_cut() {
+fn a_snapshot_found_at_startup_survives_a_power_failure() {
     let source = SimulatedDisk::new(1);
     let heads = open(&source);
     let info = heads.write(&frozen(), |_| Ok(())).unwrap();
@@ -50,27 +50,31 @@ fn a_head_that_was_found_at_the_start_survives_a_power_cut() {
         let adopted = heads.adopt(info.name).is_ok();
         disk.crash(false);
         let found = open(&disk).newest().is_some();
-        assert!(found || !adopted, "step {step}: adopted, and lost with the process");
+        assert!(found || !adopted, "step {step}: an adopted snapshot was lost in a crash");
         found_after_a_restart += u32::from(found && !adopted);
         disk.crash(true);
         let kept = open(&disk);
-        assert_eq!(kept.newest().is_some(), found, "step {step}: lost with the power");
+        assert_eq!(
+            kept.newest().is_some(),
+            found,
+            "step {step}: the snapshot was lost in a power failure"
+        );
         if found {
             kept.verify(info.name).unwrap();
         }
     }
-    assert!(found_after_a_restart > 0, "no step stopped between the name and its sync");
+    assert!(found_after_a_restart > 0, "no crash fell between the rename and its sync");
 }
 
 #[test]
-fn a_head_that_finds_no_room_is_told_of_until_one_is_written() {
+fn a_failed_write_is_reported_until_a_write_succeeds() {
     let disk = SimulatedDisk::new(1);
     let heads = open(&disk);
     assert!(!heads.last_failed());
     disk.set_capacity(Some(0));
     assert!(heads.write(&Frozen { changes: 7, ..frozen() }, |_| Ok(())).is_err());
     assert!(heads.last_failed() && heads.saved_changes() == 0);
-    // One that was only stopped changes nothing.
+    // A cancelled write does not change the flag.
     disk.set_capacity(None);
     assert!(heads.write(&frozen(), |_| Err(HeadFileError::Stopped)).is_err());
     assert!(heads.last_failed());
@@ -79,7 +83,7 @@ fn a_head_that_finds_no_room_is_told_of_until_one_is_written() {
 }
 
 #[test]
-fn a_head_gives_its_room_back_when_the_disk_becomes_nearly_full() {
+fn a_partial_snapshot_is_removed_when_the_disk_becomes_nearly_full() {
     let disk = SimulatedDisk::new(1);
     let heads = open(&disk);
     let error = heads.write(&frozen(), |_| Err(HeadFileError::NoRoom)).unwrap_err();
@@ -91,7 +95,7 @@ fn a_head_gives_its_room_back_when_the_disk_becomes_nearly_full() {
 }
 
 #[test]
-fn what_was_fetched_of_another_head_goes_when_the_next_one_begins() {
+fn a_new_transfer_removes_the_previous_partial_file() {
     let disk = SimulatedDisk::new(1);
     let heads = open(&disk);
     let chunk = |index: u64, offset_bytes: u64| HeadChunk {
@@ -103,8 +107,8 @@ fn what_was_fetched_of_another_head_goes_when_the_next_one_begins() {
     let files = || disk.list(Path::new(DIRECTORY)).unwrap().len();
     assert_eq!((heads.keep(&chunk(1, 0)).unwrap(), files()), (4, 1));
     assert_eq!((heads.keep(&chunk(1, 4)).unwrap(), files()), (8, 1));
-    assert_eq!((heads.keep(&chunk(2, 0)).unwrap(), files()), (4, 1), "only the newer one");
-    assert_eq!((heads.keep(&chunk(1, 8)).unwrap(), files()), (0, 1), "nothing to follow");
+    assert_eq!((heads.keep(&chunk(2, 0)).unwrap(), files()), (4, 1), "only the newer file is left");
+    assert_eq!((heads.keep(&chunk(1, 8)).unwrap(), files()), (0, 1), "the partial file is gone");
 }
 
 /// Fetches a whole snapshot in small chunks; `between` runs after each. Returns whether it verified.

@@ -1,40 +1,43 @@
-//! Stopping a node that is not open yet. It leads nothing that it could hand over, and its files bear a
-//! kill, so its process may end at any moment; but for work that takes long, and that the next start
-//! can go on with once it is laid down in order.
+//! Stops a node that is still starting.
+//!
+//! Such a node has no leadership to hand over, and its files survive a kill, so the process may
+//! usually exit immediately. The exception is a rebuild of the store, which first saves its
+//! progress so that the next start can resume it.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Shared by who hears of the stop and who opens the node.
+/// A stop request, shared by the signal handler and the thread that opens the node.
 #[derive(Clone, Debug, Default)]
 pub struct EarlyStop(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
-    asked: bool,
-    lays_down: bool,
+    is_requested: bool,
+    is_saving_progress: bool,
 }
 
 impl EarlyStop {
-    /// The node shall stop. Whether the process may end at once; else opening the node ends soon with
-    /// [`StartError::Stopped`](super::StartError::Stopped). Whoever asks twice does not want to
-    /// wait for that.
-    pub fn ask(&self) -> bool {
+    /// Requests a stop. Returns whether the process may exit immediately; otherwise startup soon
+    /// ends with [`StartError::Stopped`](super::StartError::Stopped). A second request always
+    /// returns true.
+    pub fn request(&self) -> bool {
         let mut state = self.0.lock();
-        let asked_before = std::mem::replace(&mut state.asked, true);
-        asked_before || !state.lays_down
+        let was_requested = std::mem::replace(&mut state.is_requested, true);
+        was_requested || !state.is_saving_progress
     }
 
-    /// Does work that looks at [`EarlyStop::is_asked`] now and then, and lays down what is done when it is.
-    pub(super) fn lay_down_at_stop<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.0.lock().lays_down = true;
+    /// Runs work that polls [`EarlyStop::is_requested`] and saves its progress on a stop. Meanwhile a
+    /// first stop request waits for it.
+    pub(super) fn run_resumable<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.0.lock().is_saving_progress = true;
         let done = work();
-        self.0.lock().lays_down = false;
+        self.0.lock().is_saving_progress = false;
         done
     }
 
-    pub(super) fn is_asked(&self) -> bool {
-        self.0.lock().asked
+    pub(super) fn is_requested(&self) -> bool {
+        self.0.lock().is_requested
     }
 }

@@ -11,34 +11,35 @@ use crate::transaction_log::LogError;
 /// Why a node cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The transaction log.
+    /// The transaction log cannot be opened.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The store.
+    /// The store cannot be opened or rebuilt.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The heads.
+    /// A snapshot cannot be read.
     #[error(transparent)]
     Head(#[from] HeadFileError),
-    /// The file system.
+    /// A file system operation failed.
     #[error("{path}: {error}")]
     Io {
-        /// What was opened.
+        /// The file or directory.
         path: PathBuf,
-        /// What the file system said.
+        /// The operating system's error.
         error: std::io::Error,
     },
-    /// The config's nodes are not those of the log, which is of a time when it did not know their names.
+    /// The config lists a different number of nodes than the log. This check also covers data that
+    /// does not record the members' names.
     #[error(
-        "{directory}: belongs to a cluster of {known} nodes, but the config lists {listed}; write the \
-         same nodes in it, or choose another directory for a new cluster"
+        "{directory}: belongs to a cluster of {known} nodes, but the config lists {listed}; list the \
+         same nodes as before, or choose another directory for a new cluster"
     )]
     OtherMembers {
         /// The node's directory.
         directory: PathBuf,
-        /// Seats of the log's cluster.
+        /// The number of members according to the log.
         known: usize,
-        /// Nodes in the config.
+        /// The number of nodes in the config.
         listed: usize,
     },
     /// The store was written at a cluster version that this program does not support.
@@ -49,18 +50,18 @@ pub enum StartError {
         /// The two versions.
         error: NewerVersion,
     },
-    /// It shall stop; the next start goes on with what is done.
-    #[error("the node stops before it is open")]
+    /// A stop was requested during startup. The next start resumes the interrupted work.
+    #[error("the node was stopped during startup")]
     Stopped,
-    /// The log begins behind every head: what came before it is nowhere here.
+    /// The log starts after every intact snapshot, so the state before it cannot be rebuilt.
     #[error(
-        "{directory}: the log starts after entry {base}, but no head that reaches it is left; \
-         remove the directory and start again: the node comes back from the others"
+        "{directory}: the log starts after entry {base}, but no intact snapshot reaches that entry; \
+         remove the directory and restart the node, which then copies its data from the others"
     )]
     NoHead {
         /// The node's directory.
         directory: PathBuf,
-        /// Where the log begins.
+        /// The log starts after this index.
         base: Index,
     },
 }

@@ -1,11 +1,11 @@
-//! From what is on disk to a node that can run: log, heads and store are opened, checked against
-//! each other, and mended where they may be.
+//! Opens a node: reads its log, snapshots and store, checks them against each other, and repairs
+//! what can be repaired.
 //!
-//! - The log is truth, and says who this node is. Damage in it ends the start.
-//! - A head further than the log (a crash between installing a head in the store and in the log)
-//!   resets the log to it: all in a head is chosen.
-//! - A store that cannot be trusted, or does not fit the log, is rebuilt from the newest head that
-//!   verifies, and the log is replayed.
+//! - The log is authoritative, and holds the node's identity. Damage in it stops the startup.
+//! - If a snapshot is ahead of the log, the log is reset to it, because a snapshot holds only
+//!   chosen entries. This happens after a crash in the middle of installing a snapshot.
+//! - A store that cannot be trusted, or does not match the log, is rebuilt from the newest intact
+//!   snapshot, and the log is replayed.
 
 mod early_stop;
 mod error;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, Meta, NewerVersion};
 use crate::node::apply::Applier;
-use crate::node::driver::Start;
+use crate::node::driver::DriverSetup;
 use crate::node::environment::Applied;
 use crate::node::members_row::members;
 use crate::node::snapshot::{HeadDirectory, HeadFileError, HeadInfo};
@@ -33,47 +33,47 @@ pub use self::early_stop::EarlyStop;
 pub use self::error::StartError;
 pub use self::switch::{CLUSTER_FILE, STAGING, finish_switch};
 
-/// What a node is told about itself.
+/// The settings with which a node is opened.
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
     /// The members of the cluster.
     pub membership: Arc<Membership>,
-    /// The protocol's settings; the incarnation is replaced by the log's.
+    /// The Paxos settings. Their incarnation is replaced by the one in the log.
     pub paxos: Settings,
-    /// Sizes of the store.
+    /// The store's options.
     pub store: StoreOptions,
-    /// The transaction log's.
+    /// The transaction log's options.
     pub log: transaction_log::Options,
-    /// Bytes of log between heads.
+    /// The bytes of log between two snapshots.
     pub head_every_bytes: u64,
-    /// Which cluster version it supports, and when it raises the cluster's.
+    /// The highest supported cluster version, and the delay before a raise.
     pub versions: VersionSettings,
-    /// Whether it shall stop while it is opened.
+    /// Signals a request to stop during startup.
     pub early_stop: EarlyStop,
 }
 
 /// A node that is ready to run.
 pub struct OpenedNode {
-    /// Its log.
+    /// The transaction log.
     pub log: TransactionLog,
-    /// Its heads.
+    /// The snapshot files.
     pub heads: HeadDirectory,
-    /// Its store.
+    /// The store.
     pub store: Store,
     /// The store's writer.
     pub applier: Applier,
-    /// Which cluster its data belong to, if they say.
+    /// The cluster that the data belongs to, if the store records one.
     pub cluster: Option<ClusterRecord>,
-    /// For the driver.
-    pub start: Start,
+    /// The driver's initial state.
+    pub start: DriverSetup,
 }
 
-/// Opens a node in `directory`, which may be empty. `fresh` is the life of a node that has no log
-/// yet; `above`, if not 0, a life of this seat that the cluster knows, which a node without a vote
-/// must exceed.
+/// Opens the node in `directory`, which may be empty. `fresh` is the incarnation for a node that
+/// has no log yet. `above`, unless it is 0, is an incarnation of this member that the cluster
+/// knows, and that a node without a vote must exceed.
 ///
 /// # Errors
-/// The node cannot start; the text says what to do.
+/// The node cannot start. The error's text says what to do.
 #[allow(clippy::too_many_arguments)]
 pub fn open(
     disk: &Arc<dyn Disk>,
@@ -96,11 +96,11 @@ pub fn open(
     )?;
     let heads = heads.supporting(settings.versions.highest);
     let newest = heads.newest();
-    // A node that kept its heads but lost its log must still live above its earlier lives.
+    // A node that lost its log but kept its snapshots must exceed the incarnation recorded in them.
     let seat = usize::from(settings.paxos.node.0);
     let in_head = newest.as_ref().and_then(|head| head.members.get(seat).copied());
     let above_all = above.max(in_head.unwrap_or_default());
-    let lives = Lives { fresh, lowest: above_all, above, seed };
+    let lives = IncarnationBounds { fresh, lowest: above_all, above, seed };
     let (mut log, mut found) = open_log(disk, &log_directory, &settings, lives)?;
     let incarnation = found.identity.incarnation;
     let (known, listed) = (found.state.members.len(), settings.membership.count());
@@ -117,11 +117,12 @@ pub fn open(
     }
     let store_options = settings.store.clone();
     let (store, opened) = Store::open(store_options, place)?;
-    let applied = match fitting(&opened, &found) {
+    let applied = match matches_log(&opened, &found) {
         true => opened.applied,
         false => rebuild(&store, &opened, &heads, &found, directory, &settings.early_stop)?,
     };
-    // Before any other row is read, since a newer one might look damaged. Real damage is handled below.
+    // Check the version before reading any other row, because a row of a newer version might look
+    // damaged. Real damage is handled below.
     if let Ok(found) = ClusterRecord::read_version(&store.read()) {
         let checked = NewerVersion::check(found, settings.versions.highest);
         checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
@@ -149,8 +150,8 @@ pub fn open(
         skipped: crate::keyspace::Skipped::read(&store.read())?,
     };
     let chosen = found.chosen.max(applied.index);
-    take_over_members(&mut found.state, &lives, incarnation, &settings.paxos);
-    let start = Start {
+    merge_members(&mut found.state, &lives, incarnation, &settings.paxos);
+    let start = DriverSetup {
         settings: Settings { incarnation, ..settings.paxos },
         membership: settings.membership,
         recovered: Recovered {
@@ -169,7 +170,8 @@ pub fn open(
             Some(head) if head.position.index >= found.base.index => {
                 log.bytes_since(head.position.index.next())
             }
-            // No head reaches the log: who lags could not be helped. One is due at once.
+            // No snapshot connects to the log, so a lagging follower could not catch up. One is due
+            // immediately.
             _ if found.base.index > Index(0) => u64::MAX,
             _ => log.bytes_since(Index(1)),
         },
@@ -180,12 +182,13 @@ pub fn open(
     Ok(OpenedNode { log, heads, store, applier, cluster, start })
 }
 
-/// What the life of a node without a log is made from.
-struct Lives {
+/// The inputs for choosing the incarnation of a node without a log.
+struct IncarnationBounds {
     fresh: Incarnation,
-    /// It must be above this.
+    /// A new incarnation must exceed this one.
     lowest: Incarnation,
-    /// A log of this life or a lower one that never had a vote is of no use any more.
+    /// An existing log is discarded if its incarnation is at most this one and has never had a
+    /// vote.
     above: Incarnation,
     seed: u64,
 }
@@ -194,7 +197,7 @@ fn open_log(
     disk: &Arc<dyn Disk>,
     directory: &Path,
     settings: &NodeSettings,
-    Lives { fresh, lowest, above, seed }: Lives,
+    IncarnationBounds { fresh, lowest, above, seed }: IncarnationBounds,
 ) -> Result<(TransactionLog, transaction_log::Recovered), StartError> {
     let (cluster_id, node_name) =
         (settings.membership.cluster_name(), &settings.membership.own().name);
@@ -202,7 +205,7 @@ fn open_log(
     if let Some(identity) = known {
         let (log, found) =
             TransactionLog::open(disk.clone(), directory, &settings.log, cluster_id, node_name)?;
-        // A life that never had a vote has promised nobody anything.
+        // An incarnation that never had a vote has made no promises, so its log can be discarded.
         let outlived = identity.incarnation <= above && !found.state.voting;
         if !outlived {
             return Ok((log, found));
@@ -218,22 +221,22 @@ fn open_log(
             false => life_above(lowest, fresh, seed),
         },
     };
-    // Not opened again: that would write as much as creating it.
+    // The new log is not reopened, because that would write as much as creating it.
     let log = TransactionLog::create(disk.clone(), directory, &settings.log, identity)?;
     let found = log.recovered();
     Ok((log, found))
 }
 
-/// A life that this seat never had. Usually that is the fresh one, made of the wall clock and chance.
-/// With a wall clock that went back it is above those that the others know, and not the very next
-/// number: a machine that loses its disk again would take that one again, and with it the votes of a
-/// node that is gone.
+/// Returns an incarnation that this member has never had. Usually that is `fresh`, which comes from
+/// the wall clock and a random number. If the wall clock went back, it is `lowest` plus a random
+/// distance. The next number would not do: a machine that loses its disk again would choose it
+/// again, and inherit the votes of its previous incarnation.
 fn life_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation {
     let beyond = lowest.0.saturating_add(1).saturating_add(seed >> 32);
     if fresh > lowest { fresh } else { Incarnation(beyond) }
 }
 
-/// The log starts anew behind a head.
+/// Resets the log so that it starts after a snapshot.
 fn reset_log(
     log: &mut TransactionLog,
     found: &mut transaction_log::Recovered,
@@ -242,8 +245,8 @@ fn reset_log(
     paxos: &Settings,
 ) -> Result<(), StartError> {
     let position = head.position;
-    tracing::warn!(index = %position.index, "the newest head is further than the log: starts there");
-    take_over_members(&mut found.state, &head.members, incarnation, paxos);
+    tracing::warn!(index = %position.index, "the newest snapshot is ahead of the log; resetting the log to the snapshot");
+    merge_members(&mut found.state, &head.members, incarnation, paxos);
     log.append(&Save {
         reset_to: Some(position),
         state: Some(found.state.clone()),
@@ -256,7 +259,7 @@ fn reset_log(
     Ok(())
 }
 
-/// What the store says about itself.
+/// Reads the store's metadata, the members' incarnations and the cluster's record.
 fn read_state(
     store: &Store,
 ) -> Result<(Meta, Vec<Incarnation>, Option<ClusterRecord>), StoreError> {
@@ -265,8 +268,9 @@ fn read_state(
     Ok((Meta::read(&rows)?, lives, ClusterRecord::read(&rows)?))
 }
 
-/// Store and head may reflect admissions of which the log has not kept that they are chosen.
-fn take_over_members(
+/// Merges the members' incarnations from a store or snapshot into the Paxos state. These may
+/// include admissions that the log has not recorded as chosen.
+fn merge_members(
     state: &mut DurableState,
     lives: &[Incarnation],
     incarnation: Incarnation,
@@ -277,14 +281,14 @@ fn take_over_members(
     }
     if state.members.is_empty() && !lives.is_empty() {
         state.members = lives.to_vec();
-        // The log is gone, and with it how long a lease an earlier life may have granted.
+        // The log is lost, and with it the length of any lease that an earlier incarnation granted.
         state.lease_bound_us = state.lease_bound_us.max(paxos.lease_us);
     }
     state.voting |= lives.get(usize::from(paxos.node.0)) == Some(&incarnation);
 }
 
-/// The store is at an index from which the log can be replayed.
-fn fitting(opened: &Opened, found: &transaction_log::Recovered) -> bool {
+/// Returns whether the store is trusted, and at an index from which the log can be replayed.
+fn matches_log(opened: &Opened, found: &transaction_log::Recovered) -> bool {
     opened.rebuild_reason.is_none()
         && opened.applied >= found.base.index.0
         && opened.applied <= found.last.0
@@ -300,22 +304,24 @@ fn rebuild(
 ) -> Result<u64, StartError> {
     let reason = match &opened.rebuild_reason {
         Some(reason) => reason.to_string(),
-        None => format!("it is at entry {}, the log holds others", opened.applied),
+        None => format!("the store is at entry {}, which is outside the log", opened.applied),
     };
-    // The older head serves as well, if the newest is damaged.
+    // If the newest snapshot is damaged, the older one is used.
     for head in heads.list().iter().rev().filter(|head| head.position.index >= found.base.index) {
         match heads.verify(head.name) {
             Ok(()) => {
-                tracing::warn!(reason, head = %head.position.index, "rebuilds the store");
-                let stops = || early_stop.is_asked();
+                tracing::warn!(reason, snapshot = %head.position.index, "rebuilding the store from a snapshot");
+                let stops = || early_stop.is_requested();
                 let load = || heads.load_unless_stopped(head.name, store, &stops);
-                return match early_stop.lay_down_at_stop(load) {
+                return match early_stop.run_resumable(load) {
                     Err(HeadFileError::Stopped) => Err(StartError::Stopped),
-                    Ok(()) if early_stop.is_asked() => Err(StartError::Stopped),
+                    Ok(()) if early_stop.is_requested() => Err(StartError::Stopped),
                     loaded => Ok(loaded.map(|()| head.position.index.0)?),
                 };
             }
-            Err(error) => tracing::error!(%error, "a head is damaged"),
+            Err(error) => {
+                tracing::error!(%error, "cannot rebuild the store from a damaged snapshot")
+            }
         }
     }
     if found.base.index > Index(0) {
@@ -325,13 +331,14 @@ fn rebuild(
         });
     }
     if opened.applied > 0 || (opened.rebuild_reason.is_some() && found.last > Index(0)) {
-        tracing::warn!(reason, "rebuilds the store from the whole log");
+        tracing::warn!(reason, "rebuilding the store from the whole log");
     }
     store.reset_to_rows(0, std::iter::empty())?;
     Ok(0)
 }
 
-/// Admissions that the log does not know to be chosen; those before are in the state's members.
+/// Returns the admissions in the log after `chosen`. Earlier ones are already in the state's
+/// members.
 fn admissions(
     log: &TransactionLog,
     chosen: Index,
@@ -354,10 +361,10 @@ fn admissions(
 mod tests {
     use super::*;
 
-    /// The simulator found it: with a wall clock that had gone back, a machine that lost its disk
-    /// twice took the number above the one known both times, and was taken for the node it had been.
+    /// A machine that loses its disk twice while its wall clock is behind must not choose the same
+    /// incarnation both times.
     #[test]
-    fn a_life_is_not_had_twice() {
+    fn an_incarnation_is_never_reused() {
         let known = Incarnation(1 << 60);
         let lives = [1, 2].map(|start| life_above(known, Incarnation(5), start << 40));
         assert!(lives[0] > known && lives[1] > known && lives[0] != lives[1]);

@@ -1,9 +1,10 @@
-//! Replaces a node's log and snapshots by recovered ones, atomically and within the node's directory, which may be
-//! a mount point.
+//! Atomically replaces a node's log and snapshots with those from a disaster recovery. It works
+//! within the node's directory, which may be a mount point.
 //!
-//! The new files are written to [`STAGING`]. A marker there commits the switch; from then on [`finish_switch`]
-//! completes it, also at the node's next start. It has two phases, each of which can be repeated: the old files
-//! move out, then the new ones move in. The marker's name says which phase is due.
+//! The new files are written to [`STAGING`]. A marker there commits the switch. From then on
+//! [`finish_switch`] completes it, at the node's next start if necessary. There are two phases,
+//! each of which can be repeated: the old files move out, then the new ones move in. The marker's
+//! name says which phase is due.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,12 +20,12 @@ pub const STAGING: &str = "recovering";
 const KEPT: &str = "before-recovery";
 /// The subdirectories that are replaced.
 const PARTS: [&str; 2] = ["log", "heads"];
-/// The marker's names. It holds the name of the subdirectory for the old files.
+/// The names of the marker file, which contains the name of the subdirectory for the old files.
 const UNCOMMITTED: &str = "uncommitted";
 const MOVE_OUT: &str = "move-out";
 const MOVE_IN: &str = "move-in";
 
-/// Returns the staging directory, emptied of what an interrupted recovery left.
+/// Returns the staging directory, after removing any files of an interrupted recovery.
 pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBuf, StartError> {
     let staging = directory.join(STAGING);
     for path in [staging.clone()].into_iter().chain(PARTS.map(|part| staging.join(part))) {
@@ -34,7 +35,7 @@ pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBu
         }
         disk.sync_directory(&path).map_err(at(&path))?;
     }
-    // A part on another file system must fail now: after the commit there is no way back.
+    // Try a rename now, so that a subdirectory on another file system fails before the commit.
     for part in PARTS {
         let (from, to) = (staging.join(UNCOMMITTED), directory.join(part).join(UNCOMMITTED));
         write(disk, &from, b"")?;
@@ -45,7 +46,8 @@ pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBu
     Ok(staging)
 }
 
-/// Switches to the staged files, which are durable. Returns the directory that keeps the old ones.
+/// Switches to the staged files, which must be durable. Returns the directory that keeps the old
+/// ones.
 pub(in crate::node) fn commit(
     disk: &dyn Disk,
     directory: &Path,
@@ -68,8 +70,8 @@ pub(in crate::node) fn commit(
     Ok(directory.join(kept))
 }
 
-/// Completes a committed switch in a node's directory, if there is one. To be called before anything else there is
-/// read.
+/// Completes a committed switch in a node's directory, if there is one. Call it before reading
+/// anything else there.
 ///
 /// # Errors
 /// The file system failed; the call can be repeated.

@@ -142,7 +142,7 @@ impl NodeBackend {
     }
 
     fn is_connected(&self, node: NodeId) -> bool {
-        self.services.peers.stand(node)
+        self.services.peers.is_connected(node)
     }
 
     fn address_of(&self, node: NodeId) -> String {

@@ -9,8 +9,8 @@ use tokio::sync::{Notify, oneshot};
 
 use super::{Backend, Submission, Synced};
 use crate::config::ClusterConfig;
-use crate::node::heads::HeadDirectory;
 use crate::node::runtime::Fatal;
+use crate::node::snapshot::HeadDirectory;
 use crate::node::{self, HandOverOrder, Handle, PeerOutbox, Role};
 use crate::paxos::{FollowerStatus, Membership};
 use crate::server::blocking::phases::Permit;

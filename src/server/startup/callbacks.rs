@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::{ClusterIdentity, Host, ServerOptions};
 use crate::disk::RealDisk;
 use crate::node::runtime::Fatal;
-use crate::node::{PeerOutbox, Surroundings};
+use crate::node::{NodeDependencies, PeerOutbox};
 use crate::paxos::NodeId;
 use crate::server::backend::node::NodeBackend;
 use crate::server::events;
@@ -21,9 +21,9 @@ pub(super) fn for_node(
     shared: &Arc<Shared>,
     peers: &Arc<PeerOutbox>,
     master_events: &Arc<MasterEvents>,
-) -> Surroundings {
+) -> NodeDependencies {
     let (cluster, directory) = (&options.config.cluster, &options.node().dir);
-    Surroundings {
+    NodeDependencies {
         directory: directory.clone(),
         disk: Arc::new(RealDisk),
         outbox: Box::new(peers.clone()),

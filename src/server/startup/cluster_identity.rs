@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ServerOptions;
 use crate::keyspace::{ClusterRecord, Identity};
-use crate::node::disaster::CLUSTER_FILE;
+use crate::node::startup::CLUSTER_FILE;
 use crate::store::{RealFile, SmallFile};
 
 const HEADING: &str =

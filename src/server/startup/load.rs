@@ -11,8 +11,7 @@ use super::{CLIENT_SHUTDOWN_TIMEOUT, ClusterIdentity, Host, ServerOptions};
 use super::{addresses, data_directory, open};
 use crate::disk::RealDisk;
 use crate::keyspace::Identity;
-use crate::node::disaster;
-use crate::node::recovery::{OpenedNode, StartError};
+use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::Incarnation;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::loading::{Loading, LoadingHandler};
@@ -45,7 +44,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let directory = &options.node().dir;
     data_directory::create(&RealDisk, directory)?;
     let lock = data_directory::lock(directory)?;
-    disaster::finish_switch(&RealDisk, directory)?;
+    finish_switch(&RealDisk, directory)?;
     let stored = ClusterIdentity::read(directory)?;
     let options = open::in_member_order(options, stored.as_ref())?;
     let node = options.node();

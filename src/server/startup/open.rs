@@ -9,7 +9,7 @@ use super::{ClusterIdentity, ServerOptions};
 use crate::config::{EngineKind, NodeConfig};
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::CLUSTER_VERSION;
-use crate::node::recovery::{self, NodeSettings, OpenedNode, StartError};
+use crate::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, VersionSettings, clock};
 use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
 use crate::store::{EngineChoice, RealFile, StoreOptions, StorePlace, boot_clock_ms, boot_id};
@@ -100,7 +100,7 @@ fn open_on(
     };
     let settings = settings(options, &caches, early_stop);
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
-    Ok(recovery::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
+    Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
 }
 
 fn engine(node: &NodeConfig, caches: &CacheSizes) -> EngineChoice {

@@ -73,7 +73,10 @@ fn the_last_log_lines_are_written_before_exit() {
     assert!(cluster.stop(0).success(), "the node stops gracefully");
     let mut output = String::new();
     reader.read_to_string(&mut output).expect("valid UTF-8");
-    assert!(output.lines().last().is_some_and(|line| line.contains("leads no more")), "{output}");
+    assert!(
+        output.lines().last().is_some_and(|line| line.contains("leadership ended")),
+        "{output}"
+    );
 }
 
 #[test]

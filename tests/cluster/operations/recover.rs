@@ -109,7 +109,7 @@ fn an_empty_node_that_met_the_old_cluster_joins_the_new_one_and_every_node_can_b
     cluster.start_node(0);
     cluster.start_node(1);
     eventually("n2 joins the old cluster", || {
-        cluster.log(1).contains("joins without a vote").then_some(())
+        cluster.log(1).contains("joining without a vote").then_some(())
     });
     cluster.start_node(2);
     eventually("n3 waits for n1 only", || {
@@ -136,7 +136,7 @@ fn a_copy_survives_the_loss_of_the_recovered_node_before_bootstrap() {
     wipe(&cluster, 0);
     cluster.start_node(2);
     cluster.start_node(0);
-    eventually("n1 has the snapshot", || cluster.log(0).contains("installs it").then_some(()));
+    eventually("n1 has the snapshot", || cluster.log(0).contains("installing it").then_some(()));
     cluster.kill(2);
     wipe(&cluster, 2);
     cluster.start_node(2);

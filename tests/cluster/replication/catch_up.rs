@@ -123,11 +123,11 @@ fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
         cluster.start_node(seat);
         cluster.wait_until_caught_up(seat);
         let log = cluster.log(seat);
-        assert!(log.contains("caught up by a head"), "{log}");
+        assert!(log.contains("caught up from a snapshot"), "{log}");
         const SCHED_OTHER: &str = "0";
         eventually("no thread has idle priority", || {
             let threads = threads(cluster.pid(seat));
-            assert!(threads.iter().any(|(name, _)| name == "drain"), "{threads:?}");
+            assert!(threads.iter().any(|(name, _)| name == "flush"), "{threads:?}");
             let ordinary =
                 |(name, policy): &(String, String)| name == "awake" || policy == SCHED_OTHER;
             threads.iter().all(ordinary).then_some(())

@@ -103,17 +103,17 @@ fn a_store_rebuild_resumes_after_a_stop() {
     // On a fast machine the rebuild may finish before the signal arrives, so retry.
     eventually("a stop while the store is rebuilt", || {
         std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("the path exists");
-        let before = cluster.log(0).matches("rebuilds the store").count();
+        let before = cluster.log(0).matches("rebuilding the store").count();
         cluster.start_node(0);
         eventually("the store is rebuilt", || {
-            (cluster.log(0).matches("rebuilds the store").count() > before).then_some(())
+            (cluster.log(0).matches("rebuilding the store").count() > before).then_some(())
         });
         assert!(cluster.stop(0).success(), "{}", cluster.log(0));
         cluster.log(0).contains(stopped).then_some(())
     });
     cluster.start_node(0);
     cluster.wait_until_healthy();
-    assert!(cluster.log(0).contains("goes on where the last start was stopped"));
+    assert!(cluster.log(0).contains("resuming the interrupted rebuild"));
     assert_eq!(cluster.call(0, &["DBSIZE"]).expect("a reply"), Reply::Integer(100_000));
     for key in ["0:0", "50:500", "99:999"] {
         assert_eq!(cluster.call(0, &["GET", key]).expect("a reply"), Reply::bulk(value.clone()));

@@ -77,7 +77,7 @@ fn a_slow_transfer_survives_newer_snapshots() {
     eventually("the transfer has begun", || {
         let progress = cluster.report(replica)?.text("catch_up").to_owned();
         let begun = progress.starts_with("head, ") && !progress.starts_with("head, 0 ");
-        (begun || cluster.log(replica).contains("installs it")).then_some(())
+        (begun || cluster.log(replica).contains("installing it")).then_some(())
     });
     cluster.stall(replica);
     for _ in 0..3 {
@@ -88,7 +88,7 @@ fn a_slow_transfer_survives_newer_snapshots() {
     cluster.wait_until_caught_up(replica);
     let log = cluster.log(replica);
     let installed: Vec<&str> =
-        log.lines().filter(|line| line.contains("caught up by a head")).collect();
+        log.lines().filter(|line| line.contains("caught up from a snapshot")).collect();
     assert!(installed.len() == 1 && installed[0].ends_with(&format!("index={fetched}")), "{log}");
     eventually("the master drops the log that it kept for the replica", || {
         write(&cluster, 4);

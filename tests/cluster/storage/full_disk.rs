@@ -162,12 +162,13 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
     });
     for seat in 0..3 {
         eventually("the flush waits for free space or has finished", || {
-            let waits = cluster.log(seat).contains("no room to drain");
+            let waits = cluster.log(seat).contains("not enough disk space to flush");
             let info = cluster.redis_cli(seat, &["INFO", "memory"]);
             (waits || info.contains("used_memory_dataset:0\r")).then_some(())
         });
     }
-    let waited = (0..3).filter(|&seat| cluster.log(seat).contains("no room to drain"));
+    let waited =
+        (0..3).filter(|&seat| cluster.log(seat).contains("not enough disk space to flush"));
     assert!(waited.count() > 0, "no node ran out of space");
     std::fs::remove_file(&ballast).expect("remove the path");
     eventually("writes are accepted again", || {

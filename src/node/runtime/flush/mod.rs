@@ -1,4 +1,4 @@
-//! The thread that drains layers to the engine, as the [`Governor`] says.
+//! The flush thread: writes memtables to the engine at the pace that the [`Governor`] sets.
 
 mod governor;
 
@@ -7,150 +7,168 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use self::governor::{Backlog, Governor, Order};
-use super::disk_watch::DiskPlace;
+use self::governor::{Backlog, Decision, Governor};
+use super::disk_watch::DataDirectory;
 use super::report::timed;
-use super::shared::{Common, REST, REST_MAX};
+use super::shared::{IDLE_SLEEP, SLEEP_MAX, ThreadContext};
 use crate::paxos::Index;
 use crate::store::{DrainLimits, DrainProgress, StoreError};
 use crate::transaction_log::Reader;
 
-pub(super) use governor::{memory_urgency, update_delay};
+pub(super) use governor::{memory_urgency, write_delay};
 
-/// Within a step draining goes on only while the disk has this much room, in bytes.
-const ROOM_MIN_BYTES: u64 = 1 << 20;
-/// How long to wait before what found no room on the disk is tried again.
+/// Within a step, a flush continues only while it may write at least this many bytes.
+const FREE_BYTES_MIN: u64 = 1 << 20;
+/// The delay before a flush that ran out of space is retried, and the shortest interval between
+/// syncs.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Goes on until the node stops.
-pub(super) fn run(log: &Reader, head_every_bytes: u64, place: &DiskPlace, common: &Common) {
+/// Flushes until the node stops.
+pub(super) fn run(
+    log: &Reader,
+    head_every_bytes: u64,
+    data_directory: &DataDirectory,
+    context: &ThreadContext,
+) {
     let now = Instant::now();
-    let governor = RefCell::new(Governor::new(common.store.applied(), head_every_bytes, now));
-    let mut drain = Drain { log, place, common, governor, sync_at: now, lacks_room: false };
-    while !common.stopping.load(Ordering::SeqCst) {
-        if let Err(error) = drain.step() {
-            return (common.fatal)(&error);
+    let governor = RefCell::new(Governor::new(context.store.applied(), head_every_bytes, now));
+    let mut flusher =
+        Flusher { log, data_directory, context, governor, sync_at: now, lacks_space: false };
+    while !context.stopping.load(Ordering::SeqCst) {
+        if let Err(error) = flusher.step() {
+            return (context.fatal)(&error);
         }
     }
 }
 
-struct Drain<'a> {
+struct Flusher<'a> {
     log: &'a Reader,
-    place: &'a DiskPlace,
-    common: &'a Common,
+    data_directory: &'a DataDirectory,
+    context: &'a ThreadContext,
     governor: RefCell<Governor>,
-    /// The engine is not synced before then.
+    /// The engine is not synced before this time.
     sync_at: Instant,
-    lacks_room: bool,
+    lacks_space: bool,
 }
 
 fn failed(error: StoreError) -> String {
     format!("the store failed: {error}")
 }
 
-impl Drain<'_> {
+impl Flusher<'_> {
     fn backlog(&self) -> Result<Backlog, String> {
-        let store = &self.common.store;
+        let store = &self.context.store;
         let drained = store.drained();
         Ok(Backlog {
             applied: store.applied(),
             drained,
             log_bytes: self.log.bytes_since(Index(drained + 1)),
-            room_bytes: self.place.room_to_drain()?,
+            budget_bytes: self.data_directory.flush_budget_bytes()?,
             frozen_layers: store.frozen_layers(),
             layers: store.undrained(),
         })
     }
 
     fn step(&mut self) -> Result<(), String> {
-        let store = &self.common.store;
+        let store = &self.context.store;
         let backlog = self.backlog()?;
-        let order = self.governor.get_mut().look(&backlog, Instant::now());
-        if order == Order::Freeze {
+        let decision = self.governor.get_mut().decide(&backlog, Instant::now());
+        if decision == Decision::Freeze {
             store.freeze_for_drain();
         }
         self.sync()?;
         let began = Instant::now();
-        let has_room = backlog.room_bytes >= store.drain_step_bytes() as u64;
-        let progress = match has_room {
-            true => self.drain(order != Order::Wait, backlog.room_bytes)?,
+        let has_space = backlog.budget_bytes >= store.drain_step_bytes() as u64;
+        let progress = match has_space {
+            true => self.flush_step(decision != Decision::Wait, backlog.budget_bytes)?,
             false => DrainProgress::NoRoom,
         };
-        let lacked_room =
-            std::mem::replace(&mut self.lacks_room, progress == DrainProgress::NoRoom);
-        if self.lacks_room && !lacked_room && backlog.frozen_layers > 0 {
-            tracing::warn!(backlog.room_bytes, "no room to drain: rows stay in memory");
+        let lacked_space =
+            std::mem::replace(&mut self.lacks_space, progress == DrainProgress::NoRoom);
+        if self.lacks_space && !lacked_space && backlog.frozen_layers > 0 {
+            tracing::warn!(
+                backlog.budget_bytes,
+                "not enough disk space to flush; memtables stay in memory until space is freed"
+            );
         }
         match progress {
-            // While the engine takes a batch it answers no read: the applier's scans need the time between.
+            // The engine serves no reads while it writes a batch, so the applier's scans need the
+            // pauses in between.
             DrainProgress::Worked | DrainProgress::Tidied => {
                 let worked = began.elapsed();
-                let is_urgent = self.rest(worked).is_zero();
+                let is_urgent = self.throttle(worked).is_zero();
                 store.note_step(if is_urgent { 0 } else { worked.as_micros() as u64 });
             }
-            // It was short, or has rested within.
+            // The step was short, or has already slept between its batches.
             DrainProgress::Drained(_) => {}
-            DrainProgress::NoRoom if has_room => thread::sleep(RETRY),
-            DrainProgress::NoRoom => thread::sleep(REST),
+            DrainProgress::NoRoom if has_space => thread::sleep(RETRY),
+            DrainProgress::NoRoom => thread::sleep(IDLE_SLEEP),
             DrainProgress::Idle => {
-                let is_scarce = self.common.disk_watch.is_scarce();
-                if self.governor.get_mut().tidies(is_scarce, Instant::now()) {
+                let is_scarce = self.context.disk_watch.is_scarce();
+                if self.governor.get_mut().should_release_space(is_scarce, Instant::now()) {
                     store.reclaim_space().map_err(failed)?;
                 }
-                if order != Order::Wait {
-                    // Layers wait for a view, perhaps long; who scans should not have to wait for their order.
+                if decision != Decision::Wait {
+                    // An open view may block the flush for a long time. Sort the memtables now, so
+                    // that scans need not.
                     store.put_frozen_in_order();
                 }
-                thread::sleep(REST);
+                thread::sleep(IDLE_SLEEP);
             }
         }
         Ok(())
     }
 
-    /// Does one piece of the store's work, which is more than draining: see [`crate::store::Store::drain_step`].
-    fn drain(&self, drains: bool, room_bytes: u64) -> Result<DrainProgress, String> {
-        // No layer ends at 0; what is begun goes on.
+    /// Does one step of the store's background work, which includes flushing: see
+    /// [`crate::store::Store::drain_step`].
+    fn flush_step(&self, may_start: bool, budget_bytes: u64) -> Result<DrainProgress, String> {
+        // No memtable ends at index 0, so this starts no new flush. One in progress continues.
         let log_durable =
-            || if drains { self.common.log_durable.load(Ordering::SeqCst) } else { 0 };
+            || if may_start { self.context.log_durable.load(Ordering::SeqCst) } else { 0 };
         let limits = DrainLimits {
             log_durable: &log_durable,
-            bytes_max: usize::try_from(room_bytes).unwrap_or(usize::MAX),
+            bytes_max: usize::try_from(budget_bytes).unwrap_or(usize::MAX),
             pause: &|worked| {
-                self.rest(worked);
+                self.throttle(worked);
             },
         };
-        self.common.store.drain_step_within(&limits).map_err(failed)
+        self.context.store.drain_step_within(&limits).map_err(failed)
     }
 
-    /// Syncs what the engine has got, so that the log can let go of it.
+    /// Syncs the engine, so that the log can be compacted up to the flushed index.
     fn sync(&mut self) -> Result<(), String> {
-        let store = &self.common.store;
+        let store = &self.context.store;
         if store.drained() > store.synced() && Instant::now() >= self.sync_at {
-            timed("the store's sync", || store.sync()).map_err(failed)?;
-            self.common.saving.collapse_again();
+            timed("slow store sync", || store.sync()).map_err(failed)?;
+            self.context.log_writer.retry_compaction();
             self.sync_at = Instant::now() + RETRY;
         }
         Ok(())
     }
 
-    /// Rests after work as long as the governor says, and until the disk has room for more. Returns the former.
-    fn rest(&self, worked: Duration) -> Duration {
-        let store = &self.common.store;
-        // Of an error the next step hears.
-        let rest = self.backlog().map_or(Duration::ZERO, |backlog| {
-            self.governor.borrow_mut().rest(worked, &backlog, Instant::now())
+    /// Sleeps as long as the governor says, and then until the disk has space. Returns the
+    /// governor's duration.
+    fn throttle(&self, worked: Duration) -> Duration {
+        let store = &self.context.store;
+        // The next step reports the error.
+        let sleep = self.backlog().map_or(Duration::ZERO, |backlog| {
+            self.governor.borrow_mut().sleep_time(worked, &backlog, Instant::now())
         });
-        let goes_on = || self.common.stopping.load(Ordering::SeqCst) || store.drain_is_awaited();
-        if !rest.is_zero() && !goes_on() {
-            thread::sleep(rest.min(REST_MAX));
+        let must_continue =
+            || self.context.stopping.load(Ordering::SeqCst) || store.drain_is_awaited();
+        if !sleep.is_zero() && !must_continue() {
+            thread::sleep(sleep.min(SLEEP_MAX));
         }
-        let lacks_room = || self.place.room_to_drain().is_ok_and(|room| room < ROOM_MIN_BYTES);
-        if lacks_room() && !goes_on() {
-            tracing::warn!("no room to drain: the rest of a layer stays in memory");
+        let lacks_space =
+            || self.data_directory.flush_budget_bytes().is_ok_and(|usage| usage < FREE_BYTES_MIN);
+        if lacks_space() && !must_continue() {
+            tracing::warn!(
+                "not enough disk space to flush; the current flush waits until space is freed"
+            );
         }
-        while lacks_room() && !goes_on() {
-            thread::sleep(REST);
+        while lacks_space() && !must_continue() {
+            thread::sleep(IDLE_SLEEP);
         }
-        rest
+        sleep
     }
 }
