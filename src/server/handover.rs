@@ -1,45 +1,45 @@
-//! What a client may ask about the mastership, and why it is not done.
+//! A client's request to transfer the leadership, and the reasons for refusing it.
 
-/// Whom to hand over to.
+/// The node that should become the master.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Target {
-    /// The replica that is furthest.
+    /// The most up-to-date replica.
     #[default]
     Any,
     /// The replica with this id, see [`crate::server::discovery::topology::node_id`].
     Node(String),
-    /// The node that was asked.
+    /// The node that received the request.
     Own,
 }
 
-/// A planned handover.
+/// A request for a planned transfer of the leadership.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HandOver {
-    /// To whom.
+    /// The node that should become the master.
     pub target: Target,
-    /// Also if the target has not caught up in time, which costs time and loses nothing; or, for
-    /// [`Target::Own`], if no master is known.
+    /// Transfers even if the target has not caught up in time, which takes longer but loses
+    /// nothing. For [`Target::Own`], tries even if no master is known.
     pub force: bool,
-    /// How long the target may take to catch up; `None`: as long as it needs.
+    /// How long the target may take to catch up; `None` for no limit.
     pub timeout_ms: Option<u64>,
 }
 
-/// Why nothing is handed over.
+/// Why a transfer of the leadership was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandOverRefused {
-    /// Another one has begun.
+    /// Another transfer is in progress.
     #[error("a handover is under way")]
     UnderWay,
-    /// Only the master can.
+    /// Only the master can transfer the leadership.
     #[error("this node is not the master")]
     NotMaster,
-    /// There is nobody to ask.
+    /// No master is known that could be asked.
     #[error("no master is known")]
     NoMaster,
-    /// Nobody else answers and votes.
+    /// No other voting node is reachable.
     #[error("no replica can be reached")]
     NoReplica,
-    /// The target is not a replica that can be reached and votes.
+    /// The target is not a reachable voting replica.
     #[error("the target is not a replica")]
     NotReplica,
 }

@@ -1,6 +1,7 @@
-//! Long reads run one at a time, because each may take much memory.
+//! Runs long reads one at a time, because each may need a lot of memory.
 //!
-//! A few wait here, each on a thread. The others wait without one, in their connections.
+//! A few of them wait here, each on a thread. The others wait in their connections, without a
+//! thread.
 
 use std::time::Duration;
 

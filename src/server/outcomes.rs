@@ -1,15 +1,16 @@
-//! Outcomes of submissions on their way to the connections.
+//! Passes the outcomes of submissions to their connections.
 //!
-//! Whoever has them, the apply thread as a rule, puts them into the queue of the client's I/O thread, where
-//! a task hands them out: to wake each connection from another thread would cost a system call for each.
-//! For the same reason the driver is woken once for all submissions of a round of connections.
+//! The sender, usually the apply thread, puts an outcome into the queue of the client's I/O thread,
+//! where a task distributes it. Waking each connection from another thread would cost one system
+//! call each. For the same reason, an I/O thread wakes the driver once for the submissions of all
+//! its ready connections.
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::node::Outcome;
 
-/// The queues of all I/O threads, by their numbers.
+/// The outcome queues, one for each I/O thread.
 pub struct Outcomes {
     threads: Vec<Queue>,
 }
@@ -22,12 +23,12 @@ struct Queue {
 }
 
 impl Outcomes {
-    /// For so many threads.
+    /// Creates the queues for this many threads.
     pub fn new(threads: usize) -> Outcomes {
         Outcomes { threads: (0..threads).map(|_| Queue::default()).collect() }
     }
 
-    /// Has an outcome handed out on that thread.
+    /// Queues an outcome for a connection on that thread.
     pub fn send(&self, thread: usize, to: oneshot::Sender<Outcome>, outcome: Outcome) {
         let queue = &self.threads[thread];
         let mut outcomes = queue.outcomes.lock();
@@ -39,13 +40,14 @@ impl Outcomes {
         }
     }
 
-    /// A connection of that thread has submitted something without waking the driver.
+    /// Records that a connection on that thread has submitted without waking the driver.
     pub fn note_submitted(&self, thread: usize) {
         self.threads[thread].submitted.notify_one();
     }
 
-    /// Calls `wake` after submissions of that thread, for ever. It must run on that thread, where it is queued
-    /// behind the connections that are ready, so their submissions share an entry.
+    /// Calls `wake` after submissions from that thread, and never returns. It must run on that
+    /// thread. There it is scheduled after the ready connections, so their submissions share an
+    /// entry.
     pub async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
         loop {
             self.threads[thread].submitted.notified().await;
@@ -53,14 +55,14 @@ impl Outcomes {
         }
     }
 
-    /// Hands out what is sent to that thread, for ever. To be run there.
+    /// Distributes the outcomes for that thread, and never returns. It must run on that thread.
     pub async fn hand_out(&self, thread: usize) {
         let queue = &self.threads[thread];
         loop {
             queue.arrived.notified().await;
             let outcomes = std::mem::take(&mut *queue.outcomes.lock());
             for (to, outcome) in outcomes {
-                // The client may have gone meanwhile.
+                // The client may have disconnected.
                 let _ = to.send(outcome);
             }
         }
@@ -75,7 +77,7 @@ mod tests {
     use crate::node::{Answers, Refusal};
 
     #[tokio::test]
-    async fn each_gets_its_own_and_who_has_gone_holds_nobody_up() {
+    async fn each_connection_gets_its_outcome_even_if_another_has_closed() {
         let outcomes = Arc::new(Outcomes::new(2));
         let there = outcomes.clone();
         let task = tokio::spawn(async move { there.hand_out(1).await });

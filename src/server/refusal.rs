@@ -1,5 +1,5 @@
-//! Why a node does not answer a command, and what the client is told. Each first word is a promise
-//! about whether the update was applied; see `docs/operations.md`.
+//! The reasons why a node cannot serve a command, and their errors. The first word of each error
+//! says whether a write may have been applied; see `docs/operations.md`.
 
 use std::borrow::Cow;
 
@@ -8,35 +8,35 @@ use resp::Reply;
 
 use super::info::host_and_port;
 
-/// Why a command was not answered. Only [`Refusal::Uncertain`] may hide an applied update.
+/// Why a command was not served. Only after [`Refusal::Uncertain`] may a write have been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// Another node is the master.
     Moved {
-        /// Where its clients connect, `host:port`.
+        /// The master's client address, as `host:port`.
         address: String,
     },
     /// No master is known, or it lost its quorum before proposing.
     ClusterDown(Cow<'static, str>),
-    /// The queue is full, or a handover is under way.
+    /// The queue is full, or the leadership is being transferred.
     TryAgain(Cow<'static, str>),
     /// This node is not ready yet.
     Loading,
-    /// Updates are refused: the disk is nearly full, or the cluster was set read-only.
+    /// Writes are refused because the disk is nearly full or the cluster is set to read-only.
     Misconf(Cow<'static, str>),
-    /// Nodes are missing without which nothing can be acknowledged.
+    /// Nodes that are needed to commit a write are unreachable.
     NoReplicas(Cow<'static, str>),
-    /// It would wait for a script that has run for longer than `busy-reply-threshold`.
+    /// The command would wait for a script that has run for longer than `busy-reply-threshold`.
     Busy {
-        /// FCALL rather than EVAL.
+        /// The script is a function (FCALL).
         is_function: bool,
     },
-    /// It was proposed, and then mastership was lost or the deadline passed.
+    /// The write was proposed, and then the leadership was lost or the request timed out.
     Uncertain,
 }
 
 impl Refusal {
-    /// The error for a command whose first key is `key`.
+    /// Returns the error for a command whose first key is `key`.
     pub fn reply(&self, key: Option<&[u8]>) -> Reply {
         let text: Cow<'static, str> = match self {
             Refusal::Moved { address } => {
@@ -72,13 +72,13 @@ impl Refusal {
     }
 }
 
-/// Valkey's redirect without a slot, for clients that say that they follow it.
+/// Returns Valkey's REDIRECT error, for clients that have sent CLIENT CAPA REDIRECT.
 pub(super) fn redirect(address: &str) -> Reply {
     Reply::error(format!("REDIRECT {}", bare(address)))
 }
 
-/// What a replica of Redis says without a cluster. Libraries look for the master when they see the
-/// first word.
+/// Returns the error of a Redis replica outside of cluster mode. Client libraries look for the new
+/// master when they see its first word.
 pub(super) fn read_only_replica(address: &str) -> Reply {
     Reply::error(format!(
         "READONLY You can't write against a read only replica. It reads in READONLY mode only; the \
@@ -87,7 +87,8 @@ pub(super) fn read_only_replica(address: &str) -> Reply {
     ))
 }
 
-/// As Redis writes it: an IPv6 address without brackets; the port is behind the last colon.
+/// Formats an address as Redis does: an IPv6 host has no brackets, and the port follows the last
+/// colon.
 fn bare(address: &str) -> String {
     let (host, port) = host_and_port(address);
     format!("{host}:{port}")

@@ -20,9 +20,9 @@ use crate::command::spec::{Behaviour, KeyFlag, Spec};
 /// What a write may do to keys that clients are blocked on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// It may add elements.
+    /// The write may add elements.
     Adds,
-    /// It may remove elements.
+    /// The write may remove elements.
     Removes,
     /// It may do both. The number is a hash of its commands or scripts: calls of one script share a phase, since a
     /// job queue would otherwise run one script for each entry of the log.
@@ -66,7 +66,7 @@ impl Access {
     }
 }
 
-/// Hands a submission to the log. Must not wait.
+/// Submits a write to the log. It must not block.
 type Start = Box<dyn FnOnce(Permit) + Send>;
 
 /// The phases of one node.
@@ -77,7 +77,7 @@ pub struct Phases(Mutex<State>);
 struct State {
     /// The access of the running phase, or of the last one.
     access: Option<Access>,
-    /// Permits that have not been dropped.
+    /// The number of permits that have not been dropped.
     running: usize,
     held: VecDeque<(Access, Start)>,
     /// A thread is starting held submissions. It also starts the next phase, so that permits dropped meanwhile do not
@@ -101,7 +101,7 @@ impl Phases {
         start(Permit(self.clone()));
     }
 
-    /// Whether a write to an awaited key is on its way through the log.
+    /// Returns whether a write to an awaited key is in flight.
     pub(super) fn is_running(&self) -> bool {
         self.0.lock().running > 0
     }

@@ -1,16 +1,19 @@
-//! Clients that wait for lists, sorted sets and streams: BLPOP, XREAD and the like.
+//! The queues of clients that are blocked on lists, sorted sets and streams, in BLPOP or XREAD for
+//! example.
 //!
-//! Only the master knows who waits, in its memory. When an entry has put elements where somebody waits, the commands
-//! of those who have waited longest are proposed before the entry's own clients hear of it, so whatever they send
-//! next comes later. Applied, such a command takes an element like any other, or there is none any more and its
-//! client goes on waiting, at its old place in the line. Whoever pushed is answered once that is settled, so it does not
-//! see an element that somebody else was waiting for. Who only reads is called, and looks by itself.
+//! The queues exist only in the master's memory. When an entry adds elements to an awaited key, the
+//! commands of the longest-waiting clients are proposed before the pusher gets its reply. Such a
+//! command takes an element like any other. If none is left, its client keeps its position in the
+//! queue. The pusher gets its reply once these commands are applied, so it never sees an element
+//! that was due to a blocked client. A blocked reader is only woken, and reads for itself.
 //!
-//! Invariants: a waiting command is proposed at most once at a time, so it takes elements at most once. For a key that
-//! has elements, somebody's command is on its way, or nobody waits. A client whose connection has ended is in no
-//! line; if its command was on its way already, what that took is lost, as in Redis.
+//! Invariants: a blocked command has at most one proposal in flight, so it takes elements at most
+//! once. If a key has elements and waiters, the command of one of them is in flight. A disconnected
+//! client is in no queue; if its command was already in flight, the elements that it takes are
+//! lost, as in Redis.
 //!
-//! [`phases`] keeps other writes from getting between a push and the clients that wait for it.
+//! [`super::phases`] keeps other writes from getting between a push and the clients that wait for
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -32,9 +35,9 @@ use crate::planted::{Bug, plants};
 use crate::server::clients::registry::Client;
 use crate::server::{Refusal, Submission};
 
-/// Gets the outcome of a submission, once.
+/// Called exactly once with the outcome of a submission.
 pub type Respond = Box<dyn FnOnce(Result<Answers, Refusal>) + Send>;
-/// Has the driver propose something, in the order of the calls. Must not wait.
+/// Passes a submission to the driver, which proposes them in call order. It must not block.
 pub type Propose = dyn Fn(Submission, Respond) + Send + Sync;
 
 /// A key of a logical database.
@@ -42,21 +45,21 @@ type Key = (u8, Bytes);
 /// A waiter whose command is proposed, and the key whose element is meant for it, if any.
 type Served = (u64, Option<Key>);
 
-/// What has become of a waiting command.
+/// The status of a blocked command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Found {
-    /// Nothing yet.
+    /// It has found nothing so far.
     Nothing,
-    /// It is on its way through the log.
+    /// It has been proposed and has no outcome yet.
     Proposed,
-    /// It took something.
+    /// It has been applied, with this reply.
     Answer(Reply),
-    /// It could not be proposed, or nobody knows what became of it.
+    /// It could not be proposed, or its outcome is unknown.
     Refused(Refusal),
 }
 
 struct Waiter {
-    /// `None`: it looks by itself.
+    /// The connection to wake; `None` for a session that polls.
     client: Option<Arc<Client>>,
     keeper: Option<Keeper>,
     db: u8,
@@ -68,9 +71,9 @@ struct Waiter {
     found: Found,
     /// Its command has been applied and found nothing.
     found_nothing: bool,
-    /// Its timeout has passed while its command was on its way, so that command is its last.
+    /// Its timeout passed while its command was in flight, so it is not proposed again.
     is_expired: bool,
-    /// One of its keys was filled while its command was on its way, possibly behind that command in the log.
+    /// One of its keys got elements while its command was in flight, possibly later in the log.
     passed_over: bool,
 }
 
@@ -81,26 +84,26 @@ impl Waiter {
         }
     }
 
-    /// Whether its command neither looks elsewhere nor moves elements to another key, and waits whatever is there.
+    /// Returns whether the command pops from a queue and has exactly one key.
     fn has_one_key(&self) -> bool {
         self.sharing == Sharing::Queue && self.call.get().keys().count() == 1
     }
 }
 
 #[derive(Default)]
-struct Lines {
-    /// Grows: who has the lowest number has waited longest.
+struct Queues {
+    /// The next waiter's id. The lowest id has waited longest.
     next: u64,
     waiters: BTreeMap<u64, Waiter>,
     by_key: HashMap<Key, BTreeMap<Sharing, BTreeSet<u64>>>,
 }
 
-/// All that wait.
+/// All clients of a node that are blocked on keys.
 #[derive(Default)]
 pub struct Blocked {
-    /// So that an entry costs nothing more while nobody waits.
+    /// The number of waiters. It makes entries free of extra work while there are none.
     count: AtomicUsize,
-    lines: Mutex<Lines>,
+    queues: Mutex<Queues>,
     propose: OnceLock<Arc<Propose>>,
     /// Orders the writes to keys that clients wait for.
     pub phases: Arc<Phases>,
@@ -113,23 +116,24 @@ impl std::fmt::Debug for Blocked {
 }
 
 impl Blocked {
-    /// From now on commands can be proposed. To be called once.
+    /// Sets the function that proposes commands. It must be called at most once.
     pub fn propose_with(&self, propose: Arc<Propose>) {
         assert!(self.propose.set(propose).is_ok(), "the way to the log is set once");
     }
 
-    /// How many wait.
+    /// Returns the number of blocked clients.
     pub fn count(&self) -> usize {
         self.count.load(Ordering::SeqCst)
     }
 
-    /// For how many keys somebody waits, and for how many of them somebody who also hears when they are gone.
+    /// Returns the number of awaited keys, and how many of them have a consumer group waiting,
+    /// which is also woken by a deletion.
     pub fn keys(&self) -> (usize, usize) {
-        let lines = self.lines.lock();
+        let queues = self.queues.lock();
         let has_group = |of_key: &&BTreeMap<Sharing, _>| {
             of_key.keys().any(|sharing| matches!(sharing, Sharing::Group(_)))
         };
-        (lines.by_key.len(), lines.by_key.values().filter(has_group).count())
+        (queues.by_key.len(), queues.by_key.values().filter(has_group).count())
     }
 
     /// Returns what a command or transaction may do to keys that clients wait to take elements from.
@@ -137,14 +141,15 @@ impl Blocked {
         &self,
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
     ) -> Option<Access> {
-        let lines = self.lines.lock();
+        let queues = self.queues.lock();
         Access::of(calls, |db, key| {
-            let of_key = lines.by_key.get(&(db, key.clone()));
+            let of_key = queues.by_key.get(&(db, key.clone()));
             of_key.is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
         })
     }
 
-    /// Puts a command into the lines of its keys. It has to be looked afterwards whether there is something.
+    /// Adds a command to the queues of its keys and returns its id. The caller must check for
+    /// elements afterwards.
     pub(in crate::server) fn enter(
         &self,
         (client, keeper): (Option<Arc<Client>>, Option<Keeper>),
@@ -152,13 +157,13 @@ impl Blocked {
         call: Admitted,
         (keys, sharing): (&[Bytes], Sharing),
     ) -> u64 {
-        let mut lines = self.lines.lock();
-        let number = lines.next;
-        lines.next += 1;
+        let mut queues = self.queues.lock();
+        let number = queues.next;
+        queues.next += 1;
         let keys = keys.to_vec();
         for key in &keys {
-            let lines = lines.by_key.entry((db, key.clone())).or_default();
-            lines.entry(sharing.clone()).or_default().insert(number);
+            let queues = queues.by_key.entry((db, key.clone())).or_default();
+            queues.entry(sharing.clone()).or_default().insert(number);
         }
         let kind = match call.spec().group {
             Group::SortedSet => Type::SortedSet,
@@ -178,59 +183,63 @@ impl Blocked {
             is_expired: false,
             passed_over: false,
         };
-        lines.waiters.insert(number, waiter);
-        self.count.store(lines.waiters.len(), Ordering::SeqCst);
+        queues.waiters.insert(number, waiter);
+        self.count.store(queues.waiters.len(), Ordering::SeqCst);
         number
     }
 
-    /// It waits no longer. What had become of it.
+    /// Removes a waiter and returns its status.
     pub(in crate::server) fn leave(&self, number: u64) -> Option<Found> {
-        self.remove(&mut self.lines.lock(), number)
+        self.remove(&mut self.queues.lock(), number)
     }
 
-    fn remove(&self, lines: &mut Lines, number: u64) -> Option<Found> {
-        let waiter = lines.waiters.remove(&number)?;
+    fn remove(&self, queues: &mut Queues, number: u64) -> Option<Found> {
+        let waiter = queues.waiters.remove(&number)?;
         for key in &waiter.keys {
             let key = (waiter.db, key.clone());
-            let Some(of_key) = lines.by_key.get_mut(&key) else { continue };
-            if let Some(line) = of_key.get_mut(&waiter.sharing) {
-                line.remove(&number);
-                if line.is_empty() {
+            let Some(of_key) = queues.by_key.get_mut(&key) else { continue };
+            if let Some(queue) = of_key.get_mut(&waiter.sharing) {
+                queue.remove(&number);
+                if queue.is_empty() {
                     of_key.remove(&waiter.sharing);
                 }
             }
             if of_key.is_empty() {
-                lines.by_key.remove(&key);
+                queues.by_key.remove(&key);
             }
         }
-        self.count.store(lines.waiters.len(), Ordering::SeqCst);
+        self.count.store(queues.waiters.len(), Ordering::SeqCst);
         Some(waiter.found)
     }
 
-    /// It gives up, unless its command is on its way: then it has to wait for what becomes of that.
+    /// Removes a waiter and returns its status, unless its command is in flight. Then it must wait
+    /// for the outcome.
     pub(in crate::server) fn give_up(&self, number: u64) -> Found {
-        // Under one lock: the apply thread may serve it at any moment.
-        let mut lines = self.lines.lock();
-        match lines.waiters.get(&number).map(|waiter| &waiter.found) {
+        // The check and the removal share one lock, because the apply thread may serve the waiter
+        // at any moment.
+        let mut queues = self.queues.lock();
+        match queues.waiters.get(&number).map(|waiter| &waiter.found) {
             Some(Found::Proposed) => Found::Proposed,
-            _ => self.remove(&mut lines, number).unwrap_or(Found::Nothing),
+            _ => self.remove(&mut queues, number).unwrap_or(Found::Nothing),
         }
     }
 
-    /// What has become of it.
+    /// Returns the status of a waiter.
     pub(in crate::server) fn status(&self, number: u64) -> Found {
-        let lines = self.lines.lock();
-        lines.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
+        let queues = self.queues.lock();
+        queues.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
-    /// Whether its command has been applied and found nothing. From then on every new element proposes it again.
+    /// Returns whether its command has been applied and found nothing. From then on, every new
+    /// element proposes it again.
     pub(in crate::server) fn found_nothing(&self, number: u64) -> bool {
-        self.lines.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
+        self.queues.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
     }
 
-    /// Its timeout has passed while its command is on its way. That command is not proposed again.
+    /// Records that the timeout has passed while the command is in flight. It is not proposed
+    /// again.
     pub(in crate::server) fn expire(&self, number: u64) {
-        if let Some(waiter) = self.lines.lock().waiters.get_mut(&number) {
+        if let Some(waiter) = self.queues.lock().waiters.get_mut(&number) {
             waiter.is_expired = true;
         }
     }
@@ -243,8 +252,8 @@ impl Blocked {
     /// consumer go first at most once, and only while a write to an awaited key is in progress.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
-        let lines = self.lines.lock();
-        let Some(waiter) = lines.waiters.get(&number) else { return };
+        let queues = self.queues.lock();
+        let Some(waiter) = queues.waiters.get(&number) else { return };
         let client = waiter.client.clone();
         let oldest_first = waiter.sharing == Sharing::Queue || is_contended;
         let (own, filled) = match (oldest_first || plants(Bug::IdleWaiterProposed)) && !is_over {
@@ -255,42 +264,43 @@ impl Blocked {
             }
             false => (vec![(number, None)], Vec::new()),
         };
-        drop(lines);
+        drop(queues);
         self.propose_for(own, &filled, Box::new(move || client.iter().for_each(|it| it.call())));
     }
 
-    /// Has all look again that only read.
+    /// Wakes all blocked readers.
     pub fn call_readers(&self) {
-        let lines = self.lines.lock();
-        lines.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
+        let queues = self.queues.lock();
+        queues.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
     }
 
-    /// Databases have changed places, or were emptied or replaced.
+    /// Rechecks all awaited keys, after databases were swapped, flushed or replaced.
     pub fn swapped(self: &Arc<Self>) {
-        let lines = self.lines.lock();
+        let queues = self.queues.lock();
         let all =
             |(db, key): &Key| Filled { db: *db, key: key.clone(), kind: None, elements: u64::MAX };
-        let filled: Vec<Filled> = lines.by_key.keys().map(all).collect();
-        drop(lines);
+        let filled: Vec<Filled> = queues.by_key.keys().map(all).collect();
+        drop(queues);
         self.filled(&filled, Box::new(|| ()));
     }
 
-    /// An entry has put elements there. To be called in the order of the entries. `then` is called once those who wait
-    /// have what they get: whoever pushed hears of it only then, and finds nothing that was theirs.
+    /// Serves the clients that wait for keys to which an entry has added elements. It must be
+    /// called in log order. `then` is called once they have been served, so that the pusher cannot
+    /// see their elements.
     pub fn filled(self: &Arc<Self>, filled: &[Filled], then: Then) {
         self.propose_for(Vec::new(), filled, then);
     }
 
-    /// Proposes the commands of `again`, and of those whom the elements are for. Only elements pass anybody over, and
-    /// only who was proposed before they came: so the repetitions end.
+    /// Proposes the commands in `again`, and those of the waiters that the new elements are for. A
+    /// waiter is retried only if elements arrived after its proposal, so the retries end.
     fn propose_for(self: &Arc<Self>, again: Vec<Served>, filled: &[Filled], then: Then) {
         if self.count() == 0 {
             return then();
         }
         let Some(propose) = self.propose.get() else { return then() };
         let mut served = again;
-        let mut lines = self.lines.lock();
-        let Lines { waiters, by_key, .. } = &mut *lines;
+        let mut queues = self.queues.lock();
+        let Queues { waiters, by_key, .. } = &mut *queues;
         served.retain(|(number, _)| {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
             waiter.map(|waiter| waiter.found = Found::Proposed).is_some()
@@ -298,9 +308,9 @@ impl Blocked {
         for Filled { db, key, kind, elements } in filled {
             let key = (*db, key.clone());
             let Some(of_key) = by_key.get(&key) else { continue };
-            for (sharing, line) in of_key {
+            for (sharing, queue) in of_key {
                 let mut left = *elements;
-                for number in line {
+                for number in queue {
                     if left == 0 {
                         break;
                     }
@@ -323,25 +333,25 @@ impl Blocked {
             }
         }
         if served.is_empty() {
-            drop(lines);
+            drop(queues);
             return then();
         }
         let (mut items, mut keepers) = (BytesMut::new(), Keepers::default());
-        for (place, (number, _)) in served.iter().enumerate() {
+        for (position, (number, _)) in served.iter().enumerate() {
             let waiter = waiters.get_mut(number).expect("it was there under this lock");
             waiter.passed_over = false;
             let call = waiter.call.get();
             batch::encode_level(&mut items, call.spec().level(call.args()));
             batch::encode_command(&mut items, waiter.db, call.args());
             if let Some(keeper) = waiter.keeper {
-                keepers.push(place as u32, 1, keeper);
+                keepers.push(position as u32, 1, keeper);
             }
         }
         let submission =
             Submission { items: items.freeze(), count: served.len() as u32, charge: 0, keepers };
         let blocked = Arc::clone(self);
         let respond: Respond = Box::new(move |outcome| blocked.complete(served, outcome, then));
-        drop(lines);
+        drop(queues);
         propose(submission, respond);
     }
 
@@ -355,14 +365,14 @@ impl Blocked {
             Ok(answers) => answers.replies.clone().into_iter(),
             Err(_) => Vec::new().into_iter(),
         };
-        // Where elements may be left although nobody comes for them.
+        // The keys that may still have elements for which no command is in flight.
         let mut left: Vec<Filled> = Vec::new();
         let mut again = Vec::new();
-        let mut lines = self.lines.lock();
+        let mut queues = self.queues.lock();
         for (number, meant) in served {
-            let waiter = lines.waiters.get_mut(&number);
+            let waiter = queues.waiters.get_mut(&number);
             let has_one_key = || waiter.as_ref().is_some_and(|waiter| waiter.has_one_key());
-            // Where there is another type now, there is nothing.
+            // A key that now has another type counts as empty.
             let reply = replies.next().filter(|reply| *reply != WRONG_TYPE || !has_one_key());
             if let Some((db, key)) = &meant {
                 let name = Reply::Bulk(key.clone());
@@ -377,7 +387,7 @@ impl Blocked {
                     left.push(Filled { db: *db, key: key.clone(), kind, elements: 1 });
                 }
             }
-            // It may have gone meanwhile.
+            // The client may have disconnected.
             let Some(waiter) = waiter else { continue };
             // Other clients' replies used up the submission's memory, so this command has not run yet.
             let was_left_out =
@@ -393,10 +403,10 @@ impl Blocked {
             if waiter.passed_over && waiter.found_nothing && !waiter.is_expired {
                 again.push((number, meant));
             }
-            // Also when there was nothing: only the session knows until when it waits.
+            // The session is woken even if nothing was found, because only it knows the timeout.
             waiter.wake();
         }
-        drop(lines);
+        drop(queues);
         self.propose_for(again, &left, then);
     }
 }
@@ -431,7 +441,8 @@ mod tests {
         );
     }
 
-    /// Answers the oldest submission: a key for each that took an element there.
+    /// Completes the oldest submission. `taken` has the key from which each command took an
+    /// element.
     fn answer(proposed: &Proposed, taken: &[Option<&'static str>]) {
         let (count, respond) = proposed.lock().remove(0);
         assert_eq!(count as usize, taken.len());
@@ -443,14 +454,14 @@ mod tests {
         respond(Ok(Answers { replies, ..Answers::default() }));
     }
 
-    /// Answers the oldest submission, of one command, that a key has another type.
+    /// Completes the oldest submission, which has one command, with WRONGTYPE.
     fn refuse(proposed: &Proposed) {
         let (_, respond) = proposed.lock().remove(0);
         respond(Ok(Answers { replies: vec![WRONG_TYPE], ..Answers::default() }));
     }
 
     #[test]
-    fn who_has_waited_longest_is_served_first_and_once() {
+    fn the_oldest_waiter_is_served_first_and_once() {
         let (blocked, proposed) = blocked();
         let [first, second, third] = [(); 3].map(|()| enter(&blocked, "a"));
         fill(&blocked, "a", 1);
@@ -470,11 +481,11 @@ mod tests {
         for number in [first, second, third] {
             assert!(blocked.leave(number).is_some());
         }
-        assert_eq!((blocked.count(), blocked.lines.lock().by_key.len()), (0, 0));
+        assert_eq!((blocked.count(), blocked.queues.lock().by_key.len()), (0, 0));
     }
 
     #[test]
-    fn who_waits_for_a_key_that_gets_another_type_goes_on_waiting() {
+    fn a_waiter_stays_blocked_when_its_key_gets_another_type() {
         let (blocked, proposed) = blocked();
         let one = enter(&blocked, "a");
         fill(&blocked, "a", 1);
@@ -510,7 +521,7 @@ mod tests {
         let (blocked, proposed) = blocked();
         let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
         fill(&blocked, "b", 1);
-        // Meanwhile there was something at the key that it asks for first.
+        // Meanwhile its first key has received an element.
         answer(&proposed, &[Some("a")]);
         assert!(matches!(blocked.status(both), Found::Answer(_)));
         assert_eq!(blocked.status(one), Found::Proposed);
@@ -524,7 +535,8 @@ mod tests {
             let (blocked, proposed) = blocked();
             let one = enter(&blocked, "a b");
             fill(&blocked, "a", 1);
-            // One entry has another client's pop, this one's, and a push. Pushes are told before replies.
+            // One entry has another client's pop, this client's pop, and a push. Pushes are
+            // reported before replies.
             fill(&blocked, key, 1);
             answer(&proposed, &[None]);
             assert_eq!(blocked.status(one), Found::Proposed);
@@ -548,7 +560,7 @@ mod tests {
     }
 
     #[test]
-    fn who_gives_up_while_being_served_either_leaves_unserved_or_gets_the_element() {
+    fn a_waiter_that_gives_up_while_being_served_loses_no_element() {
         let (blocked, proposed) = blocked();
         std::thread::scope(|scope| {
             let client = scope.spawn(|| {
@@ -579,7 +591,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_gone_is_not_served() {
+    fn a_disconnected_waiter_is_not_served() {
         let (blocked, proposed) = blocked();
         let (gone, there) = (enter(&blocked, "a"), enter(&blocked, "a"));
         assert_eq!(blocked.leave(gone), Some(Found::Nothing));

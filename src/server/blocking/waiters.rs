@@ -1,5 +1,5 @@
-//! Sessions that wait for something of their node, by what it is. Whoever brings it calls their
-//! connections, and each looks whether that was what it waits for.
+//! The connections that wait for an event of the node. The event wakes all of them, and each
+//! session checks its own condition.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,16 +9,16 @@ use parking_lot::Mutex;
 
 use crate::server::clients::registry::Client;
 
-/// What a session may wait for.
+/// An event that a session can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Awaited {
-    /// A log has more on its disk.
+    /// A node has synced more of its log.
     Synced,
-    /// A head was written here, or could not be.
+    /// This node has written a snapshot, or has failed to.
     HeadEnded,
-    /// A removal has ended.
+    /// A range removal has finished.
     RemovalEnded,
-    /// The end of CLIENT PAUSE before its time.
+    /// CLIENT UNPAUSE has ended a pause.
     Unpaused,
 }
 
@@ -37,7 +37,7 @@ pub(in crate::server) struct Waiters {
 
 #[derive(Debug, Default)]
 struct Waiting {
-    /// So that news cost next to nothing while nobody waits for them.
+    /// The number of clients. It makes an event nearly free while no client waits for it.
     count: AtomicUsize,
     /// A call of [`Waiters::wake`] is queued.
     is_scheduled: AtomicBool,
@@ -53,17 +53,18 @@ impl Waiting {
 }
 
 impl Waiters {
-    /// From now on this client is called. It has to look afterwards, since it was not called before.
+    /// Registers a connection. The caller must check its condition afterwards, because the event
+    /// may just have happened.
     pub fn add(&self, awaited: Awaited, client: &Arc<Client>) {
         self.awaited[awaited.number()].change(|all| drop(all.insert(client.id(), client.clone())));
     }
 
-    /// It is not called any more.
+    /// Removes a connection's registration.
     pub fn remove(&self, awaited: Awaited, client: &Arc<Client>) {
         self.awaited[awaited.number()].change(|all| drop(all.remove(&client.id())));
     }
 
-    /// How many are called for anything.
+    /// Returns the number of registrations for all events.
     #[cfg(test)]
     pub fn count(&self) -> usize {
         self.awaited.iter().map(|waiting| waiting.clients.lock().len()).sum()
@@ -76,7 +77,7 @@ impl Waiters {
             && !waiting.is_scheduled.swap(true, Ordering::SeqCst)
     }
 
-    /// Calls all who wait for this.
+    /// Wakes all connections that wait for this event.
     pub fn wake(&self, awaited: Awaited) {
         let waiting = &self.awaited[awaited.number()];
         waiting.is_scheduled.store(false, Ordering::SeqCst);

@@ -1,9 +1,9 @@
-//! SCAN's cursors: numbers for clients, encoded places (`command::generic::scan`) for us.
+//! Maps the numeric SCAN cursors that clients see to encoded positions (`command::generic::scan`).
 //!
-//! A cursor can be sent again and continues from the same place, as long as the table has it; the
-//! table is bounded, and the oldest cursors go first. A cursor carries a tag of this node and start
-//! in its upper bits, so that one of another node is refused instead of mistaken. All cursors stay
-//! below 2^53, which every client can keep in a floating point number.
+//! A cursor can be used repeatedly while it is in the table. The table is bounded, and evicts the
+//! oldest cursors first. The upper bits of a cursor identify this node and process, so that another
+//! node's cursor is refused instead of misread. All cursors are below 2^53, so every client can
+//! hold them in a floating-point number.
 
 use std::collections::VecDeque;
 
@@ -12,52 +12,52 @@ use bytes::Bytes;
 use crate::planted::{Bug, plants};
 
 const COUNTER_BITS: u32 = 32;
-/// Tags take 21 bits: 1 to this.
+/// The largest tag. Tags have 21 bits and begin at 1.
 const TAG_MAX: u64 = (1 << 21) - 1;
 
-/// Cursors kept at most.
+/// The most cursors that are kept.
 const CURSORS_MAX: usize = 65_536;
-/// Bytes of places kept at most; the newest cursor is kept even when it alone is larger.
-const PLACE_BYTES_MAX: usize = 16 << 20;
+/// The most bytes of positions that are kept. The newest cursor is kept even if it alone is larger.
+const POSITION_BYTES_MAX: usize = 16 << 20;
 
-/// The table of one node, shared by its sessions.
+/// The cursor table that the sessions of a node share.
 #[derive(Debug)]
 pub struct Cursors {
     tag: u64,
-    /// Of the cursors numbered `first` and following.
-    places: VecDeque<Bytes>,
+    /// The positions of the cursors, from number `first` on.
+    positions: VecDeque<Bytes>,
     first: u64,
-    place_bytes: usize,
+    position_bytes: usize,
 }
 
 impl Cursors {
-    /// An empty table. `seed` should differ from node to node and start to start.
+    /// Creates an empty table. `seed` should differ between nodes and between starts.
     pub fn new(seed: u64) -> Cursors {
-        Cursors { tag: 1 + seed % TAG_MAX, places: VecDeque::new(), first: 0, place_bytes: 0 }
+        Cursors { tag: 1 + seed % TAG_MAX, positions: VecDeque::new(), first: 0, position_bytes: 0 }
     }
 
-    /// A new cursor that continues at `place`.
-    pub fn insert(&mut self, place: Bytes) -> u64 {
-        self.place_bytes += place.len();
-        self.places.push_back(place);
-        while self.places.len() > CURSORS_MAX
-            || self.place_bytes > PLACE_BYTES_MAX && self.places.len() > 1
+    /// Returns a new cursor for this position.
+    pub fn insert(&mut self, position: Bytes) -> u64 {
+        self.position_bytes += position.len();
+        self.positions.push_back(position);
+        while self.positions.len() > CURSORS_MAX
+            || self.position_bytes > POSITION_BYTES_MAX && self.positions.len() > 1
         {
-            let oldest = self.places.pop_front().unwrap_or_default();
-            self.place_bytes -= oldest.len();
+            let oldest = self.positions.pop_front().unwrap_or_default();
+            self.position_bytes -= oldest.len();
             self.first += 1;
         }
-        let number = self.first + self.places.len() as u64 - 1;
+        let number = self.first + self.positions.len() as u64 - 1;
         (self.tag << COUNTER_BITS) | (number & u64::from(u32::MAX))
     }
 
-    /// The place at which a cursor continues; `None`: not of this table, or no longer.
+    /// Returns the position of a cursor; `None` if it was evicted or belongs to another table.
     pub fn find(&self, cursor: u64) -> Option<Bytes> {
         if cursor >> COUNTER_BITS != self.tag && !plants(Bug::CursorOfAnotherNode) {
             return None;
         }
         let number = (cursor as u32).wrapping_sub(self.first as u32);
-        self.places.get(number as usize).cloned()
+        self.positions.get(number as usize).cloned()
     }
 }
 
@@ -89,10 +89,10 @@ mod tests {
     }
 
     #[test]
-    fn long_places_push_out_old_cursors() {
+    fn large_positions_evict_old_cursors() {
         let mut cursors = Cursors::new(3);
         let first = cursors.insert(Bytes::from("a"));
-        let large = cursors.insert(Bytes::from(vec![0; PLACE_BYTES_MAX + 1]));
+        let large = cursors.insert(Bytes::from(vec![0; POSITION_BYTES_MAX + 1]));
         assert_eq!(cursors.find(first), None);
         assert!(cursors.find(large).is_some());
     }

@@ -1,4 +1,4 @@
-//! How much one client, and all of them, may take.
+//! Limits on client connections and their buffers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -8,23 +8,24 @@ use resp::RequestLimits;
 
 use crate::config::{OutputLimit, OutputLimits};
 
-/// Once this many bytes of replies have gathered, a handler lets them be written before it handles
-/// more.
+/// When this many bytes of replies are buffered, a handler lets the connection write them before it
+/// handles more requests.
 pub const OUTPUT_TURN_BYTES: usize = 1024 * 1024;
 
-/// The bounds of client connections.
+/// The limits for client connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
-    /// Connections at a time.
+    /// The most simultaneous connections.
     pub clients_max: usize,
-    /// What a single request may hold.
+    /// The size limits of one request.
     pub requests: RequestLimits,
-    /// Bytes of requests that are buffered while earlier ones wait or their replies are not read.
+    /// The most bytes of requests that are buffered while earlier requests wait or their replies
+    /// are unread.
     pub input_bytes_max: usize,
-    /// How long a client for which replies wait may neither read nor send anything.
+    /// How long a client with unsent replies may neither read nor send before it is disconnected.
     pub drain_timeout: Duration,
-    /// How long a client that will send no more is still waited for with a pending reply. It may
-    /// have closed only its sending half.
+    /// How long a pending reply is awaited after the client's end of input. The client may have
+    /// closed only its sending half.
     pub half_closed_timeout: Duration,
 }
 
@@ -65,14 +66,14 @@ impl SharedOutputLimits {
     }
 }
 
-/// Judges one client's waiting output by an [`OutputLimit`].
+/// Checks one client's unsent output against an [`OutputLimit`].
 #[derive(Debug, Default)]
 pub(in crate::server) struct OutputWatch {
     over_soft_since: Option<Instant>,
 }
 
 impl OutputWatch {
-    /// Whether the client must be disconnected, now that so many bytes wait.
+    /// Returns whether the client must be disconnected, given the size of its unsent output.
     pub fn is_exceeded(&mut self, limit: OutputLimit, bytes: usize) -> bool {
         let is_over = |limit_bytes: u64| limit_bytes > 0 && bytes as u64 > limit_bytes;
         self.over_soft_since =

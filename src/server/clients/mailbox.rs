@@ -1,6 +1,7 @@
-//! What one client has subscribed to, and the messages that wait for its connection.
+//! One client's subscriptions, and the messages that its connection has not taken yet.
 //!
-//! Who publishes never waits for a subscriber: a client for whom too much waits is parted from.
+//! A publisher never waits for a subscriber. A slow subscriber is disconnected when its buffer
+//! fills.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,14 +14,14 @@ use resp::Reply;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::Client;
 
-/// What a message takes beside its bytes.
+/// The estimated overhead of one message, in bytes.
 const MESSAGE_BYTES: usize = 64;
 
-/// What may be subscribed to.
+/// The kinds of subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Kind {
     Channel,
-    /// All channels whose names match, but no shard channels.
+    /// Matches the names of channels, but not those of shard channels.
     Pattern,
     ShardChannel,
 }
@@ -29,16 +30,17 @@ impl Kind {
     pub const COUNT: usize = 3;
 }
 
-/// One for each client.
+/// The subscriptions and pending messages of one client.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Mailbox {
-    /// Its socket, if it has one.
+    /// The client's connection, if it has one.
     connection: OnceLock<Arc<Client>>,
-    /// How much may wait. A single message may be longer. Without a socket the default applies.
+    /// Limits the pending bytes, though a single message may be larger. Without a connection the
+    /// default applies.
     limits: OnceLock<Arc<SharedOutputLimits>>,
-    /// By kind. Changed only under the lock of the index that has the same names.
+    /// The subscribed names, by kind. They change only under the lock of the subscription index.
     names: Mutex<[BTreeSet<Bytes>; Kind::COUNT]>,
-    /// How many names there are, for those who ask before each command.
+    /// The number of names, which is read without a lock before every command.
     count: AtomicUsize,
     waiting: Mutex<Waiting>,
 }
@@ -48,43 +50,42 @@ struct Waiting {
     pushes: VecDeque<Arc<Reply>>,
     bytes: usize,
     watch: OutputWatch,
-    /// Too much waited: the client gets nothing more.
+    /// The limit was exceeded, and the client receives no more messages.
     lost: bool,
 }
 
-/// What became of a message.
+/// The result of adding a message.
 pub(in crate::server) enum Posted {
-    /// The client gets nothing more.
+    /// The client has exceeded its limit and receives no more messages.
     Lost,
-    /// It waits, and the connection knows that something does.
+    /// The message was queued, and no further wake-up is needed.
     Queued,
-    /// It waits, and this connection is to be called: it then takes all.
+    /// The message is the first in the queue, so this connection must be woken.
     NeedsWake(Arc<Client>),
 }
 
 impl Mailbox {
-    /// This socket is called when something waits. To be said once.
+    /// Sets the connection that is woken for new messages. It must be called at most once.
     pub fn connect(&self, connection: Arc<Client>, limits: Arc<SharedOutputLimits>) {
         let is_first = self.connection.set(connection).is_ok() && self.limits.set(limits).is_ok();
         assert!(is_first, "a client has one connection");
     }
 
-    /// Returns the bytes of the messages that wait.
+    /// Returns the size of the pending messages in bytes.
     pub fn bytes(&self) -> usize {
         self.waiting.lock().bytes
     }
 
-    /// Whether the client has subscribed to anything.
     pub fn has_subscriptions(&self) -> bool {
         self.count.load(Ordering::Relaxed) > 0
     }
 
-    /// How many names it has subscribed to, by kind.
+    /// Returns the number of subscriptions of each kind.
     pub fn counts(&self) -> [usize; Kind::COUNT] {
         self.names.lock().each_ref().map(BTreeSet::len)
     }
 
-    /// What it has subscribed to.
+    /// Returns the subscribed names of one kind.
     pub fn names(&self, kind: Kind) -> Vec<Bytes> {
         self.names.lock()[kind as usize].iter().cloned().collect()
     }
@@ -95,7 +96,7 @@ impl Mailbox {
         }
     }
 
-    /// Whether it was there.
+    /// Removes a subscription. Returns whether it existed.
     pub(in crate::server) fn remove(&self, kind: Kind, name: &[u8]) -> bool {
         let removed = self.names.lock()[kind as usize].remove(name);
         if removed {
@@ -104,7 +105,8 @@ impl Mailbox {
         removed
     }
 
-    /// Puts a message in, of so many bytes, and calls the connection; whether the client may still get it.
+    /// Queues a message of this size and wakes the connection. Returns false if the message was
+    /// dropped.
     pub fn post(&self, push: &Arc<Reply>, bytes: usize) -> bool {
         match self.put(push, bytes) {
             Posted::Lost => false,
@@ -116,7 +118,7 @@ impl Mailbox {
         }
     }
 
-    /// Puts a message in, of so many bytes.
+    /// Queues a message of this size. The caller wakes the connection.
     pub fn put(&self, push: &Arc<Reply>, bytes: usize) -> Posted {
         let mut waiting = self.waiting.lock();
         if waiting.lost {
@@ -145,7 +147,7 @@ impl Mailbox {
         }
     }
 
-    /// What waits, oldest first.
+    /// Removes and returns the pending messages, oldest first.
     pub fn take(&self) -> VecDeque<Arc<Reply>> {
         let mut waiting = self.waiting.lock();
         (waiting.bytes, waiting.watch) = Default::default();
@@ -160,7 +162,7 @@ mod tests {
     const WAITING_BYTES_MAX: usize = 32 << 20;
 
     #[test]
-    fn who_does_not_read_gets_nothing_more() {
+    fn a_slow_subscriber_receives_no_more_messages() {
         let mailbox = Mailbox::default();
         let push = Arc::new(Reply::Push(Vec::new()));
         let half = WAITING_BYTES_MAX / 2 - MESSAGE_BYTES;

@@ -1,27 +1,27 @@
-//! CLIENT PAUSE: clients' commands are held back for a while.
+//! CLIENT PAUSE, which suspends the commands of all clients for a time.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use parking_lot::Mutex;
 
-/// Which commands are held back.
+/// Which commands are suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::server) enum Paused {
     Writes = 1,
     All = 2,
 }
 
-/// A node's pause, if there is one.
+/// The pause state of a node.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Pause {
-    /// The one in `state`, 0: none. So that commands need no lock while nothing is paused.
+    /// A copy of the mode in `state`, or 0. Commands need no lock while nothing is paused.
     hint: AtomicU8,
-    /// What, and until when in the log's time.
+    /// The mode, and the end of the pause by the log clock.
     state: Mutex<Option<(Paused, u64)>>,
 }
 
 impl Pause {
-    /// A pause never shortens or weakens one that is still going on.
+    /// Starts a pause. It never shortens or weakens one that is in force.
     pub(in crate::server) fn begin(&self, paused: Paused, now_ms: u64, timeout_ms: u64) {
         let mut state = self.state.lock();
         let (mut paused, mut until_ms) = (paused, now_ms.saturating_add(timeout_ms));
@@ -38,7 +38,7 @@ impl Pause {
         self.hint.store(0, Ordering::SeqCst);
     }
 
-    /// How many ms a command has to wait, as far as is known now.
+    /// Returns how many milliseconds a command must wait; `None` if it may run.
     pub(in crate::server) fn left_ms(
         &self,
         is_write: bool,

@@ -1,4 +1,4 @@
-//! Which clients are connected, and how to part from them.
+//! The open client connections, and the signals with which other threads wake or close them.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -20,60 +20,61 @@ const STAY: u8 = 0;
 const FINISH: u8 = 1;
 const KILL: u8 = 2;
 
-/// One connected client: what its session and everybody else know about it.
+/// The part of one connection that other threads can see.
 #[derive(Debug)]
 pub struct Client {
     id: u64,
     address: SocketAddr,
     created: Instant,
-    /// By [`coarse_ms`].
+    /// When the last request arrived, by [`coarse_ms`].
     last_used_ms: AtomicU64,
 
-    /// STAY, FINISH or KILL; only grows.
+    /// [`STAY`], [`FINISH`] or [`KILL`]. It never decreases.
     leaving: AtomicU8,
-    /// Something waits for it that it did not ask for just now.
+    /// Another thread has woken the connection, for a message or an event.
     called: AtomicBool,
-    /// Bytes received that are not handled yet.
+    /// The bytes that were received but not handled yet.
     received_bytes: AtomicUsize,
-    /// Room for more that is kept.
+    /// The free space in the input buffer, in bytes.
     room_bytes: AtomicUsize,
-    /// Bytes of replies that the socket has not taken.
+    /// The bytes of replies that have not been written to the socket.
     output_bytes: AtomicUsize,
-    /// Its connection shall keep no more room than it needs, until it says something.
+    /// The connection should release unused buffer space.
     told_to_rest: AtomicBool,
-    /// Of the connection's task, while it waits.
+    /// The waker of the connection's task.
     waiting: AtomicWaker,
 }
 
 impl Client {
-    /// Unique while this process lives, from 1, growing.
+    /// Returns the client id. Ids count up from 1 and are not reused within a process.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// Where it connected from.
+    /// Returns the client's address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// How long it has been connected.
+    /// Returns how long the connection has been open.
     pub fn age(&self) -> Duration {
         self.created.elapsed()
     }
 
-    /// How long ago its last request came.
+    /// Returns the time since the last request.
     pub fn idle(&self) -> Duration {
         let last_used_ms = self.last_used_ms.load(Ordering::Relaxed);
-        // The coarse clock is a little behind the other.
+        // The coarse clock lags slightly behind the precise one.
         Duration::from_millis(coarse_ms().saturating_sub(last_used_ms)).min(self.age())
     }
 
-    /// Ends the connection once what was begun is answered; requests not begun are dropped.
+    /// Closes the connection after the replies to the requests in progress. Other requests are
+    /// dropped.
     pub fn finish(&self) {
         self.leave(FINISH);
     }
 
-    /// Ends the connection now, with whatever is pending.
+    /// Closes the connection immediately, and drops pending replies.
     pub fn kill(&self) {
         self.leave(KILL);
     }
@@ -83,45 +84,45 @@ impl Client {
         self.waiting.wake();
     }
 
-    /// Has its handler asked for what waits for it.
+    /// Wakes the connection, so that its handler checks for messages and events.
     pub fn call(&self) {
         self.called.store(true, Ordering::SeqCst);
         self.waiting.wake();
     }
 
-    /// Whether it was called since last asked.
+    /// Returns whether the connection was woken, and clears that flag.
     pub fn take_call(&self) -> bool {
         self.called.load(Ordering::Relaxed) && self.called.swap(false, Ordering::SeqCst)
     }
 
-    /// Bytes received that are not handled yet, and the room for more.
+    /// Returns the number of unhandled input bytes, and the free space in the input buffer.
     pub fn input_bytes(&self) -> (usize, usize) {
         (self.received_bytes.load(Ordering::Relaxed), self.room_bytes.load(Ordering::Relaxed))
     }
 
-    /// See [`Client::input_bytes`]. Only the connection itself calls it.
+    /// Updates [`Client::input_bytes`]. Only the connection's task calls it.
     pub(in crate::server) fn set_input_bytes(&self, received: usize, room: usize) {
         self.received_bytes.store(received, Ordering::Relaxed);
         self.room_bytes.store(room, Ordering::Relaxed);
     }
 
-    /// Returns the bytes of replies that the socket has not taken.
+    /// Returns the bytes of replies that have not been written to the socket.
     pub fn output_bytes(&self) -> usize {
         self.output_bytes.load(Ordering::Relaxed)
     }
 
-    /// See [`Client::output_bytes`]. Only the connection itself calls it.
+    /// Updates [`Client::output_bytes`]. Only the connection's task calls it.
     pub(in crate::server) fn set_output_bytes(&self, bytes: usize) {
         self.output_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Has its connection give back the room that it keeps for more bytes.
+    /// Asks the connection to release unused buffer space.
     pub(in crate::server) fn rest(&self) {
         self.told_to_rest.store(true, Ordering::SeqCst);
         self.call();
     }
 
-    /// Whether it was told to rest since last asked.
+    /// Returns whether the connection was asked to release buffer space, and clears that flag.
     pub(in crate::server) fn take_rest(&self) -> bool {
         self.told_to_rest.swap(false, Ordering::SeqCst)
     }
@@ -130,12 +131,12 @@ impl Client {
         self.leaving.load(Ordering::SeqCst) >= FINISH
     }
 
-    /// Whether [`Client::finish`], [`Client::kill`] or [`Client::call`] was called.
+    /// Returns whether the connection was woken or has to close.
     pub(in crate::server) fn is_told(&self) -> bool {
         self.must_finish() || self.called.load(Ordering::SeqCst)
     }
 
-    /// Whether [`Client::call`] was called.
+    /// Returns whether the connection has to close immediately.
     pub(in crate::server) fn is_called(&self) -> bool {
         self.called.load(Ordering::SeqCst)
     }
@@ -145,26 +146,25 @@ impl Client {
         self.leaving.load(Ordering::SeqCst) >= KILL
     }
 
-    /// Has this woken when one of them is called, once. Only the connection itself calls it, and looks
-    /// for itself afterwards.
+    /// Registers a waker for the next signal. Only the connection's task calls it, and must check
+    /// the flags afterwards.
     pub(in crate::server) fn wakes(&self, waker: &Waker) {
         self.waiting.register(waker);
     }
 
-    /// Waits for [`Client::finish`], [`Client::kill`] or [`Client::call`]. Only the connection itself
-    /// calls it.
+    /// Waits until the connection is woken or has to close. Only the connection's task calls it.
     pub(in crate::server) async fn told(&self) {
         self.until(|| self.is_told()).await;
     }
 
-    /// Waits for [`Client::kill`]. Only the connection itself calls it.
+    /// Waits for [`Client::kill`]. Only the connection's task calls it.
     pub(in crate::server) async fn killed(&self) {
         self.until(|| self.must_go()).await;
     }
 
     async fn until(&self, happened: impl Fn() -> bool) {
         poll_fn(|context| {
-            // In this order: what happens between the two wakes us.
+            // The waker is registered before the check, so that no signal is missed.
             self.wakes(context.waker());
             if happened() { Poll::Ready(()) } else { Poll::Pending }
         })
@@ -176,17 +176,18 @@ impl Client {
     }
 }
 
-/// Some milliseconds exact, and cheaper to look at than an [`Instant`].
+/// Returns a monotonic time that is accurate to a few milliseconds, and cheaper to read than an
+/// [`Instant`].
 fn coarse_ms() -> u64 {
     let time = clock_gettime(ClockId::MonotonicCoarse);
     time.tv_sec as u64 * 1000 + time.tv_nsec as u64 / 1_000_000
 }
 
-/// All connected clients.
+/// All open client connections.
 #[derive(Debug)]
 pub struct ClientRegistry {
     clients_max: AtomicUsize,
-    /// Who found no room.
+    /// The number of connections that were refused because of the limit.
     refused: AtomicU64,
     clients: Mutex<BTreeMap<u64, Arc<Client>>>,
     next_id: AtomicU64,
@@ -195,7 +196,7 @@ pub struct ClientRegistry {
 }
 
 impl ClientRegistry {
-    /// With room for that many.
+    /// Creates a registry for at most this many connections.
     pub fn new(clients_max: usize) -> ClientRegistry {
         ClientRegistry {
             clients_max: AtomicUsize::new(clients_max),
@@ -207,8 +208,8 @@ impl ClientRegistry {
         }
     }
 
-    /// Adds a client; `None`: there is no room. The entry goes when the [`Registration`] is
-    /// dropped.
+    /// Adds a connection until the [`Registration`] is dropped. Returns `None` if the limit is
+    /// reached.
     pub fn register(self: &Arc<Self>, address: SocketAddr) -> Option<Registration> {
         let mut clients = self.clients.lock();
         if clients.len() >= self.clients_max() {
@@ -234,38 +235,37 @@ impl ClientRegistry {
         Some(Registration { registry: Arc::clone(self), client })
     }
 
-    /// How many may be connected.
+    /// Returns the limit on connections.
     pub fn clients_max(&self) -> usize {
         self.clients_max.load(Ordering::Relaxed)
     }
 
-    /// From now on; who is connected stays.
+    /// Changes the limit. Existing connections stay open.
     pub fn set_clients_max(&self, clients_max: usize) {
         self.clients_max.store(clients_max, Ordering::Relaxed);
     }
 
-    /// How many were turned away for want of room.
+    /// Returns the number of connections that were refused because of the limit.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// How many are connected.
+    /// Returns the number of open connections.
     pub fn count(&self) -> usize {
         self.clients.lock().len()
     }
 
-    /// Everyone, oldest first.
+    /// Returns all connections, oldest first.
     pub fn list(&self) -> Vec<Arc<Client>> {
         self.clients.lock().values().cloned().collect()
     }
 
-    /// That client, if it is connected.
+    /// Returns the connection with this id, if it is open.
     pub fn get(&self, id: u64) -> Option<Arc<Client>> {
         self.clients.lock().get(&id).cloned()
     }
 
-    /// Ends the connections that the filter picks, each once what it began is answered. Returns how
-    /// many.
+    /// Gracefully closes the connections that match the filter, and returns their number.
     pub fn close_clients(&self, filter: impl Fn(&Client) -> bool) -> usize {
         let picked: Vec<_> = self.list().into_iter().filter(|client| filter(client)).collect();
         for client in &picked {
@@ -274,7 +274,7 @@ impl ClientRegistry {
         picked.len()
     }
 
-    /// Waits until nobody is connected.
+    /// Waits until all connections have closed.
     pub async fn wait_until_empty(&self) {
         loop {
             let removed = self.removed.notified();
@@ -286,7 +286,7 @@ impl ClientRegistry {
     }
 }
 
-/// A client's place in the registry.
+/// A connection's entry in the registry. Dropping it removes the entry.
 #[derive(Debug)]
 pub struct Registration {
     registry: Arc<ClientRegistry>,
@@ -294,12 +294,12 @@ pub struct Registration {
 }
 
 impl Registration {
-    /// Whose it is.
+    /// Returns the registered connection.
     pub fn client(&self) -> &Arc<Client> {
         &self.client
     }
 
-    /// Of all connections.
+    /// Returns the counter of announced request bytes that all connections share.
     pub fn announced_bytes(&self) -> &Arc<AnnouncedBytes> {
         &self.registry.announced_bytes
     }

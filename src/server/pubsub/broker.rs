@@ -1,17 +1,19 @@
-//! Messages on their way to the subscribers of all nodes.
+//! Delivers published messages to the subscribers of all nodes.
 //!
-//! The master delivers a message to its own clients and sends it to the other nodes, which deliver it to theirs
-//! and answer how many got it. A node that cannot be reached, or does not answer in time, counts nobody; until it
-//! answers again, only a missing majority waits for it. Without a majority and without the lease nobody can tell
-//! whether this node is still the master, and the publisher is told so.
+//! The master delivers a message to its own clients and sends it to the other nodes. They deliver
+//! it to theirs and acknowledge it with the number of receivers. A node that is unreachable or too
+//! slow counts as having none. Until it responds again, publishers wait for it only if it is needed
+//! for a majority. With neither a majority nor the lease, this node may no longer be the master,
+//! and the publisher gets UNCERTAIN.
 //!
-//! Publishers wait while a window of messages is unanswered, so that they go at the pace of the links between nodes.
+//! Publishers wait while the window of unacknowledged messages is full, which limits them to the
+//! speed of the links between nodes.
 //!
-//! Events of keys are not sent between nodes: each has them from the log, and delivers them to its own clients.
+//! Keyspace notifications are not sent between nodes. Each node gets them from the log and delivers
+//! them to its own clients.
 //!
-//! Delivery is at most once: nothing is kept or sent again.
-//!
-//! Messages leave under one lock, so they arrive everywhere in the order in which the master took them.
+//! Delivery is at most once: nothing is stored or resent. Messages are sent under one lock, so
+//! every node receives them in the master's order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -25,15 +27,16 @@ use crate::paxos::NodeId;
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::subscriptions::Subscriptions;
 
-/// How long a publisher waits for the other nodes, in microseconds.
+/// How long a publisher waits for acknowledgements, in microseconds.
 const ANSWER_WITHIN_US: u64 = 1_000_000;
-/// It waits one more microsecond for every so many bytes in the window: links carry at least 4 MB/s.
+/// The timeout grows by one microsecond for this many bytes in the window, which assumes links of
+/// at least 4 MB/s.
 const BYTES_PER_US: u64 = 4;
-/// No further message is sent while so many bytes are unanswered. With one more of the largest size they fit into
-/// the queue for a node.
+/// No message is sent while this many bytes are unacknowledged. The window plus one message of the
+/// largest size fits into a peer's send queue.
 const WINDOW_BYTES: usize = 8 << 20;
 
-/// Sends a frame to another node; false: it cannot be reached. Must not wait.
+/// Sends a frame to another node, and returns false if that node is unreachable. It must not block.
 pub type SendFrame = Box<dyn Fn(NodeId, Bytes) -> bool + Send + Sync>;
 
 struct OtherNodes {
@@ -41,26 +44,26 @@ struct OtherNodes {
     send: SendFrame,
 }
 
-/// The way of messages through a node.
+/// Routes messages between publishers, local subscribers and other nodes.
 #[derive(Default)]
 pub struct Broker {
     subscriptions: Subscriptions,
-    /// `None`: there are none, or not yet.
+    /// The other nodes; unset before [`Broker::connect`].
     others: OnceLock<OtherNodes>,
     sent: Mutex<Sent>,
 }
 
-/// Messages whose publishers want to know who got them.
+/// The messages whose publishers wait for the number of receivers.
 #[derive(Default)]
 struct Sent {
     next: u64,
     receipts: BTreeMap<u64, Receipt>,
-    /// Nodes that did not answer in time the last time.
+    /// The nodes whose last acknowledgement did not arrive in time.
     silent: BTreeSet<NodeId>,
-    /// The messages from the oldest unanswered one on, and their bytes together.
+    /// The messages from the oldest unacknowledged one on.
     window: VecDeque<InFlight>,
     window_bytes: usize,
-    /// Publishers that wait for room in the window, in the order of their arrival.
+    /// The publishers that wait for space in the window, in order of arrival.
     held: Vec<Arc<Client>>,
 }
 
@@ -68,13 +71,14 @@ struct Sent {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server) struct InFlight {
     pub number: u64,
-    /// Answers are awaited until then, by the sessions' clock.
+    /// The deadline for acknowledgements, by the sessions' monotonic clock.
     pub until_us: u64,
     bytes: usize,
 }
 
 impl Sent {
-    /// Drops the oldest messages that are answered or overdue from the window, and wakes publishers if that makes room.
+    /// Drops the oldest acknowledged or overdue messages from the window, and wakes publishers if
+    /// that frees space.
     fn advance_window(&mut self, now_us: u64) {
         let is_awaited = |message: &InFlight| {
             let unanswered = self.receipts.get(&message.number).map(|it| &it.unanswered[..]);
@@ -91,9 +95,9 @@ impl Sent {
 }
 
 struct Receipt {
-    /// Who got it, so far.
+    /// The number of deliveries reported so far.
     receivers: u64,
-    /// Nodes that have it, this one included.
+    /// The number of nodes that have the message, including this one.
     nodes: usize,
     unanswered: Vec<NodeId>,
     publisher: Option<Arc<Client>>,
@@ -105,19 +109,20 @@ impl Receipt {
     }
 }
 
-/// What is known of a message that was published.
+/// The delivery status of a published message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Received {
-    /// So many subscribers got it.
+    /// The message was delivered this many times.
     By(u64),
-    /// Others may still answer.
+    /// More acknowledgements may arrive.
     Pending,
-    /// It has not reached a majority of the nodes in time. So many subscribers are known to have got it.
+    /// It did not reach a majority of the nodes in time. This many deliveries are known.
     Unconfirmed(u64),
 }
 
 impl Broker {
-    /// `seed` should differ from start to start: then answers to the node's last life count for nothing.
+    /// Creates a broker. `seed` should differ between starts, so that acknowledgements meant for an
+    /// earlier process are ignored.
     pub fn new(seed: u64) -> Broker {
         let sent = Mutex::new(Sent { next: seed, ..Sent::default() });
         Broker { sent, ..Broker::default() }
@@ -141,13 +146,14 @@ impl Broker {
         self.subscriptions.wake_queue().run().await;
     }
 
-    /// These are the other nodes. To be called once.
+    /// Sets the other nodes and the function that sends to them. It must be called at most once.
     pub fn connect(&self, nodes: Vec<NodeId>, send: SendFrame) {
         let others = self.others.set(OtherNodes { nodes, send });
         assert!(others.is_ok(), "the other nodes are set once");
     }
 
-    /// Publishes without asking the other nodes who gets it. Returns how often this node's clients do.
+    /// Publishes on all nodes without asking for acknowledgements. Returns the number of local
+    /// deliveries.
     pub(in crate::server) fn publish_all(&self, messages: &[ChannelMessage]) -> u64 {
         let _in_order = self.sent.lock();
         let publish = |message| {
@@ -157,7 +163,7 @@ impl Broker {
         messages.iter().map(publish).sum()
     }
 
-    /// Publishes what an entry has, in order.
+    /// Publishes the messages and keyspace notifications of an applied entry, in order.
     pub(in crate::server) fn publish_applied(&self, published: &[Published]) {
         let _in_order = self.sent.lock();
         for it in published {
@@ -166,7 +172,7 @@ impl Broker {
                     self.send_to_others(None, message);
                     self.subscriptions.deliver(message);
                 }
-                // Most nodes have nobody who listens.
+                // Most nodes have no subscribers.
                 Published::Event(_) if self.subscriptions.is_empty() => (),
                 Published::Event(event) => event.messages().for_each(|message| {
                     self.subscriptions.deliver(&message);
@@ -175,11 +181,12 @@ impl Broker {
         }
     }
 
-    /// Publishes, and remembers who gets it until [`Broker::forget`]. `publisher` is called when that is known.
+    /// Publishes a message and counts its receivers until [`Broker::forget`]. `publisher` is woken
+    /// when the count is complete.
     ///
     /// # Errors
-    /// The window is full and nothing was published. `publisher` is called when there is room, and is to try again
-    /// at the returned time at the latest.
+    /// The window is full, and nothing was published. `publisher` is woken when there is space, and
+    /// should retry at the returned time at the latest.
     pub(in crate::server) fn publish(
         &self,
         message: &ChannelMessage,
@@ -204,7 +211,7 @@ impl Broker {
         Ok(in_flight)
     }
 
-    /// The nodes that can be reached.
+    /// Sends a message to the other nodes, and returns those that were reachable.
     fn send_to_others(&self, number: Option<u64>, message: &ChannelMessage) -> Vec<NodeId> {
         let Some(others) = self.others.get() else { return Vec::new() };
         let ChannelMessage { sharded, channel, payload } = message.clone();
@@ -213,7 +220,7 @@ impl Broker {
         reached.copied().collect()
     }
 
-    /// Who got a message; `is_over`: there is no more time to wait.
+    /// Returns the delivery status of a message. `is_over` means that its deadline has passed.
     pub(in crate::server) fn received(&self, number: u64, is_over: bool) -> Received {
         let sent = &mut *self.sent.lock();
         let Some(receipt) = sent.receipts.get(&number) else { return Received::Unconfirmed(0) };
@@ -227,7 +234,7 @@ impl Broker {
         }
     }
 
-    /// Nobody asks about this message any more.
+    /// Stops counting the receivers of a message.
     pub(in crate::server) fn forget(&self, number: u64) {
         self.sent.lock().receipts.remove(&number);
     }
@@ -236,14 +243,14 @@ impl Broker {
         self.others.get().map_or(0, |others| others.nodes.len()).div_ceil(2) + 1
     }
 
-    /// Takes what another node says about messages.
+    /// Handles a message or an acknowledgement from another node.
     pub fn hear(&self, from: NodeId, message: NodeMessage) {
         match message {
             NodeMessage::Publish { number, sharded, channel, payload } => {
                 let message = ChannelMessage { sharded, channel, payload };
                 let receivers = self.subscriptions.deliver(&message);
                 if let (Some(number), Some(others)) = (number, self.others.get()) {
-                    // In vain is fine: the publisher does not wait for ever.
+                    // A failure can be ignored, because the publisher has a timeout.
                     (others.send)(from, NodeMessage::Received { number, receivers }.encode());
                 }
             }
@@ -256,8 +263,10 @@ impl Broker {
         let sent = &mut *self.sent.lock();
         sent.silent.remove(&from);
         let Some(receipt) = sent.receipts.get_mut(&number) else { return };
-        let Some(place) = receipt.unanswered.iter().position(|node| *node == from) else { return };
-        receipt.unanswered.swap_remove(place);
+        let Some(position) = receipt.unanswered.iter().position(|node| *node == from) else {
+            return;
+        };
+        receipt.unanswered.swap_remove(position);
         receipt.receivers += receivers;
         receipt.nodes += 1;
         if receipt.is_complete(self.majority(), &sent.silent)
@@ -273,7 +282,8 @@ impl Broker {
 mod tests {
     use super::*;
 
-    /// The other nodes of three, of which the test decides who can be reached, and what they were sent.
+    /// Returns the broker of one of three nodes that reaches only these others, and the messages
+    /// that it sends.
     fn broker(reached: &'static [u8]) -> (Broker, Arc<Mutex<Vec<NodeMessage>>>) {
         let (broker, frames) = (Broker::new(7), Arc::<Mutex<Vec<_>>>::default());
         let log = frames.clone();
@@ -335,7 +345,7 @@ mod tests {
         assert_eq!(broker.received(next, false), Received::Pending, "for a majority");
         answer(&broker, 1, next, 3);
         assert_eq!(broker.received(next, false), Received::By(3));
-        // It is back, however late.
+        // Even a late acknowledgement shows that the node is back.
         answer(&broker, 2, number, 4);
         let last = publish(&broker);
         answer(&broker, 1, last, 3);
@@ -343,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_nobody_knows() {
+    fn without_a_majority_delivery_is_unconfirmed() {
         let (broker, _) = broker(&[]);
         let number = publish(&broker);
         assert_eq!(broker.received(number, false), Received::Pending);

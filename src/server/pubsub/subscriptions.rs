@@ -1,7 +1,7 @@
-//! Who has subscribed to what on this node: an index by channel, so that a message costs nothing for those
-//! who do not get it.
+//! The subscriptions on this node. They are indexed by channel, so a message costs nothing for
+//! clients that do not receive it.
 //!
-//! Messages are delivered under the index's lock, so all subscribers get them in one order.
+//! Messages are delivered under the lock of the index, so all subscribers see the same order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,19 +15,18 @@ use crate::keyspace::ChannelMessage;
 use crate::server::clients::mailbox::{Kind, Mailbox, Posted};
 use crate::server::pubsub::wake_queue::{AT_ONCE, WakeQueue};
 
-/// A pattern is tried on each channel that is published to, and on all of its bytes: one that is longer than this
-/// matches nothing, nor does any match a channel whose name is.
+/// A pattern or channel name longer than this never matches. This bounds the cost of trying every
+/// pattern on every message.
 const MATCHED_BYTES_MAX: usize = 1024;
 
-/// By the numbers of the clients.
+/// The mailboxes of subscribers, by client id.
 type Subscribers = BTreeMap<u64, Arc<Mailbox>>;
 
 /// All subscriptions of a node's clients.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Subscriptions {
-    /// By kind, then by name. Nobody's name is there.
+    /// The subscribers by kind, then by name. A name without subscribers is removed.
     index: Mutex<[BTreeMap<Bytes, Subscribers>; Kind::COUNT]>,
-    /// Whose mailboxes have something, and who are to be called later.
     wake_queue: WakeQueue,
 }
 
@@ -36,16 +35,16 @@ impl Subscriptions {
         &self.wake_queue
     }
 
-    /// From now on the client gets what is published there.
+    /// Subscribes a client to a channel or pattern.
     pub fn subscribe(&self, kind: Kind, name: &[u8], client: u64, mailbox: &Arc<Mailbox>) {
-        // A copy, so that the request's whole buffer is not kept.
+        // The copy avoids keeping the connection's input buffer alive.
         let name = Bytes::copy_from_slice(name);
         let mut index = self.index.lock();
         mailbox.add(kind, name.clone());
         index[kind as usize].entry(name).or_default().insert(client, mailbox.clone());
     }
 
-    /// Nothing that is published there reaches the client any more.
+    /// Ends one subscription of a client, if it exists.
     pub fn unsubscribe(&self, kind: Kind, name: &[u8], client: u64, mailbox: &Mailbox) {
         let mut index = self.index.lock();
         if !mailbox.remove(kind, name) {
@@ -69,8 +68,8 @@ impl Subscriptions {
         }
     }
 
-    /// Puts a message into the mailboxes of all who have subscribed: once for the channel and once for each
-    /// pattern that matches it. Returns how often that was.
+    /// Delivers a message once for each subscription to its channel or to a matching pattern.
+    /// Returns the number of deliveries.
     pub fn deliver(&self, message: &ChannelMessage) -> u64 {
         let ChannelMessage { sharded, channel, payload } = message;
         let part = |bytes: &Bytes| Reply::Bulk(bytes.clone());
@@ -109,13 +108,13 @@ impl Subscriptions {
         delivered
     }
 
-    /// Whether no channel has a subscriber, shard channels aside.
+    /// Returns whether there are no channel or pattern subscriptions. Shard channels do not count.
     pub fn is_empty(&self) -> bool {
         let index = self.index.lock();
         index[Kind::Channel as usize].is_empty() && index[Kind::Pattern as usize].is_empty()
     }
 
-    /// How often [`Subscriptions::deliver`] would deliver it.
+    /// Returns the number of deliveries that [`Subscriptions::deliver`] would make.
     pub fn count_receivers(&self, message: &ChannelMessage) -> u64 {
         let kind = if message.sharded { Kind::ShardChannel } else { Kind::Channel };
         let index = self.index.lock();
@@ -125,17 +124,17 @@ impl Subscriptions {
         (by_name + by_pattern) as u64
     }
 
-    /// How many clients have subscribed to this.
+    /// Returns the number of subscribers to one name.
     pub fn subscribers(&self, kind: Kind, name: &[u8]) -> usize {
         self.index.lock()[kind as usize].get(name).map_or(0, BTreeMap::len)
     }
 
-    /// How many different names there are.
+    /// Returns the number of names that have subscribers.
     pub fn count(&self, kind: Kind) -> usize {
         self.index.lock()[kind as usize].len()
     }
 
-    /// The names that match a pattern, or all.
+    /// Returns the subscribed names that match a pattern, or all of them.
     pub fn names(&self, kind: Kind, pattern: Option<&[u8]>) -> Vec<Bytes> {
         let index = self.index.lock();
         let names = index[kind as usize].keys();

@@ -1,11 +1,14 @@
-//! Client-side caching: which client has read which key, and who hears when it changes (CLIENT TRACKING).
+//! Client-side caching (CLIENT TRACKING): records which client has read which key, and sends
+//! invalidations.
 //!
-//! A client is noted for its keys before it reads them, and an update is told to all who are noted before whoever made
-//! it is answered. So a value that a client has is the present one, unless a message is in its connection already,
-//! behind all replies that are older. Who was told is no longer noted, until the client reads the key again.
+//! A client is registered for a key before it reads the key. A write invalidates the key for all
+//! registered clients before the writer gets its reply. So a cached value is current, unless an
+//! invalidation is already queued on the connection, after all older replies. An invalidation ends
+//! the registration until the client reads the key again.
 //!
-//! What the log reads for a client is noted when the entry is applied, before its changes are told. Messages wait until
-//! the client has the reply, so one about a change behind such a read comes after what was read.
+//! Reads that run in the log are registered when the entry is applied, before its changes are
+//! invalidated. Messages wait until the client has its reply, so an invalidation never overtakes
+//! the value that it refers to.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,24 +24,26 @@ use crate::planted::{Bug, plants};
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::state::{ClientFlag, ClientState};
 
-/// Keys that are noted. Beyond that the client of another one is told that it has changed.
+/// The most keys that are tracked. Beyond that, other keys are evicted by invalidating them.
 pub(in crate::server) const KEYS_MAX: usize = 1_000_000;
-/// The same for pairs of a key and a client.
+/// The most pairs of a key and a client that are tracked.
 const ITEMS_MAX: usize = 5_000_000;
-/// Keys that are evicted at once. Finding the first key of the table takes a scan.
+/// The number of keys that are evicted together, because finding the first key of the table takes a
+/// scan.
 const EVICTED_AT_ONCE: usize = 100;
-/// Keys of a client that has left which are forgotten under one hold of the lock, so that updates get in between.
+/// The number of a disconnected client's keys that are removed before the lock is released, so that
+/// writes can proceed.
 const FORGOTTEN_AT_ONCE: usize = 1000;
-/// Clients that speak RESP2 subscribe to this, on another connection.
+/// The channel on which RESP2 clients receive invalidations, through a second connection.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 
-/// Who is told, and about which keys.
+/// The tracking settings of one client.
 struct Tracker {
-    /// Of the connection that gets the messages.
+    /// The client that receives the invalidations.
     target: Weak<ClientState>,
-    /// If that is another one: the client's own connection, and the other one's number.
+    /// With REDIRECT: the tracking client itself, and the id of the target.
     redirected: Option<(Weak<ClientState>, u64)>,
-    /// `Some`: of all keys that begin so, read or not.
+    /// In BCAST mode, the prefixes of the keys to report, whether the client has read them or not.
     prefixes: Option<Vec<Bytes>>,
 }
 
@@ -46,21 +51,21 @@ struct Tracker {
 struct Table {
     by_client: BTreeMap<u64, Tracker>,
     by_key: HashMap<Bytes, BTreeSet<u64>>,
-    /// The same pairs by client. It has an entry for each client that tracks.
+    /// The pairs of `by_key`, by client. Every tracking client has an entry.
     keys_of: HashMap<u64, HashSet<Bytes>>,
-    /// Clients in all sets of `by_key`.
+    /// The number of pairs in `by_key`.
     items: usize,
 }
 
-/// What is tracked, for INFO.
+/// The size of the tracking table, for INFO.
 pub(in crate::server) struct Totals {
     pub keys: usize,
-    /// Pairs of a key and a client.
+    /// The number of pairs of a key and a client.
     pub items: usize,
     pub prefixes: usize,
 }
 
-/// All of a node's clients that track.
+/// The tracking clients of a node and their keys.
 #[derive(Default)]
 pub(in crate::server) struct Tracking {
     clients: AtomicUsize,
@@ -74,7 +79,7 @@ impl std::fmt::Debug for Tracking {
 }
 
 impl Tracking {
-    /// How many clients track.
+    /// Returns the number of tracking clients.
     pub fn count(&self) -> usize {
         self.clients.load(Ordering::SeqCst)
     }
@@ -86,7 +91,7 @@ impl Tracking {
         Totals { keys: table.by_key.len(), items: table.items, prefixes }
     }
 
-    /// From now on the client hears of changes.
+    /// Turns tracking on for a client, or replaces its settings.
     pub fn begin(
         &self,
         own: &Arc<ClientState>,
@@ -101,7 +106,7 @@ impl Tracking {
         self.clients.store(table.by_client.len(), Ordering::SeqCst);
     }
 
-    /// It hears nothing more.
+    /// Turns tracking off for a client.
     pub fn end(&self, client: u64) {
         let mut table = self.table.lock();
         if table.by_client.remove(&client).is_none() {
@@ -121,15 +126,14 @@ impl Tracking {
         }
     }
 
-    /// The client is about to read these keys.
+    /// Registers a client for keys that it is about to read.
     pub fn note<'k>(&self, client: u64, keys: impl Iterator<Item = &'k Bytes>) {
         let mut table = self.table.lock();
         keys.for_each(|key| table.note(client, key));
     }
 
-    /// The client has read these keys in a state that is no longer the last one, and may have missed changes: it is to
-    /// forget them. Before it is answered.
-    /// `None`: all keys.
+    /// Invalidates keys for one client, which has read them on an old view and may have missed
+    /// changes. `None` means all keys. It must be called before the client gets its reply.
     pub fn invalidate_for(&self, client: u64, keys: Option<&[Bytes]>) {
         let table = self.table.lock();
         if let Some(tracker) = table.by_client.get(&client) {
@@ -140,8 +144,8 @@ impl Tracking {
         }
     }
 
-    /// Tells everybody whom it concerns, but not those of their own changes who do not want that. Before the client that
-    /// made the change is answered.
+    /// Sends the invalidations for an applied entry. A NOLOOP client gets none for its own writes.
+    /// It must be called before the writers get their replies.
     pub fn changed(&self, changed: &Changed, keepers: &Keepers) {
         if self.count() == 0 {
             return;
@@ -154,7 +158,7 @@ impl Tracking {
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
         }
-        // Each with the client that is not to hear of it.
+        // Each changed key, with the client that must not be notified of it.
         let mut changes = Vec::with_capacity(changed.keys.len());
         let told = if plants(Bug::FirstChangeTold) { 1 } else { usize::MAX };
         for Touched { key, item, read } in changed.keys.iter().take(told) {
@@ -186,7 +190,7 @@ impl Tracking {
 
 impl Table {
     fn note(&mut self, client: u64, key: &Bytes) {
-        // The client may have left before the log read the key for it.
+        // The client may have disconnected before the log read the key for it.
         if self.keys_of.get(&client).is_none_or(|keys| keys.contains(key)) {
             return;
         }
@@ -196,14 +200,14 @@ impl Table {
             let others: Vec<Bytes> = self.by_key.keys().take(EVICTED_AT_ONCE).cloned().collect();
             others.iter().for_each(|other| self.invalidate(other, None));
         }
-        // A copy, so that the request's whole buffer is not kept. Both maps share it.
+        // The copy avoids keeping the connection's input buffer alive. Both maps share it.
         let known = self.by_key.get_key_value(key).map(|(key, _)| key.clone());
         let key = known.unwrap_or_else(|| Bytes::copy_from_slice(key));
         self.keys_of.entry(client).or_default().insert(key.clone());
         self.items += usize::from(self.by_key.entry(key).or_default().insert(client));
     }
 
-    /// Removes a client that has left from one key.
+    /// Removes the registration of a disconnected client for one key.
     fn forget(&mut self, client: u64, key: &Bytes) {
         let Some(clients) = self.by_key.get_mut(key) else { return };
         self.items -= usize::from(clients.remove(&client));
@@ -212,7 +216,7 @@ impl Table {
         }
     }
 
-    /// All but the client that changed it itself. That one has to hear of the next change.
+    /// Invalidates a key for all clients except `by`, which stays registered for the next change.
     fn invalidate(&mut self, key: &Bytes, by: Option<u64>) {
         let Some((kept, mut clients)) = self.by_key.remove_entry(key) else { return };
         if let Some(by) = by.filter(|by| clients.remove(by)) {
@@ -223,7 +227,7 @@ impl Table {
             if let Some(keys) = self.keys_of.get_mut(&client) {
                 keys.remove(key);
             }
-            // One that begins to broadcast was noted before.
+            // A client that has switched to BCAST may still have old registrations.
             let tracker = self.by_client.get(&client);
             if let Some(tracker) = tracker.filter(|tracker| tracker.prefixes.is_none()) {
                 tracker.post(Some(&[key]));
@@ -233,7 +237,7 @@ impl Table {
 }
 
 impl Tracker {
-    /// `None`: all keys.
+    /// Sends an invalidation; `None` means all keys.
     fn post(&self, keys: Option<&[&Bytes]>) {
         let Some(target) = self.target.upgrade() else { return self.miss_target() };
         let bytes = keys.iter().copied().flatten().map(|key| key.len()).sum();
@@ -250,7 +254,7 @@ impl Tracker {
         target.mailbox().post(&Arc::new(Reply::Push(parts)), bytes);
     }
 
-    /// The client itself hears that nobody gets its messages.
+    /// Notifies the tracking client that its REDIRECT target has disconnected.
     fn miss_target(&self) {
         let Some((own, target)) = &self.redirected else { return };
         if let Some(own) = own.upgrade().filter(|own| own.has(ClientFlag::Resp3)) {

@@ -1,5 +1,5 @@
-//! Wakes many subscribers a few at a time, so that the other clients of their thread do not wait behind ten thousand
-//! of them.
+//! Wakes the subscribers of a large channel in batches, so that other clients on their threads do
+//! not wait behind thousands of them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use tokio::task::yield_now;
 
 use crate::server::clients::registry::Client;
 
-/// Connections that are called together: some milliseconds of work.
+/// The number of connections that are woken together: a few milliseconds of work.
 pub(in crate::server) const AT_ONCE: usize = 100;
 
-/// Those whose turn comes later.
+/// The connections that still have to be woken.
 #[derive(Debug, Default)]
 pub(in crate::server) struct WakeQueue {
     waiting: Mutex<VecDeque<Arc<Client>>>,
@@ -21,7 +21,7 @@ pub(in crate::server) struct WakeQueue {
 }
 
 impl WakeQueue {
-    /// They are called in this order, after those who wait already.
+    /// Appends connections to the queue.
     pub fn add(&self, connections: Vec<Arc<Client>>) {
         if !connections.is_empty() {
             self.waiting.lock().extend(connections);
@@ -29,7 +29,7 @@ impl WakeQueue {
         }
     }
 
-    /// Calls them, for ever. Other connections of the same thread get their turn in between.
+    /// Wakes the queued connections, and yields to other tasks after each batch. It never returns.
     pub async fn run(&self) {
         loop {
             self.added.notified().await;
@@ -39,7 +39,7 @@ impl WakeQueue {
         }
     }
 
-    /// Whether there were any.
+    /// Wakes one batch. Returns false if the queue was empty.
     fn wake_some(&self) -> bool {
         let mut waiting = self.waiting.lock();
         let count = waiting.len().min(AT_ONCE);

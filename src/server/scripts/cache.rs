@@ -1,7 +1,7 @@
-//! Scripts that came by EVAL.
+//! A local cache of the scripts that EVAL has sent.
 //!
-//! SCRIPT LOAD keeps a script on all nodes. Others are only remembered here, so that clients who send a text once and
-//! then its name need not begin again each time.
+//! SCRIPT LOAD stores a script on all nodes. Other scripts are cached only here, so that a client
+//! can follow EVAL with EVALSHA.
 
 use std::collections::HashMap;
 
@@ -11,15 +11,15 @@ use parking_lot::Mutex;
 use crate::command::scripting;
 use crate::lua::{Name, name_of};
 
-/// Bytes of scripts that are remembered; then all are forgotten.
+/// The cache is cleared when its scripts would exceed this many bytes.
 const REMEMBERED_BYTES_MAX: usize = 16 << 20;
 
-/// Scripts by their names, and the bytes of all.
+/// The scripts by SHA-1 digest, and their total size in bytes.
 #[derive(Default)]
 pub struct ScriptCache(Mutex<(HashMap<Name, Bytes>, usize)>);
 
 impl ScriptCache {
-    /// Remembers a script, if it compiles.
+    /// Adds a script, if it compiles.
     pub fn add(&self, script: &Bytes) {
         let name = name_of(script);
         let is_known = self.0.lock().0.contains_key(&name);
@@ -36,14 +36,14 @@ impl ScriptCache {
         }
     }
 
-    /// By its name in any case.
+    /// Returns the script with this digest, which may be in either case.
     pub fn find(&self, name: &[u8]) -> Option<Bytes> {
         let mut name = Name::try_from(name).ok()?;
         name.make_ascii_lowercase();
         self.0.lock().0.get(&name).cloned()
     }
 
-    /// After SCRIPT FLUSH.
+    /// Clears the cache, for SCRIPT FLUSH.
     pub fn forget(&self) {
         *self.0.lock() = (HashMap::new(), 0);
     }

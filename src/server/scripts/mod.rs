@@ -1,4 +1,4 @@
-//! What one node knows of scripts beside the rows. No stored state depends on any of it.
+//! A node's local, unreplicated knowledge of scripts. No stored state depends on it.
 
 mod cache;
 pub mod running;
@@ -9,7 +9,7 @@ use self::running::Running;
 use self::writers::Writers;
 use crate::command::spec::{Behaviour, Spec};
 
-/// One for each node.
+/// The script state that the sessions of a node share.
 #[derive(Default)]
 pub(super) struct Scripts {
     pub running: Running,
@@ -18,7 +18,7 @@ pub(super) struct Scripts {
 }
 
 impl Scripts {
-    /// Forgets what a command that is about to enter the log makes untrue.
+    /// Clears the caches that a write makes stale. It is called before the write enters the log.
     pub fn before_write(&self, spec: &Spec) {
         if spec.does(Behaviour::ForgetsScripts) {
             self.cache.forget();

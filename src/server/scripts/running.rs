@@ -1,7 +1,7 @@
-//! The scripts that run on this node at this moment, for BUSY, SCRIPT KILL and FUNCTION STATS.
+//! The scripts that are running on this node, for BUSY, SCRIPT KILL and FUNCTION STATS.
 //!
-//! There are two at most: the log applies one at a time, and long reads take turns. Scripts on a brief view end within
-//! milliseconds and are not listed.
+//! There are at most two, because the log applies one script at a time and long reads run one at a
+//! time. Scripts on a brief view end within milliseconds and are not registered.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,8 @@ const UNKILLABLE: &str = "UNKILLABLE Sorry the script already executed write com
 struct Run {
     call: LuaCall,
     began_us: u64,
-    /// `None`: all nodes run it, and must come to the same end.
+    /// `None` for a script in the log, which cannot be killed because all nodes must get the same
+    /// result.
     killed: Option<Arc<AtomicBool>>,
 }
 
@@ -30,11 +31,11 @@ impl Run {
     }
 }
 
-/// Where one script runs at a time.
+/// Holds at most one running script.
 #[derive(Default)]
 pub struct Slot {
     run: Mutex<Option<Run>>,
-    /// Spares updates the lock.
+    /// Lets writes check the slot without taking the lock.
     is_taken: AtomicBool,
 }
 
@@ -44,7 +45,8 @@ impl Slot {
         *self.run.lock() = run;
     }
 
-    /// What those are told who would wait for a script that has run for so long; 0: they wait.
+    /// Returns BUSY if the script has run for at least `threshold_ms`. A threshold of 0 turns BUSY
+    /// off.
     pub fn busy(&self, threshold_ms: u64, now_us: impl Fn() -> u64) -> Option<Refusal> {
         if threshold_ms == 0 || !self.is_taken.load(Ordering::Relaxed) {
             return None;
@@ -54,7 +56,7 @@ impl Slot {
     }
 }
 
-/// A script is listed until this is dropped.
+/// Keeps a script registered until it is dropped.
 pub struct RunningGuard<'a>(&'a Slot);
 
 impl Drop for RunningGuard<'_> {
@@ -65,9 +67,9 @@ impl Drop for RunningGuard<'_> {
 
 #[derive(Default)]
 pub struct Running {
-    /// Updates wait for it.
+    /// The script that is being applied. Writes wait for it.
     pub in_log: Slot,
-    /// Other long reads wait for it.
+    /// The script that runs as a long read. Other long reads wait for it.
     pub on_view: Slot,
 }
 
@@ -76,7 +78,7 @@ impl Running {
         self.in_log.set(call.map(|call| Run { call, began_us: now_us, killed: None }));
     }
 
-    /// Lists the script that is about to run on this view, and lets it be killed.
+    /// Registers a script that is about to run on this view, so that it can be killed.
     pub fn begin_on_view(&self, call: LuaCall, view: &View, now_us: u64) -> RunningGuard<'_> {
         let killed = Arc::new(AtomicBool::new(false));
         view.set_kill_flag(killed.clone());
@@ -84,12 +86,13 @@ impl Running {
         RunningGuard(&self.on_view)
     }
 
-    /// The first answer that a script has, beginning with the one that can be killed.
+    /// Returns the first reply that `answer` gives for a running script, trying the killable one
+    /// first.
     fn find(&self, answer: impl Fn(&Run) -> Option<Reply>) -> Option<Reply> {
         [&self.on_view, &self.in_log].iter().find_map(|slot| answer(slot.run.lock().as_ref()?))
     }
 
-    /// FUNCTION KILL or SCRIPT KILL: each ends its own kind only.
+    /// Implements FUNCTION KILL and SCRIPT KILL. Each kills only its own kind.
     pub fn kill(&self, is_function: bool) -> Reply {
         let reply = self.find(|run| {
             Some(match &run.killed {
@@ -104,7 +107,7 @@ impl Running {
         reply.unwrap_or_else(|| Reply::error("NOTBUSY No scripts in execution right now."))
     }
 
-    /// The function that runs, as FUNCTION STATS shows it.
+    /// Describes the running function for FUNCTION STATS.
     pub fn function(&self, now_us: u64) -> Reply {
         let reply = self.find(|Run { call, began_us, .. }| {
             let duration_ms = now_us.saturating_sub(*began_us) / 1000;

@@ -1,4 +1,5 @@
-//! Scripts that wrote lately. They will most likely write again, so they are not tried on a view first.
+//! The scripts that have written recently. They will probably write again, so they are not tried on
+//! a view first.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hasher};
@@ -6,10 +7,11 @@ use std::hash::{DefaultHasher, Hasher};
 use parking_lot::Mutex;
 
 const WRITES_AGAIN_WITHIN_US: u64 = 100_000;
-/// Scripts that are remembered; then all are forgotten.
+/// The table is cleared when it has this many scripts.
 const REMEMBERED_MAX: usize = 10_000;
 
-/// When each was found to write, by the hash of its text or name: a collision costs an entry of the log, no more.
+/// When each script last wrote, by the hash of its text or name. A collision only costs a log
+/// entry.
 #[derive(Default)]
 pub struct Writers(Mutex<HashMap<u64, u64>>);
 

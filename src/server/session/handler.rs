@@ -1,4 +1,4 @@
-//! The session behind a connection, on a node that runs.
+//! Connects a session to a real connection and a running node.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -26,12 +26,12 @@ pub struct SessionHandler {
     client: Arc<Client>,
     backend: Arc<NodeBackend>,
     shared: Arc<Shared>,
-    /// The number of its I/O thread.
+    /// The index of the connection's I/O thread.
     thread: usize,
 }
 
 impl SessionHandler {
-    /// For a client that has just connected, on that I/O thread.
+    /// Creates the handler for a new connection on that I/O thread.
     pub fn new(
         shared: Arc<Shared>,
         client: Arc<Client>,
@@ -82,20 +82,20 @@ impl SessionHandler {
 pub enum Ticket {
     /// The outcome of its submission.
     Outcome(oneshot::Receiver<Outcome>),
-    /// Whoever calls the client, or the end of this time.
+    /// A wake-up of the connection, or this timeout.
     Call(Arc<Client>, Option<Pin<Box<Sleep>>>),
     /// The outcome of a blocking command that was proposed. A graceful close waits for it.
     Pop(Arc<Client>),
 }
 
 impl Future for Ticket {
-    /// `None`: it was called.
+    /// `None` after a wake-up or a timeout.
     type Output = Option<Outcome>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Outcome>> {
         match &mut *self {
             Ticket::Outcome(outcome) => {
-                // Dropped unanswered: the driver ended in between, and nobody knows.
+                // The sender is dropped if the driver has stopped, and the outcome is then unknown.
                 let uncertain = |_| Err(node::Refusal::Uncertain);
                 Pin::new(outcome).poll(context).map(|it| Some(it.unwrap_or_else(uncertain)))
             }
@@ -108,7 +108,7 @@ impl Future for Ticket {
                 }
             }
             Ticket::Call(client, longest) => {
-                // In this order: a call between the two wakes us.
+                // The waker is registered before the check, so that no wake-up is missed.
                 client.wakes(context.waker());
                 let is_over =
                     longest.as_mut().is_some_and(|it| it.as_mut().poll(context).is_ready());
@@ -159,7 +159,7 @@ impl ConnectionHandler for SessionHandler {
 
     fn output_limit(&self) -> OutputLimit {
         match self.session.is_listener() {
-            // Their messages are limited before they reach the connection.
+            // The output of subscribers and monitors is limited before it reaches the connection.
             true => OutputLimit::default(),
             false => self.shared.parameters.output_limits.get().normal,
         }

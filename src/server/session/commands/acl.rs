@@ -1,4 +1,4 @@
-//! AUTH and ACL: there is one user, `default`, who may do everything.
+//! AUTH and ACL. The only user is `default`, which may run every command.
 
 use std::io::Read;
 
@@ -14,12 +14,12 @@ use crate::server::Shared;
 use crate::server::session::context::Context;
 use crate::server::statistics::acl_log::Denied;
 
-/// Bits of a password that ACL GENPASS makes at most.
+/// The most bits that ACL GENPASS generates.
 const PASSWORD_BITS_MAX: i64 = 4096;
 
 const USER: &str = "default";
 
-/// AUTH. Who fails stays who he was, as in Redis.
+/// Implements AUTH. A failure keeps the current user, as in Redis.
 pub fn auth(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     match &args[1..] {
         [_] => Err(Reply::error(
@@ -128,7 +128,7 @@ fn dry_run(rest: &[Bytes]) -> Result<Reply, Reply> {
     spec.check_arity(call).map(|()| Reply::OK)
 }
 
-/// Random hexadecimal digits that nobody can guess.
+/// Implements ACL GENPASS: returns cryptographically random hexadecimal digits.
 fn password(rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
     let bits = match rest {
         [] => 256,

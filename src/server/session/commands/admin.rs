@@ -83,7 +83,7 @@ pub fn latency(shared: &Shared, args: &[Bytes]) -> Reply {
     }
 }
 
-/// LATENCY HISTOGRAM; a container's name stands for all its subcommands.
+/// Implements LATENCY HISTOGRAM. The name of a container selects all its subcommands.
 fn histograms(counters: &Counters, names: &[Bytes]) -> Reply {
     let asked = |full: &str| {
         let container = full.split('|').next().unwrap_or_default();
@@ -114,12 +114,12 @@ pub fn shutdown(backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
     if given("ABORT") {
         return Err(Reply::error("ERR No shutdown in progress."));
     }
-    // Every acknowledged update is on disk already, so there is nothing to save or to force.
+    // Every acknowledged write is already on disk, so SAVE and FORCE have no effect.
     backend.shut_down();
     Ok(Reply::OK)
 }
 
-/// A few arcs, and the version.
+/// Implements LOLWUT: draws a few arcs and prints the version.
 pub fn lolwut(args: &[Bytes]) -> Result<Reply, Reply> {
     if let [option, version, ..] = &args[1..]
         && is(option, "VERSION")

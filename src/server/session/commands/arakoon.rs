@@ -24,7 +24,7 @@ pub fn at_least(cx: Context, index: &[u8]) -> Result<Reply, Reply> {
     txid(cx).map(|_| Reply::OK)
 }
 
-/// AK.MASTER
+/// Implements AK.MASTER: returns the master's name and address, or null if none is known.
 pub(super) fn master(info: &NodeInfo) -> Reply {
     let Some(address) = &info.master_address else { return Reply::Null };
     let own = (&info.name, &info.address);
@@ -34,7 +34,7 @@ pub(super) fn master(info: &NodeInfo) -> Reply {
     Reply::Array(vec![Reply::bulk(name.clone()), Reply::bulk(address.clone())])
 }
 
-/// AK.STATS
+/// Implements AK.STATS.
 pub(super) fn stats(info: &NodeInfo) -> Reply {
     let numbers = [
         ("last_index", info.last_index),

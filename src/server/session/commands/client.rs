@@ -146,7 +146,7 @@ fn set_info(client: &ClientState, attribute: &[u8], value: &[u8]) -> Result<Repl
     Ok(Reply::OK)
 }
 
-/// Whom CLIENT KILL asks for.
+/// The filter options of CLIENT KILL.
 #[derive(Default)]
 struct KillFilter<'a> {
     id: Option<i64>,
@@ -203,13 +203,12 @@ impl<'a> KillFilter<'a> {
     }
 }
 
-/// What CLIENT LIST and CLIENT KILL call a type.
+/// The TYPE option of CLIENT LIST and CLIENT KILL.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ClientKind {
     Normal,
-    /// It waits for events.
     Subscriber,
-    /// There are none here.
+    /// Matches no client, because nodes do not replicate over client connections.
     Replication,
 }
 
@@ -236,10 +235,11 @@ impl ClientKind {
     }
 }
 
-/// A name is no longer, in bytes: SLOWLOG keeps it with each command, CLIENT LIST shows all.
+/// The size limit for a name. SLOWLOG stores the name with each entry, and CLIENT LIST shows all
+/// names.
 const NAME_BYTES_MAX: usize = 4096;
 
-/// A client's name: one word of printable ASCII, or nothing.
+/// Checks that a client name is empty or one word of printable ASCII.
 pub(super) fn check_name(name: &[u8]) -> Result<String, Reply> {
     if name.len() > NAME_BYTES_MAX {
         let text = format!("ERR Client names cannot be longer than {NAME_BYTES_MAX} bytes.");

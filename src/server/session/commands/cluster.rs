@@ -18,7 +18,7 @@ use crate::server::session::data::reader::LONG;
 use crate::server::{Backend, HandOver, HandOverRefused, Refusal, Target};
 use crate::store::{Rows, StoreError};
 
-/// CLUSTER. The table has checked the subcommand and its arity.
+/// Implements CLUSTER. Admission has checked the subcommand and its arity.
 pub fn cluster(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     if !cx.shared.parameters.cluster_enabled() {
         return Err(Reply::error("ERR This instance has cluster support disabled"));
@@ -58,8 +58,8 @@ fn keys_in_slot(cx: Context, rest: &[Bytes]) -> Result<Reply, Reply> {
     Ok(Reply::Array(read_slot(cx, slot, count, true)?.1))
 }
 
-/// Counts keys of a slot in one view, up to `count_max`, and returns them if asked. Keys that
-/// are due stay until the log's clock has passed them, as in DBSIZE.
+/// Counts up to `count_max` keys of a slot on one view, and returns them if `with_keys` is set.
+/// Expired keys count until the log clock has passed them, as in DBSIZE.
 fn read_slot(
     cx: Context,
     slot: u16,
@@ -99,7 +99,7 @@ fn read_slot(
     })
 }
 
-/// SENTINEL. The table has checked the subcommand and its arity.
+/// Implements SENTINEL. Admission has checked the subcommand and its arity.
 pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
     let rest = &args[2..];
     let subcommand = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
@@ -119,8 +119,8 @@ pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
             Ok(()) => {
                 let order = HandOver::default();
                 let done = match backend.hand_over(order.clone()) {
-                    // Any Sentinel may be asked. Here only the master can hand over, and a replica
-                    // ask it to.
+                    // Clients may ask any Sentinel. Only the master can transfer the leadership, so
+                    // a replica asks it to.
                     Err(HandOverRefused::NotMaster) => {
                         backend.hand_over(HandOver { target: Target::Own, ..order })
                     }
@@ -139,7 +139,7 @@ pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
     }
 }
 
-/// Commands of this node alone that scan: CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT.
+/// Returns whether a call is CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT, which scan a whole database.
 pub fn scans_all_keys(call: Admitted) -> bool {
     matches!(call.spec().kind, Kind::Connection(Connection::Cluster))
         && call.args().get(1).is_some_and(|it| is(it, "COUNTKEYSINSLOT") || is(it, "GETKEYSINSLOT"))

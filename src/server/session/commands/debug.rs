@@ -1,7 +1,7 @@
-//! DEBUG: what test suites need, where the config file allows it.
+//! The DEBUG subcommands that test suites need. The config file must enable them.
 //!
-//! DEBUG SLEEP holds up its own connection alone. In Redis it stops the server; here that would be a
-//! fault of the node that others had to be elected for.
+//! DEBUG SLEEP delays only its own connection. In Redis it stops the server, which here would cause
+//! an election.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -40,11 +40,11 @@ pub fn run(
         }
         ("protocol", [kind]) => protocol(kind),
         ("object", [key]) => object(cx, key),
-        // All that was acknowledged is on disk, and read again at the next start.
+        // Every acknowledged write is already on disk, and is loaded at the next start.
         ("reload", _) | ("loadaof", []) => Reply::OK,
-        // There are no such lists, and nothing runs so seldom that it had to be held up.
+        // This server has no quicklists and no cron job to pause.
         ("quicklist-packed-threshold" | "pause-cron", [_]) => Reply::OK,
-        // Expired keys are always deleted, by the log's clock; it cannot be told not to.
+        // The deletion of expired keys follows the log clock and cannot be turned off.
         ("set-active-expire", [on]) => match integer(on) {
             Some(0) => Reply::error("ERR DEBUG SET-ACTIVE-EXPIRE 0 is not supported"),
             _ => Reply::OK,
@@ -53,7 +53,7 @@ pub fn run(
     })
 }
 
-/// Of the fields that Redis has, those that tests read. No value has an address or an age here.
+/// Implements DEBUG OBJECT with the fields that Redis' tests read. Address and age are always 0.
 fn object(cx: Context, key: &[u8]) -> Reply {
     let (db, backend) = (cx.client.db(), cx.backend);
     let mut found = Ok(None);
@@ -86,7 +86,7 @@ fn object(cx: Context, key: &[u8]) -> Reply {
     }
 }
 
-/// One reply of each type, so that a client's decoder can be tested.
+/// Returns a sample reply of the given type, for testing a client's decoder.
 #[expect(clippy::approx_constant, reason = "it is Redis' number, not pi")]
 fn protocol(kind: &[u8]) -> Reply {
     let numbers = || (0..3).map(Reply::Integer).collect::<Vec<_>>();

@@ -7,15 +7,15 @@ use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::server::discovery::topology::Topology;
 use crate::server::{Backend, HandOver, HandOverRefused, NodeRole, Target};
 
-/// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]
+/// Implements `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]`.
 pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
     let mut order = HandOver::default();
-    let (mut abort, mut place) = (false, None);
+    let (mut abort, mut address) = (false, None);
     let mut options = &args[1..];
     while let [option, rest @ ..] = options {
         options = match rest {
-            [host, port, rest @ ..] if is(option, "TO") && place.is_none() => {
-                place = Some((host, port));
+            [host, port, rest @ ..] if is(option, "TO") && address.is_none() => {
+                address = Some((host, port));
                 rest
             }
             [timeout, rest @ ..] if is(option, "TIMEOUT") && order.timeout_ms.is_none() => {
@@ -41,7 +41,7 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
         };
     }
     if abort {
-        if order != HandOver::default() || place.is_some() {
+        if order != HandOver::default() || address.is_some() {
             return SYNTAX;
         }
         return match backend.abort_hand_over() {
@@ -49,7 +49,7 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
             false => Reply::error("ERR No failover in progress."),
         };
     }
-    if order.force && (place.is_none() || order.timeout_ms.is_none()) {
+    if order.force && (address.is_none() || order.timeout_ms.is_none()) {
         return Reply::error(
             "ERR FAILOVER with force option requires both a timeout and target HOST and IP.",
         );
@@ -58,7 +58,7 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
     if info.role != NodeRole::Master {
         return Reply::error("ERR FAILOVER is not valid when server is a replica.");
     }
-    if let Some((host, port)) = place {
+    if let Some((host, port)) = address {
         let topology = Topology::of(&info);
         let port = integer(port);
         let mut members = topology.members.iter().filter(|member| !member.own);
@@ -87,8 +87,8 @@ fn not_a_replica() -> Reply {
     Reply::error("ERR FAILOVER target HOST and PORT is not a replica.")
 }
 
-/// CLUSTER FAILOVER [FORCE|TAKEOVER]. A mastership can only be had by a majority, so both words
-/// mean: try also when no master is known.
+/// Implements `CLUSTER FAILOVER [FORCE|TAKEOVER]`. A master always needs a majority, so both
+/// options only mean that the node tries even if no master is known.
 pub(super) fn cluster_failover(options: &[Bytes], backend: &dyn Backend) -> Reply {
     let force = match options {
         [] => false,

@@ -1,11 +1,11 @@
-//! What the subcommands HELP answer.
+//! The texts of the HELP subcommands, and replies that several container commands share.
 
 use resp::Reply;
 
 pub use crate::command::outcome::help_reply as help;
 use crate::command::parse::shown;
 
-/// Redis' error where a container itself looks at the number of arguments.
+/// Returns Redis' error for a subcommand that checks its own number of arguments.
 pub fn subcommand_syntax(container: &str, subcommand: &[u8]) -> Reply {
     let subcommand = shown(subcommand);
     Reply::error(format!(
@@ -14,7 +14,7 @@ pub fn subcommand_syntax(container: &str, subcommand: &[u8]) -> Reply {
     ))
 }
 
-/// Pairs of a name and a value.
+/// Builds a map reply from names and values.
 pub fn map<const N: usize>(pairs: [(&'static str, Reply); N]) -> Reply {
     Reply::Map(pairs.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
 }

@@ -17,7 +17,8 @@ pub fn run(backend: &dyn Backend, args: &[Bytes]) -> Reply {
     }
 }
 
-/// The parts of the process that are known; all else is one number.
+/// Implements MEMORY STATS. The memtables are reported as the dataset, and all other memory as
+/// overhead.
 fn memory_stats(backend: &dyn Backend) -> Reply {
     let info = backend.info_with_process();
     let integer = |number: u64| Reply::Integer(number as i64);

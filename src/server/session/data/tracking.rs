@@ -12,33 +12,33 @@ use crate::server::clients::state::ClientState;
 use crate::server::pubsub::tracking::Tracking;
 use crate::server::session::context::Context;
 
-/// Which of the keys that the client reads are tracked.
+/// Which keys are tracked for a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Tracked {
-    /// All.
+    /// All keys that it reads.
     Read,
-    /// Those of a command behind CLIENT CACHING YES.
+    /// The keys of a command that follows CLIENT CACHING YES.
     OptIn,
-    /// All but those of a command behind CLIENT CACHING NO.
+    /// All keys that it reads, except in a command that follows CLIENT CACHING NO.
     OptOut,
-    /// All with some prefixes, read or not.
+    /// All keys with certain prefixes, whether it has read them or not.
     Broadcast,
 }
 
-/// As CLIENT TRACKING ON has set it.
+/// The settings from CLIENT TRACKING ON.
 #[derive(Clone, Debug)]
 struct TrackingMode {
     tracked: Tracked,
     prefixes: Vec<Bytes>,
     redirect: Option<u64>,
     no_loop: bool,
-    /// What CLIENT CACHING has said about the next command.
+    /// The argument of CLIENT CACHING, which applies to the next command.
     caching: Option<bool>,
-    /// What the log reads for the submission that is gathered is tracked.
+    /// The keys that the log reads for the current submission are tracked.
     reads_in_log: bool,
 }
 
-/// The options of one call.
+/// The parsed options of CLIENT TRACKING.
 struct Options {
     mode: TrackingMode,
     has_prefix: bool,
@@ -89,7 +89,7 @@ impl Options {
     }
 }
 
-/// Refuses new prefixes of which one begins like another one.
+/// Fails if a new prefix overlaps with an existing prefix or with another new one.
 fn check_prefixes(before: &[Bytes], new: &[Bytes]) -> Result<(), Reply> {
     for (at, one) in new.iter().enumerate() {
         let overlaps = |other: &&Bytes| one.starts_with(other) || other.starts_with(one);
@@ -106,17 +106,18 @@ fn check_prefixes(before: &[Bytes], new: &[Bytes]) -> Result<(), Reply> {
     Ok(())
 }
 
-/// Tracks what scripts read on a view.
+/// Tracks the keys that scripts read on a view.
 pub struct ScriptReads<'a> {
     tracking: &'a Tracking,
     client: u64,
 }
 
 impl ScriptReads<'_> {
-    /// To be called before the view is given up. `allowance`: the reader's.
+    /// Tracks the keys that were read with this budget. It must be called before the view is
+    /// released.
     pub fn track(&self, view: &View, allowance: Allowance) {
         match view.take_read_by_script() {
-            // The next entry waits until the view is given up.
+            // A brief view delays the next entry, so no change can have been missed.
             Some(keys) if allowance == BRIEF => self.tracking.note(self.client, keys.iter()),
             keys => self.tracking.invalidate_for(self.client, keys.as_deref()),
         }
@@ -132,7 +133,7 @@ impl ClientTracking {
         self.0.is_some()
     }
 
-    /// CLIENT TRACKING
+    /// Implements CLIENT TRACKING.
     pub fn configure(&mut self, cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         let Options { mut mode, has_prefix } = Options::parse(&args[1..])?;
         if is(&args[0], "OFF") {
@@ -177,14 +178,14 @@ impl ClientTracking {
         Ok(Reply::OK)
     }
 
-    /// The client hears of no changes any more.
+    /// Turns tracking off.
     pub fn end(&mut self, tracking: &Tracking, client: &ClientState) {
         if self.0.take().is_some() {
             tracking.end(client.id());
         }
     }
 
-    /// CLIENT CACHING
+    /// Implements CLIENT CACHING.
     pub fn set_caching(&mut self, answer: &Bytes) -> Result<Reply, Reply> {
         let yes = is(answer, "YES");
         if !yes && !is(answer, "NO") {
@@ -208,14 +209,14 @@ impl ClientTracking {
         }
     }
 
-    /// To be called before anything is read for these calls, and again when they are repeated.
+    /// Registers the client for these keys. It must be called before every attempt to read them.
     pub fn track<'c>(&self, cx: Context, keys: impl Iterator<Item = &'c Bytes>) {
         if self.tracks_reads() {
             cx.shared.tracking.note(cx.client.id(), keys);
         }
     }
 
-    /// Whether the command at hand has its keys tracked.
+    /// Returns whether the keys of the current command are tracked.
     fn tracks_reads(&self) -> bool {
         self.0.as_ref().is_some_and(|mode| match mode.tracked {
             Tracked::Read => true,
@@ -225,7 +226,8 @@ impl ClientTracking {
         })
     }
 
-    /// The same for what the log will read for a transaction or script that was just gathered.
+    /// Tracks the keys that the log will read for the command that is being batched, and ends that
+    /// command.
     pub fn track_in_log(&mut self) {
         let tracks = self.tracks_reads();
         if let Some(mode) = &mut self.0 {
@@ -234,7 +236,8 @@ impl ClientTracking {
         }
     }
 
-    /// Which keys a script reads is known when it has read them. `None`: nobody wants to know.
+    /// Returns the tracker for a script, whose keys are known only after it has run; `None` if
+    /// reads are not tracked.
     pub fn script_reads<'a>(&self, cx: Context<'a>) -> Option<ScriptReads<'a>> {
         self.tracks_reads()
             .then(|| ScriptReads { tracking: &cx.shared.tracking, client: cx.client.id() })
@@ -255,14 +258,14 @@ impl ClientTracking {
         keeper
     }
 
-    /// A command is done: CLIENT CACHING was about that one.
+    /// Ends the effect of CLIENT CACHING, which applies to one command.
     pub fn end_command(&mut self) {
         if let Some(mode) = &mut self.0 {
             mode.caching = None;
         }
     }
 
-    /// CLIENT GETREDIR
+    /// Implements CLIENT GETREDIR.
     pub fn redirect(&self) -> Reply {
         Reply::Integer(match &self.0 {
             None => -1,
@@ -270,7 +273,7 @@ impl ClientTracking {
         })
     }
 
-    /// CLIENT TRACKINGINFO
+    /// Implements CLIENT TRACKINGINFO.
     pub fn info(&self, cx: Context) -> Reply {
         let mut flags = vec![if self.0.is_some() { "on" } else { "off" }];
         let mut prefixes = Vec::new();

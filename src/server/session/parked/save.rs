@@ -1,4 +1,4 @@
-//! SAVE: asks for a head, and waits until this node has it.
+//! SAVE, which requests a snapshot and waits until this node has written it.
 
 use std::time::Duration;
 
@@ -9,12 +9,13 @@ use crate::server::NodeInfo;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
 
-/// SAVE asks again when no head was being written for so long: the node may not have led for a
-/// moment, or may have had no room. It is also ample for a head that is written to become known.
+/// SAVE repeats its request after this long without a snapshot in progress. The node may have
+/// briefly lost the leadership or lacked disk space. It is also ample time for a finished snapshot
+/// to be reported.
 const SAVE_ASKS_EVERY_US: u64 = 5_000_000;
-/// SAVE gives up when no head was written for so long, and none is being written.
+/// SAVE fails after this long without a new snapshot, unless one is in progress.
 const SAVE_PATIENCE_US: u64 = 60_000_000;
-/// SAVE gives up when so many heads have failed since it began.
+/// SAVE fails after this many failed snapshots.
 const SAVE_FAILURES_MAX: u64 = 3;
 
 /// Implements SAVE: waits until this node has a snapshot that includes everything applied so far.
@@ -29,7 +30,7 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
         Some(Parked::Save(saving)) => saving,
         _ => Saving::new(&info, now_us),
     };
-    let step = saving.look(&info, now_us);
+    let step = saving.check(&info, now_us);
     let retry_in_us = (saving.quiet_since_us + SAVE_ASKS_EVERY_US).saturating_sub(now_us);
     parking.parked = Some(Parked::Save(saving));
     let wait = Wait::Park(Some(Awaited::HeadEnded), Some(Duration::from_micros(retry_in_us)));
@@ -46,19 +47,19 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
     }
 }
 
-/// A SAVE that has asked for a head.
+/// The progress of a SAVE.
 #[derive(Debug)]
 pub(super) struct Saving {
-    /// The head is to reach this index.
+    /// The index that the snapshot must reach.
     wanted: u64,
-    /// The newest head when it was looked at last.
+    /// The index of the newest snapshot at the last check.
     newest: u64,
-    /// When this SAVE began, or the newest head came since.
+    /// When the SAVE began, or when a newer snapshot last appeared.
     since_us: u64,
-    /// When it last asked, or saw that one is being written.
+    /// When it last requested a snapshot or saw one in progress.
     quiet_since_us: u64,
     in_progress: bool,
-    /// Heads that had failed before it began.
+    /// The number of snapshots that had failed before it began.
     failures_before: u64,
 }
 
@@ -82,13 +83,14 @@ impl Saving {
         }
     }
 
-    fn look(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
+    fn check(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
         if info.head_index >= self.wanted {
             return SaveStep::Done;
         }
         let was_in_progress = std::mem::replace(&mut self.in_progress, info.head_in_progress);
         if info.head_index != self.newest {
-            // One that had been asked for before; while it was to come, none else was.
+            // This snapshot was requested earlier, and no other could be requested while it was
+            // pending.
             self.newest = info.head_index;
             (self.since_us, self.quiet_since_us) = (now_us, now_us);
             return SaveStep::Ask;
@@ -125,7 +127,7 @@ mod tests {
     fn save_asks_again_and_gives_up_when_no_head_comes() {
         let mut saving = Saving::new(&node(4, false), 0);
         let mut asked = Vec::new();
-        let gave_up_s = (0..1000).find(|second| match saving.look(&node(4, false), second * S) {
+        let gave_up_s = (0..1000).find(|second| match saving.check(&node(4, false), second * S) {
             SaveStep::Ask => {
                 asked.push(*second);
                 false
@@ -137,22 +139,22 @@ mod tests {
     }
 
     #[test]
-    fn save_has_patience_while_a_head_is_being_written() {
+    fn save_waits_while_a_snapshot_is_being_written() {
         let mut saving = Saving::new(&node(4, false), 0);
         for second in 0..1000 {
-            assert_eq!(saving.look(&node(4, true), second * S), SaveStep::Wait);
+            assert_eq!(saving.check(&node(4, true), second * S), SaveStep::Wait);
         }
-        assert_eq!(saving.look(&node(4, false), 1000 * S), SaveStep::Wait, "not known yet");
-        assert_eq!(saving.look(&node(10, false), 1001 * S), SaveStep::Done);
+        assert_eq!(saving.check(&node(4, false), 1000 * S), SaveStep::Wait, "not known yet");
+        assert_eq!(saving.check(&node(10, false), 1001 * S), SaveStep::Done);
     }
 
     #[test]
-    fn save_asks_at_once_when_an_earlier_head_is_there() {
+    fn save_asks_again_when_an_earlier_snapshot_finishes() {
         let mut saving = Saving::new(&node(4, true), 0);
-        assert_eq!(saving.look(&node(4, true), 100 * S), SaveStep::Wait);
-        assert_eq!(saving.look(&node(7, false), 101 * S), SaveStep::Ask);
-        assert_eq!(saving.look(&node(7, false), 102 * S), SaveStep::Wait);
-        assert_eq!(saving.look(&node(10, false), 103 * S), SaveStep::Done);
+        assert_eq!(saving.check(&node(4, true), 100 * S), SaveStep::Wait);
+        assert_eq!(saving.check(&node(7, false), 101 * S), SaveStep::Ask);
+        assert_eq!(saving.check(&node(7, false), 102 * S), SaveStep::Wait);
+        assert_eq!(saving.check(&node(10, false), 103 * S), SaveStep::Done);
     }
 
     #[test]
@@ -160,7 +162,7 @@ mod tests {
         let mut saving = Saving::new(&node(4, false), 0);
         for round in 0..3 {
             let step =
-                saving.look(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
+                saving.check(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
             assert_eq!(step, if round < 2 { SaveStep::Wait } else { SaveStep::GiveUp });
         }
     }

@@ -1,8 +1,8 @@
 //! WAIT and WAITAOF.
 //!
-//! An acknowledged update is on the disks of a majority already, so a majority is counted without
-//! asking; more are known when their acknowledgements have come back. What is waited for are all
-//! entries applied here when the command is taken up, so at least those of this client.
+//! An acknowledged write is already on the disks of a majority, so a majority is counted
+//! immediately. Further nodes count once they have acknowledged it. The command waits for all
+//! entries that were applied here when it began, which include this client's writes.
 
 use std::time::Duration;
 
@@ -16,16 +16,16 @@ use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::Unblock;
 use crate::server::session::context::{Context, Wait};
 
-/// A request that waits for other nodes' disks.
+/// What a WAIT or WAITAOF is waiting for.
 #[derive(Clone, Copy)]
 pub(super) struct WaitTarget {
-    /// The entry that must be on them.
+    /// The index that must be on the other nodes' disks.
     index: u64,
-    /// When to give up, in the log's time; `None`: never.
+    /// The timeout by the log clock; `None` if there is none.
     until_ms: Option<u64>,
 }
 
-/// What WAIT and WAITAOF ask for.
+/// The arguments of WAIT or WAITAOF.
 struct Wanted {
     here: bool,
     others: i64,
@@ -62,12 +62,14 @@ pub fn timeout(argument: &[u8]) -> Result<u64, Reply> {
     u64::try_from(number).map_err(|_| Reply::error("ERR timeout is negative"))
 }
 
-/// Whether this node and how many others have the entry at `index`, which is applied here, on disk.
+/// Returns whether this node has the applied entry at `index` on disk, and how many other nodes
+/// have.
 fn synced(index: u64, backend: &dyn Backend) -> (bool, i64) {
     let synced = backend.synced();
     let here = synced.here >= index;
     let others = synced.others.iter().filter(|other| **other >= index).count();
-    // What is applied is chosen, so a majority has it on disk; this node's own may be among them.
+    // An applied entry is chosen, so a majority has it on disk. This node may be part of that
+    // majority.
     let majority_without_this = synced.others.len().div_ceil(2);
     (here, others.max(majority_without_this) as i64)
 }

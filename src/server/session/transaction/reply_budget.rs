@@ -1,20 +1,21 @@
-//! A bound on what a session itself answers within one EXEC.
+//! Limits the replies that a session computes itself within one EXEC.
 //!
-//! What comes from the store is bounded by allowances. These answers look at no key, but a few bytes ask
-//! for tens of kilobytes (COMMAND DOCS, INFO), and all answers of an EXEC are in memory together.
+//! Replies from the store have their own budgets. These replies read no key, but a short request
+//! such as COMMAND DOCS or INFO can return tens of kilobytes, and all replies of an EXEC are in
+//! memory together.
 
 use std::borrow::Cow;
 
 use resp::Reply;
 
-/// Memory that such answers of one EXEC may take.
+/// The memory that these replies may take in one EXEC.
 const BYTES_MAX: usize = 64 << 20;
 
 pub(super) const TOO_LARGE: Reply = Reply::Error(Cow::Borrowed(
     "ERR the replies of this transaction are too large; queue fewer commands",
 ));
 
-/// What is left for the others of the same EXEC.
+/// The remaining budget of one EXEC.
 #[derive(Debug)]
 pub(super) struct ReplyBudget {
     left_bytes: usize,
@@ -27,7 +28,7 @@ impl Default for ReplyBudget {
 }
 
 impl ReplyBudget {
-    /// The reply, or an error in its place.
+    /// Charges a reply to the budget and returns it, or returns an error if it does not fit.
     pub fn take(&mut self, reply: Reply) -> Reply {
         match self.left_bytes.checked_sub(reply.memory_bytes()) {
             Some(left) => {

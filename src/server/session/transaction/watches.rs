@@ -1,4 +1,4 @@
-//! The keys that WATCH named, with what it saw of them.
+//! The watched keys of a session, with the versions that WATCH saw.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,31 +9,32 @@ use resp::Reply;
 use crate::command::parse::PAIR_BYTES_LIMIT;
 use crate::keyspace::Version;
 
-/// Keys that a connection may watch. All are looked at when EXEC comes, and that many of the largest
-/// are less than a long read may look at.
+/// The most keys that a connection may watch. EXEC reads all of them, and this many of the largest
+/// still fit the budget of a long read.
 const WATCHED_MAX: usize = 65_536;
-/// Bytes of these keys: they go into the log with the transaction, which takes only so much.
+/// The size limit for all watched keys, which are part of the transaction's log item.
 const WATCHED_BYTES_MAX: usize = PAIR_BYTES_LIMIT;
 
 /// The error when reading the versions of the watched keys exceeds the budget of a long read.
 pub(super) const TOO_LARGE: Reply =
     Reply::Error(Cow::Borrowed("ERR the watched keys are too many or too large; watch fewer keys"));
 
-/// Of one connection, in order.
+/// The watched keys by database and name.
 #[derive(Default)]
 pub(super) struct Watches {
     versions: BTreeMap<(u8, Bytes), Version>,
-    /// Of the keys.
+    /// The total size of the keys.
     bytes: usize,
-    /// A WATCH was refused: nobody knows whether its keys change.
+    /// A WATCH has failed, so changes to its keys would go unnoticed.
     failed: bool,
 }
 
 impl Watches {
-    /// Which of these keys were not watched before. A key watched again keeps the version seen first.
+    /// Returns the keys that are not watched yet. A key that is watched again keeps its first
+    /// version.
     ///
     /// # Errors
-    /// Together with them there would be too many.
+    /// These keys would exceed a limit.
     pub fn new_keys<'a>(&self, db: u8, keys: &'a [Bytes]) -> Result<BTreeSet<&'a Bytes>, Reply> {
         let (mut fresh, mut bytes) = (BTreeSet::new(), self.bytes);
         for key in keys {
@@ -54,24 +55,24 @@ impl Watches {
         Ok(fresh)
     }
 
-    /// This is what was seen of a key that is fresh.
+    /// Watches a new key at this version.
     pub fn add(&mut self, db: u8, key: &[u8], version: Version) {
         self.bytes += key.len();
-        // A copy, so that the request's whole buffer is not kept.
+        // The copy avoids keeping the connection's input buffer alive.
         self.versions.insert((db, Bytes::copy_from_slice(key)), version);
     }
 
-    /// Database, key and what was seen of it.
+    /// Returns the database, name and version of each key.
     pub fn iter(&self) -> impl Iterator<Item = (u8, &Bytes, Version)> {
         self.versions.iter().map(|((db, key), version)| (*db, key, *version))
     }
 
-    /// A WATCH was refused. The next EXEC must not run as if nothing had been asked for.
+    /// Records that a WATCH has failed. The next EXEC must not run unguarded.
     pub fn mark_failed(&mut self) {
         self.failed = true;
     }
 
-    /// See [`Watches::mark_failed`].
+    /// Returns whether a WATCH has failed.
     pub fn has_failed(&self) -> bool {
         self.failed
     }
