@@ -30,7 +30,7 @@ use std::sync::Arc;
 use arakoon::config::Allowed;
 use arakoon::node::News;
 use arakoon::server::blocking::queues::Respond;
-use arakoon::server::{Refusal, Session, Shared, Step, events};
+use arakoon::server::{ClientRefusal, Session, Shared, Step, events};
 use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};
 use resp::{ReplyDecoder, Request};
@@ -158,15 +158,15 @@ impl Scripts {
     }
 }
 
-fn refusal(name: &str) -> Result<Option<Refusal>, Box<dyn Error>> {
+fn refusal(name: &str) -> Result<Option<ClientRefusal>, Box<dyn Error>> {
     Ok(Some(match name {
         "none" => return Ok(None),
-        "moved" => Refusal::Moved { address: "10.0.0.2:4000".to_owned() },
-        "down" => Refusal::ClusterDown("no master is known".into()),
-        "tryagain" => Refusal::TryAgain("the queue is full".into()),
-        "loading" => Refusal::Loading,
-        "misconf" => Refusal::Misconf("the disk is nearly full".into()),
-        "uncertain" => Refusal::Uncertain,
+        "moved" => ClientRefusal::Moved { address: "10.0.0.2:4000".to_owned() },
+        "down" => ClientRefusal::ClusterDown("no master is known".into()),
+        "tryagain" => ClientRefusal::TryAgain("the queue is full".into()),
+        "loading" => ClientRefusal::Loading,
+        "misconf" => ClientRefusal::Misconf("the disk is nearly full".into()),
+        "uncertain" => ClientRefusal::Uncertain,
         other => return Err(format!("no refusal is called {other}").into()),
     }))
 }

@@ -1,7 +1,7 @@
 //! Consecutive reads in a pipeline share one view of the store, without any effect on their
 //! replies.
 
-use arakoon::server::Refusal;
+use arakoon::server::ClientRefusal;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use resp::Reply;
@@ -66,7 +66,7 @@ fn errors_between_reads_do_not_shift_the_replies() {
 fn every_read_fails_without_the_lease() {
     let mut client = Client::new();
     pipe(&mut client, &["SET a 1"]);
-    client.node.0.lock().lease = Some(Refusal::TryAgain("not now".into()));
+    client.node.0.lock().lease = Some(ClientRefusal::TryAgain("not now".into()));
     let replies = pipe(&mut client, &["GET a"; 5]).0;
     assert!(replies.iter().all(|reply| is_error(reply, "TRYAGAIN")), "{replies:?}");
 }

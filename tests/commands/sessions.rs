@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use arakoon::command::batch;
 use arakoon::keyspace::V1;
 use arakoon::node::Keepers;
-use arakoon::server::Submission;
+use arakoon::server::ClientSubmission;
 use bytes::{Bytes, BytesMut};
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
@@ -50,7 +50,7 @@ fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
     let mut items = BytesMut::new();
     batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
     batch::encode_transaction(&mut items, &[], calls.iter().map(|call| (0, &call[..])));
-    let replies = client.node.propose(Submission {
+    let replies = client.node.propose(ClientSubmission {
         items: items.freeze(),
         count: 1,
         charge: 0,
@@ -146,8 +146,12 @@ fn version_1_refuses_results_that_are_too_large_together() {
         batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
         batch::encode_command(&mut items, 0, &request(&format!("COPY a to{to}")).arguments);
     }
-    let submission =
-        Submission { items: items.freeze(), count: 50, charge: 0, keepers: Keepers::default() };
+    let submission = ClientSubmission {
+        items: items.freeze(),
+        count: 50,
+        charge: 0,
+        keepers: Keepers::default(),
+    };
     let replies = client.node.propose(submission).expect("apply the submission").replies;
     let refused = replies.iter().filter(|reply| is_error(reply, "TRYAGAIN")).count();
     assert_eq!(refused, 50 - (576 << 20) / 16_000_001);
@@ -175,7 +179,8 @@ fn version_1_bounds_short_writes_to_a_value_that_became_long() {
         client.ask(&[b"FLUSHALL"]);
         client.ask(&[b"SETRANGE", b"a", b"16000000", b"x"]);
         let items = Bytes::from(item.repeat(50));
-        let submission = Submission { items, count: 100, charge: 0, keepers: Keepers::default() };
+        let submission =
+            ClientSubmission { items, count: 100, charge: 0, keepers: Keepers::default() };
         let replies = client.node.propose(submission).expect("apply the submission").replies;
         let done = replies.iter().filter(|reply| !matches!(reply, Reply::Error(_))).count();
         assert_eq!(done, (576 << 20) / 16_000_001, "{lines:?}");

@@ -18,7 +18,8 @@ use arakoon::server::blocking::queues::Respond;
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::startup::ServerOptions;
 use arakoon::server::{
-    Backend, HandOver, HandOverRefused, NodeInfo, Refusal, Session, Shared, Step, Synced,
+    Backend, ClientRefusal, FailoverRefused, FailoverRequest, NodeInfo, Session, Shared, Step,
+    Synced,
 };
 use arakoon::store::{FrozenView, Rows, Store, StoreError};
 use bytes::{Bytes, BytesMut};
@@ -82,9 +83,9 @@ pub struct Sessions {
     clock_us: Arc<AtomicU64>,
     fatal: Arc<Mutex<Option<String>>>,
     /// Submissions to propose on behalf of blocked clients.
-    waiter_submissions: Arc<Mutex<Vec<(arakoon::server::Submission, Respond)>>>,
+    waiter_submissions: Arc<Mutex<Vec<(arakoon::server::ClientSubmission, Respond)>>>,
     /// Submissions whose phase has begun, with their connections.
-    admitted: Arc<Mutex<Vec<(usize, arakoon::server::Submission, Permit)>>>,
+    admitted: Arc<Mutex<Vec<(usize, arakoon::server::ClientSubmission, Permit)>>>,
     /// The open connections, by connection number.
     pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
 }
@@ -175,7 +176,7 @@ struct Turn<'a> {
 }
 
 impl Backend for Turn<'_> {
-    fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
+    fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         match self.earlier {
             None => self.node.with_rows(read),
             Some(earlier) => {
@@ -185,7 +186,7 @@ impl Backend for Turn<'_> {
         }
     }
 
-    fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
+    fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         match self.earlier {
             None => self.node.with_rows_for_long(read),
             Some(_) => self.with_rows(read),
@@ -200,15 +201,15 @@ impl Backend for Turn<'_> {
         self.node.put_in_order();
     }
 
-    fn lease(&self, view_index: u64) -> Result<(), Refusal> {
+    fn lease(&self, view_index: u64) -> Result<(), ClientRefusal> {
         self.node.lease(view_index)
     }
 
-    fn follows(&self) -> Result<(), Refusal> {
+    fn follows(&self) -> Result<(), ClientRefusal> {
         self.node.follows()
     }
 
-    fn may_write(&self) -> Result<(), Refusal> {
+    fn may_write(&self) -> Result<(), ClientRefusal> {
         self.node.may_write()
     }
 
@@ -224,11 +225,11 @@ impl Backend for Turn<'_> {
         self.node.info()
     }
 
-    fn write_head(&self) -> Result<(), Refusal> {
+    fn write_head(&self) -> Result<(), ClientRefusal> {
         self.node.write_head()
     }
 
-    fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal> {
+    fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal> {
         self.node.raise_cluster_version(version)
     }
 
@@ -236,7 +237,7 @@ impl Backend for Turn<'_> {
         self.node.shut_down();
     }
 
-    fn hand_over(&self, order: HandOver) -> Result<(), HandOverRefused> {
+    fn hand_over(&self, order: FailoverRequest) -> Result<(), FailoverRefused> {
         self.node.hand_over(order)
     }
 
@@ -473,7 +474,8 @@ impl World {
         }
         for (submission, respond) in proposals {
             self.proposed_for_idle += usize::from(is_for_idle_client(&submission.items));
-            let respond = Box::new(|outcome: Outcome| respond(outcome.map_err(Refusal::from)));
+            let respond =
+                Box::new(|outcome: Outcome| respond(outcome.map_err(ClientRefusal::from)));
             self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
         }
         self.submit_admitted(node);
@@ -525,7 +527,7 @@ impl World {
         &mut self,
         node: usize,
         connection: usize,
-        submission: arakoon::server::Submission,
+        submission: arakoon::server::ClientSubmission,
         permit: Option<Permit>,
     ) {
         let read_at_us = self.machines[node].clock.now_us(self.now_us);
@@ -549,7 +551,7 @@ impl World {
             return self.violate("answered once", what);
         }
         let mut out = BytesMut::new();
-        end.session.complete(outcome.map_err(Refusal::from), &mut out);
+        end.session.complete(outcome.map_err(ClientRefusal::from), &mut out);
         end.session.deliver(&mut out);
         if end.closing {
             // Only the requests in progress get a reply.

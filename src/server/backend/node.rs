@@ -7,22 +7,22 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use super::{Backend, Submission, Synced};
+use super::{Backend, ClientSubmission, Synced};
 use crate::config::ClusterConfig;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::HeadDirectory;
 use crate::node::{self, HandOverOrder, Handle, PeerOutbox, Role};
 use crate::paxos::{FollowerStatus, Membership};
+use crate::server::backend::long_reads::LongReads;
+use crate::server::backend::outcomes::Outcomes;
 use crate::server::blocking::phases::Permit;
 use crate::server::blocking::queues::Respond;
 use crate::server::discovery::last_master::LastMaster;
 use crate::server::discovery::sentinel_events::Observer;
 use crate::server::discovery::topology::node_id;
-use crate::server::long_reads::LongReads;
-use crate::server::outcomes::Outcomes;
 use crate::server::startup::ServerOptions;
 use crate::server::status::process::with_process;
-use crate::server::{HandOver, HandOverRefused, NodeInfo, Refusal, Target};
+use crate::server::{ClientRefusal, FailoverRefused, FailoverRequest, NodeInfo, Target};
 use crate::store::{Rows, StoreError};
 
 /// The parts of a running node that its backend uses besides the [`Handle`]. The simulator uses the default, which has
@@ -104,7 +104,7 @@ impl NodeBackend {
     /// The permit is dropped with the outcome.
     pub(in crate::server) fn submit(
         &self,
-        submission: Submission,
+        submission: ClientSubmission,
         thread: usize,
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
@@ -125,9 +125,9 @@ impl NodeBackend {
     }
 
     /// Has the driver propose it. Whoever has the outcome responds, the apply thread as a rule.
-    pub fn propose(&self, submission: Submission, respond: Respond) {
+    pub fn propose(&self, submission: ClientSubmission, respond: Respond) {
         let respond =
-            Box::new(move |outcome: node::Outcome| respond(outcome.map_err(Refusal::from)));
+            Box::new(move |outcome: node::Outcome| respond(outcome.map_err(ClientRefusal::from)));
         self.handle.submit(submission.for_driver(self.handle.boot_us(), respond));
     }
 
@@ -138,15 +138,15 @@ impl NodeBackend {
 }
 
 impl Backend for NodeBackend {
-    fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
+    fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         let view = self.handle.store().read();
         read(&view);
         Ok(view.applied())
     }
 
-    fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
+    fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         self.long_reads.read(|| {
-            let view = self.handle.store().freeze_if_ready().ok_or(Refusal::Loading)?;
+            let view = self.handle.store().freeze_if_ready().ok_or(ClientRefusal::Loading)?;
             read(&view);
             Ok(view.applied())
         })
@@ -160,20 +160,20 @@ impl Backend for NodeBackend {
         self.handle.store().put_in_order();
     }
 
-    fn lease(&self, view_index: u64) -> Result<(), Refusal> {
-        self.handle.serves(view_index).map_err(Refusal::from)
+    fn lease(&self, view_index: u64) -> Result<(), ClientRefusal> {
+        self.handle.serves(view_index).map_err(ClientRefusal::from)
     }
 
-    fn follows(&self) -> Result<(), Refusal> {
+    fn follows(&self) -> Result<(), ClientRefusal> {
         match self.handle.status() {
-            Some(_) if self.handle.counts().is_unconfirmed() => Err(Refusal::Loading),
+            Some(_) if self.handle.counts().is_unconfirmed() => Err(ClientRefusal::Loading),
             Some(status) if !self.is_leaderless(&status) => Ok(()),
-            _ => Err(Refusal::Loading),
+            _ => Err(ClientRefusal::Loading),
         }
     }
 
-    fn may_write(&self) -> Result<(), Refusal> {
-        self.handle.may_write().map_err(Refusal::from)
+    fn may_write(&self) -> Result<(), ClientRefusal> {
+        self.handle.may_write().map_err(ClientRefusal::from)
     }
 
     fn stamp_ms(&self) -> u64 {
@@ -199,18 +199,18 @@ impl Backend for NodeBackend {
         self.collect_status()
     }
 
-    fn write_head(&self) -> Result<(), Refusal> {
+    fn write_head(&self) -> Result<(), ClientRefusal> {
         // Also when updates are refused for want of room: it makes log droppable.
         self.handle.serves(self.handle.store().applied())?;
         self.handle.write_head();
         Ok(())
     }
 
-    fn raise_cluster_version(&self, version: u16) -> Result<(), Refusal> {
+    fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal> {
         self.may_write()?;
-        let status = self.handle.status().ok_or(Refusal::Loading)?;
+        let status = self.handle.status().ok_or(ClientRefusal::Loading)?;
         if let Some(obstacles) = self.upgrade_obstacles(&status, version) {
-            return Err(Refusal::TryAgain(obstacles.into()));
+            return Err(ClientRefusal::TryAgain(obstacles.into()));
         }
         self.handle.raise_version(version);
         Ok(())
@@ -220,27 +220,27 @@ impl Backend for NodeBackend {
         self.shutdown.notify_one();
     }
 
-    fn hand_over(&self, order: HandOver) -> Result<(), HandOverRefused> {
-        let status = self.handle.status().ok_or(HandOverRefused::NoMaster)?;
+    fn hand_over(&self, order: FailoverRequest) -> Result<(), FailoverRefused> {
+        let status = self.handle.status().ok_or(FailoverRefused::NoMaster)?;
         let leads = matches!(status.role, Role::Master | Role::Leader);
         if order.target == Target::Own {
             if leads {
-                return Err(HandOverRefused::NotReplica);
+                return Err(FailoverRefused::NotReplica);
             }
             if status.role != Role::Replica {
-                return Err(HandOverRefused::NoReplica);
+                return Err(FailoverRefused::NoReplica);
             }
             if status.master.is_none() && !order.force {
-                return Err(HandOverRefused::NoMaster);
+                return Err(FailoverRefused::NoMaster);
             }
             self.handle.ask_for_mastership(order.force);
             return Ok(());
         }
         if status.role != Role::Master {
-            return Err(HandOverRefused::NotMaster);
+            return Err(FailoverRefused::NotMaster);
         }
         if status.handover != node::HandOverState::None {
-            return Err(HandOverRefused::UnderWay);
+            return Err(FailoverRefused::UnderWay);
         }
         let is_eligible = |it: &&FollowerStatus| it.votes && self.is_responsive(it);
         let mut eligible = status.followers.iter().filter(is_eligible);
@@ -249,11 +249,11 @@ impl Backend for NodeBackend {
                 let has_id = |it: &FollowerStatus| {
                     node_id(self.membership.cluster_name(), self.membership.name(it.node)) == *id
                 };
-                let found = eligible.find(|it| has_id(it)).ok_or(HandOverRefused::NotReplica)?;
+                let found = eligible.find(|it| has_id(it)).ok_or(FailoverRefused::NotReplica)?;
                 Some(found.node)
             }
             Target::Any | Target::Own => {
-                eligible.next().ok_or(HandOverRefused::NoReplica)?;
+                eligible.next().ok_or(FailoverRefused::NoReplica)?;
                 None
             }
         };
@@ -279,16 +279,16 @@ impl Backend for NodeBackend {
     }
 }
 
-impl From<node::Refusal> for Refusal {
-    fn from(refusal: node::Refusal) -> Refusal {
+impl From<node::Refusal> for ClientRefusal {
+    fn from(refusal: node::Refusal) -> ClientRefusal {
         match refusal {
-            node::Refusal::Moved { address } => Refusal::Moved { address },
-            node::Refusal::ClusterDown(reason) => Refusal::ClusterDown(reason.into()),
-            node::Refusal::TryAgain(reason) => Refusal::TryAgain(reason.into()),
-            node::Refusal::Loading(_) => Refusal::Loading,
-            node::Refusal::Misconf(reason) => Refusal::Misconf(reason.into()),
-            node::Refusal::NoReplicas(reason) => Refusal::NoReplicas(reason.into()),
-            node::Refusal::Uncertain => Refusal::Uncertain,
+            node::Refusal::Moved { address } => ClientRefusal::Moved { address },
+            node::Refusal::ClusterDown(reason) => ClientRefusal::ClusterDown(reason.into()),
+            node::Refusal::TryAgain(reason) => ClientRefusal::TryAgain(reason.into()),
+            node::Refusal::Loading(_) => ClientRefusal::Loading,
+            node::Refusal::Misconf(reason) => ClientRefusal::Misconf(reason.into()),
+            node::Refusal::NoReplicas(reason) => ClientRefusal::NoReplicas(reason.into()),
+            node::Refusal::Uncertain => ClientRefusal::Uncertain,
         }
     }
 }

@@ -33,12 +33,12 @@ use crate::keyspace::{Filled, Type};
 use crate::node::{Answers, Keeper, Keepers, Then};
 use crate::planted::{Bug, plants};
 use crate::server::clients::registry::Client;
-use crate::server::{Refusal, Submission};
+use crate::server::{ClientRefusal, ClientSubmission};
 
 /// Called exactly once with the outcome of a submission.
-pub type Respond = Box<dyn FnOnce(Result<Answers, Refusal>) + Send>;
+pub type Respond = Box<dyn FnOnce(Result<Answers, ClientRefusal>) + Send>;
 /// Passes a submission to the driver, which proposes them in call order. It must not block.
-pub type Propose = dyn Fn(Submission, Respond) + Send + Sync;
+pub type Propose = dyn Fn(ClientSubmission, Respond) + Send + Sync;
 
 /// A key of a logical database.
 type Key = (u8, Bytes);
@@ -55,7 +55,7 @@ pub enum Found {
     /// It has been applied, with this reply.
     Answer(Reply),
     /// It could not be proposed, or its outcome is unknown.
-    Refused(Refusal),
+    Refused(ClientRefusal),
 }
 
 struct Waiter {
@@ -118,7 +118,7 @@ impl std::fmt::Debug for Blocked {
 impl Blocked {
     /// Sets the function that proposes commands. It must be called at most once.
     pub fn propose_with(&self, propose: Arc<Propose>) {
-        assert!(self.propose.set(propose).is_ok(), "the way to the log is set once");
+        assert!(self.propose.set(propose).is_ok(), "the propose function is already set");
     }
 
     /// Returns the number of blocked clients.
@@ -314,7 +314,7 @@ impl Blocked {
                     if left == 0 {
                         break;
                     }
-                    let waiter = waiters.get_mut(number).expect("who is in a line waits");
+                    let waiter = waiters.get_mut(number).expect("every queued id has a waiter");
                     if waiter.is_expired || kind.is_some_and(|kind| kind != waiter.kind) {
                         continue;
                     }
@@ -338,7 +338,7 @@ impl Blocked {
         }
         let (mut items, mut keepers) = (BytesMut::new(), Keepers::default());
         for (position, (number, _)) in served.iter().enumerate() {
-            let waiter = waiters.get_mut(number).expect("it was there under this lock");
+            let waiter = waiters.get_mut(number).expect("the lock has been held since the lookup");
             waiter.passed_over = false;
             let call = waiter.call.get();
             batch::encode_level(&mut items, call.spec().level(call.args()));
@@ -347,8 +347,12 @@ impl Blocked {
                 keepers.push(position as u32, 1, keeper);
             }
         }
-        let submission =
-            Submission { items: items.freeze(), count: served.len() as u32, charge: 0, keepers };
+        let submission = ClientSubmission {
+            items: items.freeze(),
+            count: served.len() as u32,
+            charge: 0,
+            keepers,
+        };
         let blocked = Arc::clone(self);
         let respond: Respond = Box::new(move |outcome| blocked.complete(served, outcome, then));
         drop(queues);
@@ -358,7 +362,7 @@ impl Blocked {
     fn complete(
         self: &Arc<Self>,
         served: Vec<Served>,
-        outcome: Result<Answers, Refusal>,
+        outcome: Result<Answers, ClientRefusal>,
         then: Then,
     ) {
         let mut replies = match &outcome {
@@ -421,7 +425,7 @@ mod tests {
     fn blocked() -> (Arc<Blocked>, Proposed) {
         let (blocked, proposed) = (Arc::new(Blocked::default()), Proposed::default());
         let log = proposed.clone();
-        blocked.propose_with(Arc::new(move |submission: Submission, respond| {
+        blocked.propose_with(Arc::new(move |submission: ClientSubmission, respond| {
             log.lock().push((submission.count, respond));
         }));
         (blocked, proposed)
@@ -472,9 +476,9 @@ mod tests {
         answer(&proposed, &[Some("a")]);
         answer(&proposed, &[None]);
         assert!(matches!(blocked.status(first), Found::Answer(_)));
-        assert_eq!(blocked.status(second), Found::Nothing, "it goes on waiting");
+        assert_eq!(blocked.status(second), Found::Nothing, "the second waiter stays blocked");
         fill(&blocked, "b", 9);
-        assert!(proposed.lock().is_empty(), "nobody waits there");
+        assert!(proposed.lock().is_empty(), "no client waits for that key");
         fill(&blocked, "a", 9);
         answer(&proposed, &[Some("a"), Some("a")]);
         assert!(matches!(blocked.status(third), Found::Answer(_)));
@@ -541,7 +545,7 @@ mod tests {
             answer(&proposed, &[None]);
             assert_eq!(blocked.status(one), Found::Proposed);
             answer(&proposed, &[None]);
-            assert_eq!(blocked.status(one), Found::Nothing, "nothing came meanwhile");
+            assert_eq!(blocked.status(one), Found::Nothing, "no element has arrived since");
         }
     }
 
@@ -567,7 +571,7 @@ mod tests {
                 for _ in 0..20_000 {
                     let one = enter(&blocked, "a");
                     if blocked.give_up(one) == Found::Proposed {
-                        assert!(blocked.leave(one).is_some(), "nobody would get its element");
+                        assert!(blocked.leave(one).is_some(), "its element would be lost");
                     }
                 }
             });

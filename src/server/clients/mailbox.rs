@@ -68,7 +68,7 @@ impl Mailbox {
     /// Sets the connection that is woken for new messages. It must be called at most once.
     pub fn connect(&self, connection: Arc<Client>, limits: Arc<SharedOutputLimits>) {
         let is_first = self.connection.set(connection).is_ok() && self.limits.set(limits).is_ok();
-        assert!(is_first, "a client has one connection");
+        assert!(is_first, "the connection is already set");
     }
 
     /// Returns the size of the pending messages in bytes.
@@ -132,8 +132,8 @@ impl Mailbox {
             if let Some(connection) = self.connection.get() {
                 let (id, address) = (connection.id(), connection.address());
                 tracing::warn!(
-                    "closed the connection of subscriber {id} from {address}: too slow, {all} bytes wait \
-                     (client-output-buffer-limit)"
+                    "disconnected slow subscriber {id} from {address}: {all} unsent bytes exceed \
+                     client-output-buffer-limit"
                 );
                 connection.kill();
             }
@@ -166,10 +166,10 @@ mod tests {
         let mailbox = Mailbox::default();
         let push = Arc::new(Reply::Push(Vec::new()));
         let half = WAITING_BYTES_MAX / 2 - MESSAGE_BYTES;
-        assert!(mailbox.post(&push, 2 * WAITING_BYTES_MAX), "a long one waits alone");
+        assert!(mailbox.post(&push, 2 * WAITING_BYTES_MAX), "a single large message is accepted");
         assert_eq!(mailbox.take().len(), 1);
         assert!(mailbox.post(&push, half) && mailbox.post(&push, half));
-        assert_eq!(mailbox.take().len(), 2, "who reads gets the next ones");
+        assert_eq!(mailbox.take().len(), 2, "reading frees the buffer");
         assert!(mailbox.post(&push, half) && mailbox.post(&push, half));
         assert!(!mailbox.post(&push, 0));
         assert_eq!(mailbox.take().len(), 0);

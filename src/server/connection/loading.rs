@@ -13,7 +13,7 @@ use crate::command::parse::is;
 use crate::config::ClusterConfig;
 use crate::node::clock;
 use crate::paxos::Membership;
-use crate::server::refusal::Refusal;
+use crate::server::backend::refusal::ClientRefusal;
 use crate::server::statistics::process::with_process;
 use crate::server::statistics::report;
 use crate::server::{NodeInfo, Shared};
@@ -63,7 +63,7 @@ impl ConnectionHandler for LoadingHandler {
         for request in requests.drain(..) {
             let reply = match is(request.name(), "info") {
                 true => Reply::bulk(self.0.info(&request.arguments[1..])),
-                false => Refusal::Loading.reply(None),
+                false => ClientRefusal::Loading.reply(None),
             };
             reply.encode(Protocol::Resp2, out);
         }

@@ -149,7 +149,7 @@ impl Broker {
     /// Sets the other nodes and the function that sends to them. It must be called at most once.
     pub fn connect(&self, nodes: Vec<NodeId>, send: SendFrame) {
         let others = self.others.set(OtherNodes { nodes, send });
-        assert!(others.is_ok(), "the other nodes are set once");
+        assert!(others.is_ok(), "the other nodes are already set");
     }
 
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of local
@@ -300,14 +300,14 @@ mod tests {
     }
 
     fn publish(broker: &Broker) -> u64 {
-        broker.publish(&message(), None, 0).expect("there is room").number
+        broker.publish(&message(), None, 0).expect("the window has space").number
     }
 
     #[test]
     fn publishers_wait_until_the_window_is_answered_or_overdue() {
         let (broker, _) = broker(&[1, 2]);
         let large = ChannelMessage::new(false, b"news", &vec![0; WINDOW_BYTES]);
-        let first = broker.publish(&large, None, 0).expect("there is room");
+        let first = broker.publish(&large, None, 0).expect("the window has space");
         answer(&broker, 1, first.number, 0);
         assert_eq!(broker.publish(&message(), None, 0).err(), Some(first.until_us));
         answer(&broker, 2, first.number, 0);

@@ -11,7 +11,7 @@ use resp::Reply;
 
 use crate::command::scripting::LuaCall;
 use crate::keyspace::View;
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 
 const UNKILLABLE: &str = "UNKILLABLE Sorry the script already executed write commands against the \
     dataset. You can either wait the script termination or kill the server in a hard way using the \
@@ -26,8 +26,8 @@ struct Run {
 }
 
 impl Run {
-    fn busy(&self) -> Refusal {
-        Refusal::Busy { is_function: self.call.is_function }
+    fn busy(&self) -> ClientRefusal {
+        ClientRefusal::Busy { is_function: self.call.is_function }
     }
 }
 
@@ -47,7 +47,7 @@ impl Slot {
 
     /// Returns BUSY if the script has run for at least `threshold_ms`. A threshold of 0 turns BUSY
     /// off.
-    pub fn busy(&self, threshold_ms: u64, now_us: impl Fn() -> u64) -> Option<Refusal> {
+    pub fn busy(&self, threshold_ms: u64, now_us: impl Fn() -> u64) -> Option<ClientRefusal> {
         if threshold_ms == 0 || !self.is_taken.load(Ordering::Relaxed) {
             return None;
         }

@@ -19,7 +19,7 @@ use crate::command::spec::Flag;
 use crate::command::table;
 use crate::server::clients::state::ClientState;
 use crate::server::statistics::counters::Counters;
-use crate::server::{Shared, Submission};
+use crate::server::{ClientSubmission, Shared};
 
 /// A fast command with more arguments than this is timed on its own.
 const ARGUMENTS_MAX: usize = 16;
@@ -179,7 +179,7 @@ impl Accounting {
         client: &ClientState,
         pending: &[Pending],
         outcome: Result<&[Reply], &str>,
-        submission: &Submission,
+        submission: &ClientSubmission,
     ) {
         let us = shared.clock.now_us().saturating_sub(std::mem::take(&mut self.submission_us));
         let (counters, timed) = (shared.stats.counters(), shared.parameters.latency_tracking());
@@ -250,7 +250,7 @@ fn record_submission_if_slow(
     shared: &Shared,
     client: &ClientState,
     us: u64,
-    submission: &Submission,
+    submission: &ClientSubmission,
 ) {
     if reached_thresholds(shared, us) == (false, false) {
         return;

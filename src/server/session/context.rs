@@ -8,10 +8,11 @@ use resp::{Reply, Request};
 
 use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
 use crate::config::Allowed;
+use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::scripts::running::Slot;
-use crate::server::{Backend, Refusal, Shared, info, refusal};
+use crate::server::{Backend, ClientRefusal, Shared, info};
 
 /// The result of a handler. After `Err` the request stays first in the queue and is handled again.
 pub type Handled = Result<Response, Wait>;
@@ -79,28 +80,28 @@ impl Context<'_> {
     }
 
     /// Fails unless this node is the master and holds the lease.
-    pub fn check_master(&self) -> Result<(), Refusal> {
+    pub fn check_master(&self) -> Result<(), ClientRefusal> {
         self.backend.lease(u64::MAX)
     }
 
     /// Fails unless this node may serve reads in the client's mode.
-    pub fn check_serves_reads(&self) -> Result<(), Refusal> {
+    pub fn check_serves_reads(&self) -> Result<(), ClientRefusal> {
         if self.is_read_only() { self.backend.follows() } else { self.check_master() }
     }
 
     /// Fails if a view at this index is older than AK.ATLEAST allows.
-    pub fn check_min_index(&self, index: u64) -> Result<(), Refusal> {
+    pub fn check_min_index(&self, index: u64) -> Result<(), ClientRefusal> {
         let required = self.client.min_index();
         if index >= required {
             return Ok(());
         }
         let reason =
             format!("this node has applied index {index}, but AK.ATLEAST requires {required}");
-        Err(Refusal::TryAgain(reason.into()))
+        Err(ClientRefusal::TryAgain(reason.into()))
     }
 
     /// Fails unless the client may see a view at this index. READONLY mode needs no lease.
-    pub fn check_view(&self, index: u64) -> Result<(), Refusal> {
+    pub fn check_view(&self, index: u64) -> Result<(), ClientRefusal> {
         if !self.is_read_only() {
             self.backend.lease(index)?;
         }
@@ -108,24 +109,24 @@ impl Context<'_> {
     }
 
     /// Fails with BUSY if the script in this slot has run for longer than `busy-reply-threshold`.
-    pub fn check_busy(&self, slot: &Slot) -> Result<(), Refusal> {
+    pub fn check_busy(&self, slot: &Slot) -> Result<(), ClientRefusal> {
         let threshold_ms = self.shared.parameters.busy_threshold_ms();
         slot.busy(threshold_ms, || self.now_us()).map_or(Ok(()), Err)
     }
 
     /// Fails if a write would certainly be refused, or would have to wait for a long script.
-    pub fn check_writable(&self) -> Result<(), Refusal> {
+    pub fn check_writable(&self) -> Result<(), ClientRefusal> {
         self.backend.may_write()?;
         self.check_busy(&self.shared.scripts.running.in_log)
     }
 
     /// Returns the error for a refused command whose first key is `key`.
-    pub fn refuse(&self, refusal: &Refusal, key: Option<&[u8]>) -> Reply {
+    pub fn refuse(&self, refusal: &ClientRefusal, key: Option<&[u8]>) -> Reply {
         refusal_reply(self.shared, self.client, self.client.db(), refusal, key)
     }
 
     /// Like [`Context::refuse`], for a command that changes nothing.
-    pub fn refuse_read(&self, refusal: Refusal, key: Option<&[u8]>) -> Reply {
+    pub fn refuse_read(&self, refusal: ClientRefusal, key: Option<&[u8]>) -> Reply {
         self.refuse(&refusal.for_read(), key)
     }
 }
@@ -155,15 +156,15 @@ pub fn refusal_reply(
     shared: &Shared,
     client: &ClientState,
     db: u8,
-    refusal: &Refusal,
+    refusal: &ClientRefusal,
     key: Option<&[u8]>,
 ) -> Reply {
     let follows_moved = db == 0 && shared.parameters.cluster_enabled();
     match refusal {
-        Refusal::Moved { address } if client.has(ClientFlag::FollowsRedirect) => {
+        ClientRefusal::Moved { address } if client.has(ClientFlag::FollowsRedirect) => {
             refusal::redirect(address)
         }
-        Refusal::Moved { address } if !follows_moved => refusal::read_only_replica(address),
+        ClientRefusal::Moved { address } if !follows_moved => refusal::read_only_replica(address),
         refusal => refusal.reply(key),
     }
 }

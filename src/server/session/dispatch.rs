@@ -22,7 +22,7 @@ use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::spec::{Kind, Spec};
 use crate::planted::{Bug, plants};
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::blocking::phases::Access;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientFlag;
@@ -203,7 +203,7 @@ fn raise_version(
             state.pipeline.require_empty()?;
             return Err(Wait::Park(None, Some(VERSION_POLL_INTERVAL)));
         }
-        Err(Refusal::TryAgain(reason)) => reason,
+        Err(ClientRefusal::TryAgain(reason)) => reason,
         // Clients expect any node to accept PUBLISH, so they would not follow a redirect.
         Err(_) if spec.publishes() => "the master has not raised it yet".into(),
         Err(refusal) => {

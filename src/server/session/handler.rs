@@ -13,10 +13,10 @@ use tokio::time::{Sleep, sleep};
 
 use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
+use crate::server::backend::refusal::ClientRefusal;
 use crate::server::clients::registry::Client;
 use crate::server::connection::{self, ConnectionHandler};
 use crate::server::node::NodeBackend;
-use crate::server::refusal::Refusal;
 use crate::server::session::{Session, Step};
 use crate::server::shared::Shared;
 
@@ -141,7 +141,7 @@ impl ConnectionHandler for SessionHandler {
 
     fn resume(&mut self, outcome: Option<Outcome>, out: &mut BytesMut) {
         if let Some(outcome) = outcome {
-            self.session.complete(outcome.map_err(Refusal::from), out);
+            self.session.complete(outcome.map_err(ClientRefusal::from), out);
         }
     }
 

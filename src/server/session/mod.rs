@@ -47,7 +47,7 @@ use super::blocking::phases::Access;
 use super::blocking::queues::Found;
 use super::clients::registry::Client;
 use super::clients::state::{ClientFlag, ClientState};
-use super::{Backend, Refusal, Shared};
+use super::{Backend, ClientRefusal, Shared};
 use crate::node::Answers;
 use crate::planted::{Bug, plants};
 
@@ -146,7 +146,7 @@ impl Session {
     }
 
     /// Encodes the replies to the submission in flight. `outcome` has one reply for each item.
-    pub fn complete(&mut self, outcome: Result<Answers, Refusal>, out: &mut BytesMut) {
+    pub fn complete(&mut self, outcome: Result<Answers, ClientRefusal>, out: &mut BytesMut) {
         self.responder(out).complete(outcome);
     }
 

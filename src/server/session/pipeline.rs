@@ -10,7 +10,7 @@ use crate::command::batch::{self, Watch};
 use crate::command::parse::command_bytes;
 use crate::command::size_estimate::ENTRY_CHARGE_MAX;
 use crate::node::{Keeper, Keepers};
-use crate::server::Submission;
+use crate::server::ClientSubmission;
 use crate::server::blocking::phases::Access;
 
 /// A submission ends when it has this many bytes. Its last command may make it larger.
@@ -57,7 +57,7 @@ pub struct Pipeline {
     pending: Vec<Pending>,
     /// What the items may do to keys that other clients are blocked on.
     access: Option<Access>,
-    in_flight: Option<Submission>,
+    in_flight: Option<ClientSubmission>,
 }
 
 impl Pipeline {
@@ -147,7 +147,7 @@ impl Pipeline {
     }
 
     /// Turns the items into a submission, which is in flight until [`Pipeline::complete`].
-    pub fn submit(&mut self, keeper: Option<Keeper>) -> Submission {
+    pub fn submit(&mut self, keeper: Option<Keeper>) -> ClientSubmission {
         assert!(self.has_items(), "an empty pipeline cannot be submitted");
         let (count, charge) = (std::mem::take(&mut self.count), std::mem::take(&mut self.estimate));
         self.largest = 0;
@@ -156,11 +156,11 @@ impl Pipeline {
             keepers.push(0, count, keeper);
         }
         let items = std::mem::take(&mut self.items).freeze();
-        self.in_flight.insert(Submission { items, count, charge, keepers }).clone()
+        self.in_flight.insert(ClientSubmission { items, count, charge, keepers }).clone()
     }
 
     /// Returns the submission in flight and the replies that waited for it.
-    pub fn complete(&mut self) -> (Submission, Vec<Pending>) {
+    pub fn complete(&mut self) -> (ClientSubmission, Vec<Pending>) {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
         (submission, std::mem::take(&mut self.pending))
     }

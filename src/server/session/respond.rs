@@ -17,7 +17,7 @@ use crate::server::blocking::queues::Found;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientState;
 use crate::server::statistics::monitors::Monitor;
-use crate::server::{Refusal, Shared, Submission};
+use crate::server::{ClientRefusal, ClientSubmission, Shared};
 
 /// A session together with its output buffer.
 pub struct Responder<'a> {
@@ -98,7 +98,7 @@ impl Responder<'_> {
             Found::Refused(refusal) => {
                 refusal_reply(self.shared, self.client, self.client.db(), &refusal, None)
             }
-            Found::Proposed => Refusal::Uncertain.reply(None),
+            Found::Proposed => ClientRefusal::Uncertain.reply(None),
             Found::Nothing => Reply::error(
                 "UNBLOCKED force unblock from blocking operation, instance state changed (master \
                  -> replica?)",
@@ -108,7 +108,7 @@ impl Responder<'_> {
     }
 
     /// Encodes the replies that waited for the submission in flight.
-    pub fn complete(&mut self, outcome: Result<Answers, Refusal>) {
+    pub fn complete(&mut self, outcome: Result<Answers, ClientRefusal>) {
         let (submission, pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
         let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
@@ -175,7 +175,12 @@ impl Responder<'_> {
         self.send(&reply);
     }
 
-    fn send_refusals(&mut self, pending: Vec<Pending>, refusal: &Refusal, submission: Submission) {
+    fn send_refusals(
+        &mut self,
+        pending: Vec<Pending>,
+        refusal: &ClientRefusal,
+        submission: ClientSubmission,
+    ) {
         let mut items = Items::new(submission.items, submission.count);
         for next in pending {
             if let Pending::Known(reply) = next {

@@ -10,7 +10,7 @@ use super::dispatch::dispatch;
 use super::monitor;
 use super::respond::Responder;
 use super::state::SessionState;
-use crate::server::Submission;
+use crate::server::ClientSubmission;
 use crate::server::clients::limits::OUTPUT_TURN_BYTES;
 
 /// How long a pipeline runs before the other connections of its thread get their turn.
@@ -25,7 +25,7 @@ pub enum Step {
     /// time slice has ended; handle them after other connections have had their turn.
     Idle,
     /// Propose this, pass the outcome to [`super::Session::complete`], then handle requests again.
-    Submit(Submission),
+    Submit(ClientSubmission),
     /// Send the output, and handle requests again when the connection is woken or after this much
     /// time. Doing so earlier is harmless.
     Park(Option<Duration>),

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arakoon::server::{Session, Shared, Step, Submission};
+use arakoon::server::{ClientSubmission, Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request};
 
@@ -48,7 +48,7 @@ impl Client {
     }
 
     /// Sends a pipeline. Returns the submissions that it produced, and the replies.
-    pub fn send(&mut self, requests: Vec<Request>) -> (Vec<Submission>, Vec<Reply>) {
+    pub fn send(&mut self, requests: Vec<Request>) -> (Vec<ClientSubmission>, Vec<Reply>) {
         let (mut requests, mut out) = (VecDeque::from(requests), BytesMut::new());
         let mut submissions = Vec::new();
         loop {

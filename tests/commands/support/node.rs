@@ -9,8 +9,8 @@ use arakoon::keyspace::{
 };
 use arakoon::node::{Answers, Keepers};
 use arakoon::server::{
-    Backend, HandOver, HandOverRefused, NodeInfo, NodeRole, PeerInfo, Refusal, Submission, Synced,
-    Target,
+    Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
+    PeerInfo, Synced, Target,
 };
 use arakoon::store::{Rows, StoreError};
 use bytes::BytesMut;
@@ -27,13 +27,13 @@ pub struct Node {
     /// The current time.
     pub stamp_ms: u64,
     /// If set, lease checks fail with this error.
-    pub lease: Option<Refusal>,
+    pub lease: Option<ClientRefusal>,
     /// If set, writes fail with this error before they are proposed.
-    pub write: Option<Refusal>,
+    pub write: Option<ClientRefusal>,
     /// If set, proposed submissions fail with this error.
-    pub outcome: Option<Refusal>,
+    pub outcome: Option<ClientRefusal>,
     /// The handover that a client requested, if any.
-    pub hand_over: Option<HandOver>,
+    pub hand_over: Option<FailoverRequest>,
     /// The number of submissions so far.
     pub submissions: usize,
     /// The number of views opened so far.
@@ -66,14 +66,14 @@ pub struct Node {
 pub struct OneNode(pub parking_lot::Mutex<Node>);
 
 impl Backend for OneNode {
-    fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
+    fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         let mut node = self.0.lock();
         node.views += 1;
         read(&node.rows);
         Ok(node.index)
     }
 
-    fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, Refusal> {
+    fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         let mut node = self.0.lock();
         node.long_reads += 1;
         node.views += 1;
@@ -90,15 +90,15 @@ impl Backend for OneNode {
 
     fn put_in_order(&self) {}
 
-    fn lease(&self, _view_index: u64) -> Result<(), Refusal> {
+    fn lease(&self, _view_index: u64) -> Result<(), ClientRefusal> {
         self.0.lock().lease.clone().map_or(Ok(()), Err)
     }
 
-    fn follows(&self) -> Result<(), Refusal> {
+    fn follows(&self) -> Result<(), ClientRefusal> {
         Ok(())
     }
 
-    fn may_write(&self) -> Result<(), Refusal> {
+    fn may_write(&self) -> Result<(), ClientRefusal> {
         self.0.lock().write.clone().map_or(Ok(()), Err)
     }
 
@@ -121,7 +121,7 @@ impl Backend for OneNode {
             silent_ms: 0,
             lag_entries: 0,
         };
-        let down = matches!(node.lease, Some(Refusal::ClusterDown(_)));
+        let down = matches!(node.lease, Some(ClientRefusal::ClusterDown(_)));
         let master = if node.lease.is_some() { "10.0.0.2:4000" } else { "10.0.0.1:4000" };
         NodeInfo {
             cluster_id: "demo".to_owned(),
@@ -148,7 +148,7 @@ impl Backend for OneNode {
         }
     }
 
-    fn write_head(&self) -> Result<(), Refusal> {
+    fn write_head(&self) -> Result<(), ClientRefusal> {
         self.may_write()?;
         let mut node = self.0.lock();
         (node.head_index, node.head_stamp_ms) = (node.index, node.stamp_ms);
@@ -156,25 +156,25 @@ impl Backend for OneNode {
         Ok(())
     }
 
-    fn raise_cluster_version(&self, _version: u16) -> Result<(), Refusal> {
-        Err(Refusal::TryAgain("n2 is not connected".into()))
+    fn raise_cluster_version(&self, _version: u16) -> Result<(), ClientRefusal> {
+        Err(ClientRefusal::TryAgain("n2 is not connected".into()))
     }
 
     fn shut_down(&self) {
         self.0.lock().told_to_stop = true;
     }
 
-    fn hand_over(&self, order: HandOver) -> Result<(), HandOverRefused> {
+    fn hand_over(&self, order: FailoverRequest) -> Result<(), FailoverRefused> {
         let mut node = self.0.lock();
         let leads = node.lease.is_none();
         match &order.target {
-            Target::Own if leads => return Err(HandOverRefused::NotReplica),
+            Target::Own if leads => return Err(FailoverRefused::NotReplica),
             Target::Own => {
-                let down = matches!(node.lease, Some(Refusal::ClusterDown(_)));
-                return if down && !order.force { Err(HandOverRefused::NoMaster) } else { Ok(()) };
+                let down = matches!(node.lease, Some(ClientRefusal::ClusterDown(_)));
+                return if down && !order.force { Err(FailoverRefused::NoMaster) } else { Ok(()) };
             }
-            _ if !leads => return Err(HandOverRefused::NotMaster),
-            _ if node.hand_over.is_some() => return Err(HandOverRefused::UnderWay),
+            _ if !leads => return Err(FailoverRefused::NotMaster),
+            _ if node.hand_over.is_some() => return Err(FailoverRefused::UnderWay),
             Target::Node(_) | Target::Any => {}
         }
         node.hand_over = Some(order);
@@ -208,27 +208,31 @@ impl OneNode {
     pub fn propose_clock(&self) {
         let mut items = BytesMut::new();
         batch::encode_clock(&mut items, batch::EXPIRED_PER_CLOCK_MAX);
-        let submission =
-            Submission { items: items.freeze(), count: 1, charge: 0, keepers: Keepers::default() };
+        let submission = ClientSubmission {
+            items: items.freeze(),
+            count: 1,
+            charge: 0,
+            keepers: Keepers::default(),
+        };
         // A test may inject a failure, in which case the log clock does not advance.
         let _ = self.propose(submission);
     }
 
     /// Applies a submission immediately, in as many entries as its budget requires.
-    pub fn propose(&self, submission: Submission) -> Result<Answers, Refusal> {
+    pub fn propose(&self, submission: ClientSubmission) -> Result<Answers, ClientRefusal> {
         let mut answers = self.apply_entry(submission.clone())?;
         while answers.replies.len() < submission.count as usize {
             let done = answers.replies.len() as u32;
             let items = batch::Items::new(submission.items.clone(), submission.count).skip(done);
             let (items, count) = (items.expect("a session encoded them"), submission.count - done);
             answers.replies.extend(
-                self.apply_entry(Submission { items, count, ..submission.clone() })?.replies,
+                self.apply_entry(ClientSubmission { items, count, ..submission.clone() })?.replies,
             );
         }
         Ok(answers)
     }
 
-    fn apply_entry(&self, submission: Submission) -> Result<Answers, Refusal> {
+    fn apply_entry(&self, submission: ClientSubmission) -> Result<Answers, ClientRefusal> {
         let mut node = self.0.lock();
         node.submissions += 1;
         if let Some(refusal) = &node.outcome {

@@ -145,7 +145,7 @@ fn password(rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
     let mut random = vec![0; digits.div_ceil(2)];
     let read = std::fs::File::open("/dev/urandom").and_then(|mut it| it.read_exact(&mut random));
     if read.is_err() {
-        return Err(Reply::error("ERR this machine has no source of randomness"));
+        return Err(Reply::error("ERR cannot generate a password: /dev/urandom is not readable"));
     }
     let mut text: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
     text.truncate(digits);

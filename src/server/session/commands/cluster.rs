@@ -15,7 +15,7 @@ use crate::server::discovery::cluster::{self, SLOTS};
 use crate::server::discovery::sentinel;
 use crate::server::session::context::Context;
 use crate::server::session::data::reader::LONG;
-use crate::server::{Backend, HandOver, HandOverRefused, Refusal, Target};
+use crate::server::{Backend, ClientRefusal, FailoverRefused, FailoverRequest, Target};
 use crate::store::{Rows, StoreError};
 
 /// Implements CLUSTER. Admission has checked the subcommand and its arity.
@@ -91,10 +91,10 @@ fn read_slot(
         ReadError::Exceeded(_) => {
             Reply::error("ERR the database has too many keys to scan for one slot")
         }
-        ReadError::Store(StoreError::Replaced) => Refusal::Loading.reply(None),
+        ReadError::Store(StoreError::Replaced) => ClientRefusal::Loading.reply(None),
         ReadError::Store(error) => {
             backend.store_failed(error);
-            Refusal::Loading.reply(None)
+            ClientRefusal::Loading.reply(None)
         }
     })
 }
@@ -117,18 +117,18 @@ pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
         "failover" => match sentinel::check_name(&info, &rest[0]) {
             Err(unknown) => unknown,
             Ok(()) => {
-                let order = HandOver::default();
+                let order = FailoverRequest::default();
                 let done = match backend.hand_over(order.clone()) {
                     // Clients may ask any Sentinel. Only the master can transfer the leadership, so
                     // a replica asks it to.
-                    Err(HandOverRefused::NotMaster) => {
-                        backend.hand_over(HandOver { target: Target::Own, ..order })
+                    Err(FailoverRefused::NotMaster) => {
+                        backend.hand_over(FailoverRequest { target: Target::Own, ..order })
                     }
                     done => done,
                 };
                 match done {
                     Ok(()) => Reply::OK,
-                    Err(HandOverRefused::UnderWay) => {
+                    Err(FailoverRefused::UnderWay) => {
                         Reply::error("INPROG Failover already in progress")
                     }
                     Err(refused) => sentinel::no_good_replica(&refused.to_string()),

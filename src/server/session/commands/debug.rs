@@ -10,7 +10,7 @@ use super::help::{self, help, subcommand_syntax};
 use crate::command::generic::object::encoding;
 use crate::command::parse::{integer, is, shown};
 use crate::keyspace::{ReadError, View};
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::session::accounting::Accounting;
 use crate::server::session::context::{Context, Wait};
 use crate::server::session::parked::Parking;
@@ -81,7 +81,7 @@ fn object(cx: Context, key: &[u8]) -> Reply {
         ),
         Err(error) => {
             backend.store_failed(error);
-            Refusal::Loading.reply(None)
+            ClientRefusal::Loading.reply(None)
         }
     }
 }

@@ -5,11 +5,11 @@ use resp::Reply;
 
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::server::discovery::topology::Topology;
-use crate::server::{Backend, HandOver, HandOverRefused, NodeRole, Target};
+use crate::server::{Backend, FailoverRefused, FailoverRequest, NodeRole, Target};
 
 /// Implements `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]`.
 pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
-    let mut order = HandOver::default();
+    let mut order = FailoverRequest::default();
     let (mut abort, mut address) = (false, None);
     let mut options = &args[1..];
     while let [option, rest @ ..] = options {
@@ -41,7 +41,7 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
         };
     }
     if abort {
-        if order != HandOver::default() || address.is_some() {
+        if order != FailoverRequest::default() || address.is_some() {
             return SYNTAX;
         }
         return match backend.abort_hand_over() {
@@ -71,15 +71,15 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
     }
     match backend.hand_over(order) {
         Ok(()) => Reply::OK,
-        Err(HandOverRefused::UnderWay) => Reply::error("ERR FAILOVER already in progress."),
-        Err(HandOverRefused::NotMaster) => {
+        Err(FailoverRefused::UnderWay) => Reply::error("ERR FAILOVER already in progress."),
+        Err(FailoverRefused::NotMaster) => {
             Reply::error("ERR FAILOVER is not valid when server is a replica.")
         }
-        Err(HandOverRefused::NoReplica) => {
+        Err(FailoverRefused::NoReplica) => {
             Reply::error("ERR FAILOVER requires connected replicas.")
         }
-        Err(HandOverRefused::NotReplica) => not_a_replica(),
-        Err(HandOverRefused::NoMaster) => Reply::error("ERR FAILOVER needs a master."),
+        Err(FailoverRefused::NotReplica) => not_a_replica(),
+        Err(FailoverRefused::NoMaster) => Reply::error("ERR FAILOVER needs a master."),
     }
 }
 
@@ -95,12 +95,12 @@ pub(super) fn cluster_failover(options: &[Bytes], backend: &dyn Backend) -> Repl
         [option] if is(option, "FORCE") || is(option, "TAKEOVER") => true,
         _ => return SYNTAX,
     };
-    match backend.hand_over(HandOver { target: Target::Own, force, timeout_ms: None }) {
+    match backend.hand_over(FailoverRequest { target: Target::Own, force, timeout_ms: None }) {
         Ok(()) => Reply::OK,
-        Err(HandOverRefused::NoMaster) => {
+        Err(FailoverRefused::NoMaster) => {
             Reply::error("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
         }
-        Err(HandOverRefused::NotReplica) => {
+        Err(FailoverRefused::NotReplica) => {
             Reply::error("ERR You should send CLUSTER FAILOVER to a replica")
         }
         Err(refused) => Reply::error(format!("ERR {refused}")),

@@ -48,13 +48,15 @@ fn memory_doctor(backend: &dyn Backend) -> String {
     let mib = |bytes: u64| bytes >> 20;
     let (used, layers) = (mib(info.memory_bytes), mib(info.layers_bytes));
     let mut text = format!(
-        "The process uses {used} MiB, {layers} of them for rows that are not on disk in the store \
-         yet.\n"
+        "The process uses {used} MiB, {layers} MiB of it for \
+         memtables.\n"
     );
     if info.memory_total_bytes > 0 && info.memory_bytes > info.memory_total_bytes / 10 * 8 {
-        text.push_str("That is more than 80 % of the machine: lower `cache` in the config file.\n");
+        text.push_str(
+            "That is more than 80% of the machine's memory: lower `cache` in the config file.\n",
+        );
     } else {
-        text.push_str("That leaves the machine room enough.\n");
+        text.push_str("The machine has enough free memory.\n");
     }
     text
 }

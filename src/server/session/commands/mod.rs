@@ -25,7 +25,7 @@ use crate::keyspace::CLUSTER_VERSION;
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
 use crate::server::statistics::report::{self, Databases};
-use crate::server::{NodeInfo, Refusal, info};
+use crate::server::{ClientRefusal, NodeInfo, info};
 
 /// Runs a session command that has one reply and does not wait. EXEC also calls it, so a command
 /// that normally waits or replies several times behaves here as it does inside a transaction.
@@ -182,7 +182,8 @@ fn info(cx: Context, sections: &[Bytes]) -> Reply {
         cx.backend.with_rows(&mut |rows| databases = Some(Databases::read(rows, now_ms, sections)));
     let databases =
         databases.and_then(|read| read.map_err(|error| cx.backend.store_failed(error)).ok());
-    let loading = matches!(cx.check_serves_reads(), Err(Refusal::Loading)) || databases.is_none();
+    let loading =
+        matches!(cx.check_serves_reads(), Err(ClientRefusal::Loading)) || databases.is_none();
     let node = NodeInfo { loading, ..cx.backend.info_with_process() };
     let text = report::text(sections, &node, cx.shared, databases.as_ref());
     Reply::Verbatim(*b"txt", Bytes::from(text))

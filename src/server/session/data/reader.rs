@@ -17,7 +17,7 @@ use super::ahead::ReadAhead;
 use crate::command::scripting::trace;
 use crate::keyspace::{Allowance, Exceeded, View};
 use crate::node::panics::contain;
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::server::statistics::counters::Counters;
 use crate::store::{Rows, StoreError};
@@ -70,7 +70,7 @@ impl Observed {
 pub enum NoResult {
     /// It must be repeated after this wait.
     Retry(Wait),
-    Refused(Refusal),
+    Refused(ClientRefusal),
     Failed(StoreError),
     /// CLIENT KILL has stopped it.
     Killed,
@@ -84,7 +84,7 @@ impl NoResult {
             NoResult::Retry(wait) => return Err(wait),
             NoResult::Refused(refusal) => cx.refuse_read(refusal, key).into(),
             // A snapshot is replacing the store.
-            NoResult::Failed(StoreError::Replaced) => Refusal::Loading.reply(key).into(),
+            NoResult::Failed(StoreError::Replaced) => ClientRefusal::Loading.reply(key).into(),
             // The node stops. The client gets nothing that it could mistake for a result.
             NoResult::Failed(error) => {
                 cx.backend.store_failed(error);
@@ -102,7 +102,7 @@ struct Retry {
     now_ms: u64,
     attempts: u32,
     /// Why its clock item was refused, if it was.
-    refusal: Option<Refusal>,
+    refusal: Option<ClientRefusal>,
 }
 
 /// The state of a session's reads.
@@ -155,7 +155,7 @@ impl Reader {
     }
 
     /// Records that the clock item for the current request was refused.
-    pub fn clock_refused(&mut self, refusal: Refusal) {
+    pub fn clock_refused(&mut self, refusal: ClientRefusal) {
         if let Some(retry) = &mut self.retry {
             retry.refusal = Some(refusal);
         }
@@ -231,10 +231,13 @@ impl Reader {
 }
 
 /// Returns whether a node that refuses writes for this reason may still serve reads.
-fn only_stops_writes(refusal: &Refusal) -> bool {
+fn only_stops_writes(refusal: &ClientRefusal) -> bool {
     matches!(
         refusal,
-        Refusal::Misconf(_) | Refusal::NoReplicas(_) | Refusal::TryAgain(_) | Refusal::Busy { .. }
+        ClientRefusal::Misconf(_)
+            | ClientRefusal::NoReplicas(_)
+            | ClientRefusal::TryAgain(_)
+            | ClientRefusal::Busy { .. }
     )
 }
 
@@ -268,7 +271,7 @@ fn read_on_suitable_view<T>(
     if is_too_long(&result) && cx.client.is_killed() {
         return Err(NoResult::Killed);
     }
-    let result = result.ok_or(NoResult::Refused(Refusal::Loading))?;
+    let result = result.ok_or(NoResult::Refused(ClientRefusal::Loading))?;
     let (value, observed) = result.map_err(NoResult::Failed)?;
     Ok((value, observed, view_index))
 }
@@ -278,7 +281,7 @@ fn read_on_frozen_view(cx: Context, read: &mut dyn FnMut(&dyn Rows)) -> Result<u
     loop {
         cx.check_busy(&cx.shared.scripts.running.on_view).map_err(NoResult::Refused)?;
         match cx.backend.with_rows_for_long(read) {
-            Err(Refusal::TryAgain(_)) => (),
+            Err(ClientRefusal::TryAgain(_)) => (),
             viewed => return viewed.map_err(NoResult::Refused),
         }
         if cx.client.is_killed() {

@@ -10,17 +10,17 @@ use crate::command::size_estimate;
 use crate::command::spec::Behaviour;
 use crate::keyspace::View;
 use crate::node::panics::contain;
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response};
 
 /// Lets commands that only delete pass while the disk is nearly full. The driver still refuses them
 /// if the log is full too.
 pub fn unless_deleting(
-    permitted: Result<(), Refusal>,
+    permitted: Result<(), ClientRefusal>,
     only_deletes: impl FnOnce() -> bool,
-) -> Result<(), Refusal> {
+) -> Result<(), ClientRefusal> {
     match permitted {
-        Err(Refusal::Misconf(_)) if only_deletes() => Ok(()),
+        Err(ClientRefusal::Misconf(_)) if only_deletes() => Ok(()),
         permitted => permitted,
     }
 }

@@ -16,7 +16,7 @@ use crate::command::outcome::{Failure, Read};
 use crate::command::stream::reading::with_last_ids;
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::blocking::queues::Found;
 use crate::server::clients::state::Unblock;
 use crate::server::session::context::{Context, Handled, Wait};
@@ -85,7 +85,7 @@ impl BlockedCall {
                     return self.give_up(cx, cx.refuse_read(refusal, key), key);
                 }
                 Err(NoResult::Failed(StoreError::Replaced)) => {
-                    return self.give_up(cx, Refusal::Loading.reply(key), key);
+                    return self.give_up(cx, ClientRefusal::Loading.reply(key), key);
                 }
                 Err(no_result) => return no_result.handle(cx, key),
                 Ok(None) => {

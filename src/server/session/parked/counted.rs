@@ -11,7 +11,7 @@ use resp::Reply;
 use crate::command::apply::CountedLater;
 use crate::keyspace::Removal;
 use crate::server::session::transaction::layout::Layout;
-use crate::server::{Backend, Refusal};
+use crate::server::{Backend, ClientRefusal};
 use crate::store::{Rows, StoreError};
 
 /// After this long without progress, the client gets an error instead of the count. Removal stops
@@ -50,7 +50,7 @@ impl IncompleteReply {
         let is_refused = viewed.and_then(|index| backend.lease(index)).is_err();
         if is_refused || matches!(filled, Err(StoreError::Replaced)) {
             // The keys have been deleted, so the error must not say that nothing was changed.
-            return Ok(CountProgress::Complete(Refusal::Uncertain.reply(None), None));
+            return Ok(CountProgress::Complete(ClientRefusal::Uncertain.reply(None), None));
         }
         let (last_step_ms, now_ms) = (filled?, backend.stamp_ms());
         let since_ms = *self.since_ms.get_or_insert(now_ms);
@@ -82,7 +82,7 @@ impl IncompleteReply {
                     continue;
                 }
                 // The removal finished so long ago that its count has been dropped.
-                None => Refusal::Uncertain.reply(None),
+                None => ClientRefusal::Uncertain.reply(None),
             };
         }
         Ok(Removal::in_progress(rows)?.1)

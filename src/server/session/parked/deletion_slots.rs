@@ -7,7 +7,7 @@ use super::counted::STALLED_MS;
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::keyspace::Removal;
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::blocking::deletion_queue::Ticket;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
@@ -38,7 +38,7 @@ impl DeletionSlots {
             _ => usize::from(deletes_range(spec) && !transaction.is_open()),
         };
         if slots == 0
-            || matches!(cx.backend.may_write(), Err(it) if !matches!(it, Refusal::Misconf(_)))
+            || matches!(cx.backend.may_write(), Err(it) if !matches!(it, ClientRefusal::Misconf(_)))
         {
             return Ok(());
         }

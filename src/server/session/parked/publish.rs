@@ -12,7 +12,7 @@ use resp::Reply;
 use crate::command::admission::Admitted;
 use crate::command::parse::{check_command, command_bytes};
 use crate::keyspace::ChannelMessage;
-use crate::server::Refusal;
+use crate::server::ClientRefusal;
 use crate::server::pubsub::broker::{Broker, InFlight, Received};
 use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
 
@@ -57,7 +57,7 @@ impl Publisher {
         let reply = match broker.received(number, until_us <= now_us) {
             Received::Pending => return Err(park(until_us)),
             Received::Unconfirmed(_) if cx.check_master().is_err() => {
-                Refusal::Uncertain.reply(None)
+                ClientRefusal::Uncertain.reply(None)
             }
             Received::By(count) | Received::Unconfirmed(count) => Reply::Integer(count as i64),
         };

@@ -6,11 +6,11 @@ use std::borrow::Cow;
 use redis_protocol::redis_keyslot;
 use resp::Reply;
 
-use super::info::host_and_port;
+use crate::server::info::host_and_port;
 
-/// Why a command was not served. Only after [`Refusal::Uncertain`] may a write have been applied.
+/// Why a command was not served. Only after [`ClientRefusal::Uncertain`] may a write have been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ClientRefusal {
     /// Another node is the master.
     Moved {
         /// The master's client address, as `host:port`.
@@ -35,26 +35,26 @@ pub enum Refusal {
     Uncertain,
 }
 
-impl Refusal {
+impl ClientRefusal {
     /// Returns the error for a command whose first key is `key`.
     pub fn reply(&self, key: Option<&[u8]>) -> Reply {
         let text: Cow<'static, str> = match self {
-            Refusal::Moved { address } => {
+            ClientRefusal::Moved { address } => {
                 let slot = key.map_or(0, redis_keyslot);
                 format!("MOVED {slot} {}", bare(address)).into()
             }
-            Refusal::ClusterDown(reason) => format!("CLUSTERDOWN {reason}").into(),
-            Refusal::TryAgain(reason) => format!("TRYAGAIN {reason}").into(),
-            Refusal::Loading => "LOADING this node is not ready yet".into(),
-            Refusal::Misconf(reason) => format!("MISCONF {reason}").into(),
-            Refusal::NoReplicas(reason) => format!("NOREPLICAS {reason}").into(),
-            Refusal::Busy { is_function } => format!(
+            ClientRefusal::ClusterDown(reason) => format!("CLUSTERDOWN {reason}").into(),
+            ClientRefusal::TryAgain(reason) => format!("TRYAGAIN {reason}").into(),
+            ClientRefusal::Loading => "LOADING this node is not ready yet".into(),
+            ClientRefusal::Misconf(reason) => format!("MISCONF {reason}").into(),
+            ClientRefusal::NoReplicas(reason) => format!("NOREPLICAS {reason}").into(),
+            ClientRefusal::Busy { is_function } => format!(
                 "BUSY Redis is busy running a script. You can only call {} KILL or SHUTDOWN NOSAVE.",
                 if *is_function { "FUNCTION" } else { "SCRIPT" }
             ).into(),
-            Refusal::Uncertain => {
-                "UNCERTAIN the master was lost before it could tell: the update may have been \
-                 applied, now or later, or not"
+            ClientRefusal::Uncertain => {
+                "UNCERTAIN outcome unknown: leadership was lost or the request timed out; the write \
+                 may or may not take effect"
                     .into()
             }
         };
@@ -62,10 +62,10 @@ impl Refusal {
     }
 
     /// Returns the refusal for a command that changes nothing, whose outcome cannot be uncertain.
-    pub(super) fn for_read(self) -> Refusal {
+    pub(in crate::server) fn for_read(self) -> ClientRefusal {
         match self {
-            Refusal::Uncertain => {
-                Refusal::ClusterDown("leadership was lost during the read".into())
+            ClientRefusal::Uncertain => {
+                ClientRefusal::ClusterDown("leadership was lost during the read".into())
             }
             other => other,
         }
@@ -73,15 +73,15 @@ impl Refusal {
 }
 
 /// Returns Valkey's REDIRECT error, for clients that have sent CLIENT CAPA REDIRECT.
-pub(super) fn redirect(address: &str) -> Reply {
+pub(in crate::server) fn redirect(address: &str) -> Reply {
     Reply::error(format!("REDIRECT {}", bare(address)))
 }
 
 /// Returns the error of a Redis replica outside of cluster mode. Client libraries look for the new
 /// master when they see its first word.
-pub(super) fn read_only_replica(address: &str) -> Reply {
+pub(in crate::server) fn read_only_replica(address: &str) -> Reply {
     Reply::error(format!(
-        "READONLY You can't write against a read only replica. It reads in READONLY mode only; the \
+        "READONLY You can't write against a read only replica. Reads require READONLY mode; the \
          master is {}",
         bare(address)
     ))
@@ -100,11 +100,11 @@ mod tests {
 
     #[test]
     fn moved_names_the_slot_that_cluster_clients_expect() {
-        let moved = Refusal::Moved { address: "h:1".to_owned() };
+        let moved = ClientRefusal::Moved { address: "h:1".to_owned() };
         assert_eq!(moved.reply(Some(b"foo")), Reply::error("MOVED 12182 h:1"));
         assert_eq!(moved.reply(Some(b"{user}x")), moved.reply(Some(b"user")));
         assert_eq!(moved.reply(None), Reply::error("MOVED 0 h:1"));
-        let moved = Refusal::Moved { address: "[::1]:4000".to_owned() };
+        let moved = ClientRefusal::Moved { address: "[::1]:4000".to_owned() };
         assert_eq!(moved.reply(None), Reply::error("MOVED 0 ::1:4000"));
     }
 }

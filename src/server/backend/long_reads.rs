@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::FairMutex;
 
-use super::refusal::Refusal;
+use super::refusal::ClientRefusal;
 
 /// How often a waiting read checks whether it was killed, the node has lost its lease, or a script is busy.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
@@ -19,12 +19,15 @@ pub(super) struct LongReads {
 }
 
 impl LongReads {
-    /// Runs `read` if its turn comes within [`CHECK_EVERY`]. Otherwise returns [`Refusal::TryAgain`], which is for
+    /// Runs `read` if its turn comes within [`CHECK_EVERY`]. Otherwise returns [`ClientRefusal::TryAgain`], which is for
     /// the session and never reaches a client.
-    pub fn read<T>(&self, read: impl FnOnce() -> Result<T, Refusal>) -> Result<T, Refusal> {
+    pub fn read<T>(
+        &self,
+        read: impl FnOnce() -> Result<T, ClientRefusal>,
+    ) -> Result<T, ClientRefusal> {
         match self.turn.try_lock_for(CHECK_EVERY) {
             Some(_turn) => read(),
-            None => Err(Refusal::TryAgain("another long read is running".into())),
+            None => Err(ClientRefusal::TryAgain("another long read is running".into())),
         }
     }
 }
@@ -34,10 +37,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_read_does_not_run_beside_another() {
+    fn long_reads_do_not_overlap() {
         let reads = LongReads::default();
-        let inner: Result<(), _> = reads.read(|| reads.read(|| panic!("it is not its turn")));
-        assert!(matches!(inner, Err(Refusal::TryAgain(_))));
+        let inner: Result<(), _> =
+            reads.read(|| reads.read(|| panic!("two long reads ran at once")));
+        assert!(matches!(inner, Err(ClientRefusal::TryAgain(_))));
         assert_eq!(reads.read(|| Ok(1)), Ok(1));
     }
 }

@@ -14,7 +14,7 @@ pub enum Target {
 
 /// A request for a planned transfer of the leadership.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HandOver {
+pub struct FailoverRequest {
     /// The node that should become the master.
     pub target: Target,
     /// Transfers even if the target has not caught up in time, which takes longer but loses
@@ -26,9 +26,9 @@ pub struct HandOver {
 
 /// Why a transfer of the leadership was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum HandOverRefused {
+pub enum FailoverRefused {
     /// Another transfer is in progress.
-    #[error("a handover is under way")]
+    #[error("a leadership transfer is already in progress")]
     UnderWay,
     /// Only the master can transfer the leadership.
     #[error("this node is not the master")]
@@ -37,7 +37,7 @@ pub enum HandOverRefused {
     #[error("no master is known")]
     NoMaster,
     /// No other voting node is reachable.
-    #[error("no replica can be reached")]
+    #[error("no replica is reachable")]
     NoReplica,
     /// The target is not a reachable voting replica.
     #[error("the target is not a replica")]
