@@ -1,6 +1,5 @@
-//! Arakoon: a replicated key-value store that puts consistency above anything else and speaks the
-//! Redis protocol. The modules below are the map of the system; `docs/architecture.md` follows one
-//! command through them.
+//! Arakoon is a replicated, strictly serializable key-value store that speaks the Redis protocol.
+//! `docs/architecture.md` describes the modules below and follows one command through them.
 
 pub mod cli;
 pub mod command;

@@ -1,8 +1,7 @@
-//! Lines on their way to a file, pipe or terminal that may be full, closed or stand still.
+//! A non-blocking line writer for a file, pipe or terminal that may be full, closed or stalled.
 //!
-//! Whoever writes a line only queues it; a thread of its own writes. What cannot be written waits and
-//! is tried again. Once too much waits, further lines are dropped, and a line in their place says how
-//! many.
+//! Callers only queue lines, and a dedicated thread writes them. Failed writes are retried. When
+//! the queue is full, further lines are dropped, and a marker line reports how many.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -12,106 +11,107 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-/// Bytes of lines that may wait: some 40,000 log lines.
+/// The most bytes that may be queued, which is about 40,000 log lines.
 const WAITING_BYTES_MAX: usize = 4 << 20;
-/// How long after an error the same line is tried again, unless another one comes first.
+/// The delay before a failed write is retried. A newly queued line triggers the retry earlier.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// A queue of lines with its thread; clones share them.
+/// A queue of lines and the thread that writes them. Clones share both.
 #[derive(Clone)]
 pub struct BackgroundWriter(Arc<Shared>);
 
-/// Lines that have not reached the output.
+/// Counts of lines that have not reached the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unwritten {
-    /// They are queued.
+    /// Lines that are still queued.
     pub waiting: u64,
-    /// They never will.
+    /// Lines that were discarded.
     pub dropped: u64,
 }
 
 struct Shared {
     state: Mutex<State>,
-    /// For the thread: there is something to do.
+    /// Wakes the writer thread.
     work: Condvar,
-    /// For those who flush: nothing is left.
+    /// Wakes callers of `finish` when the queue is empty.
     idle: Condvar,
 }
 
 #[derive(Default)]
 struct State {
-    queue: VecDeque<Piece>,
-    /// Of the queue and of what is being written.
+    queue: VecDeque<Item>,
+    /// The size of the queued lines and of the line being written.
     waiting_bytes: usize,
     waiting_lines: u64,
     dropped: u64,
-    writes: bool,
-    /// The process is about to end: what fails is dropped instead of tried again.
-    ends: bool,
+    is_writing: bool,
+    /// The process is about to exit, so a failed write is dropped instead of retried.
+    is_finishing: bool,
 }
 
-enum Piece {
+enum Item {
     Line(Vec<u8>),
-    /// So many lines were dropped here.
+    /// The number of lines that were dropped at this position.
     Gap(u64),
 }
 
 impl BackgroundWriter {
-    /// Starts the thread. `gap` makes the line that stands for so many dropped ones.
+    /// Starts the thread. `gap` formats the marker for a number of dropped lines.
     pub fn start(output: File, gap: fn(u64) -> String) -> io::Result<BackgroundWriter> {
         let shared = Arc::new(Shared {
             state: Mutex::default(),
             work: Condvar::new(),
             idle: Condvar::new(),
         });
-        let here = shared.clone();
+        let for_thread = shared.clone();
         std::thread::Builder::new()
             .name("output".into())
-            .spawn(move || here.write_all_that_comes(output, gap))?;
+            .spawn(move || for_thread.run(output, gap))?;
         Ok(BackgroundWriter(shared))
     }
 
-    /// Queues one line, which ends with its line break, or drops it.
+    /// Queues one line, including its line break. Drops it if the queue is full.
     pub fn push(&self, line: Vec<u8>) {
         let mut state = self.0.state.lock();
-        // One line always fits, however long it is.
+        // An empty queue accepts a line of any length.
         if state.waiting_bytes > 0 && state.waiting_bytes + line.len() > WAITING_BYTES_MAX {
             state.dropped += 1;
             match state.queue.back_mut() {
-                Some(Piece::Gap(lines)) => *lines += 1,
-                _ => state.queue.push_back(Piece::Gap(1)),
+                Some(Item::Gap(lines)) => *lines += 1,
+                _ => state.queue.push_back(Item::Gap(1)),
             }
             return;
         }
         state.waiting_bytes += line.len();
         state.waiting_lines += 1;
-        state.queue.push_back(Piece::Line(line));
+        state.queue.push_back(Item::Line(line));
         drop(state);
         self.0.work.notify_one();
     }
 
-    /// Before the process ends: returns once every line is written or has failed, or after `within`.
+    /// Waits until every line is written or has failed, for at most `within`. Call it before the
+    /// process exits.
     pub fn finish(&self, within: Duration) {
         let deadline = Instant::now() + within;
         let mut state = self.0.state.lock();
-        state.ends = true;
+        state.is_finishing = true;
         self.0.work.notify_one();
-        while state.writes || !state.queue.is_empty() {
+        while state.is_writing || !state.queue.is_empty() {
             if self.0.idle.wait_until(&mut state, deadline).timed_out() {
                 break;
             }
         }
-        state.ends = false;
+        state.is_finishing = false;
     }
 
-    /// What has not been written.
+    /// Returns the counts of queued and dropped lines.
     pub fn unwritten(&self) -> Unwritten {
         let state = self.0.state.lock();
         Unwritten { waiting: state.waiting_lines, dropped: state.dropped }
     }
 }
 
-/// Each call is taken for one line.
+/// Each call of `write` is treated as one line.
 impl Write for BackgroundWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.push(line.to_vec());
@@ -124,39 +124,39 @@ impl Write for BackgroundWriter {
 }
 
 impl Shared {
-    fn write_all_that_comes(&self, mut output: File, gap: fn(u64) -> String) {
+    fn run(&self, mut output: File, gap: fn(u64) -> String) {
         let mut state = self.state.lock();
         loop {
-            let Some(piece) = state.queue.pop_front() else {
-                state.writes = false;
+            let Some(item) = state.queue.pop_front() else {
+                state.is_writing = false;
                 self.idle.notify_all();
                 self.work.wait(&mut state);
                 continue;
             };
-            state.writes = true;
-            match piece {
-                Piece::Line(line) => {
+            state.is_writing = true;
+            match item {
+                Item::Line(line) => {
                     let written = self.write(&mut state, &mut output, &line);
                     state.dropped += u64::from(!written);
                     state.waiting_lines -= 1;
                     state.waiting_bytes -= line.len();
                 }
-                Piece::Gap(lines) => {
+                Item::Gap(lines) => {
                     self.write(&mut state, &mut output, gap(lines).as_bytes());
                 }
             }
         }
     }
 
-    /// Whether all of it was written. It goes on where an error stopped it, so that a disk that was full
-    /// has no half lines.
+    /// Returns whether the whole line was written. A retry continues where the error occurred, so a
+    /// temporarily full disk leaves no partial lines.
     fn write(&self, state: &mut MutexGuard<State>, output: &mut File, line: &[u8]) -> bool {
         let mut left = line;
         while !left.is_empty() {
             match MutexGuard::unlocked(state, || output.write(left)) {
                 Ok(count) if count > 0 => left = &left[count..],
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                _ if state.ends => return false,
+                _ if state.is_finishing => return false,
                 _ => {
                     self.work.wait_for(state, RETRY_AFTER);
                 }
@@ -182,16 +182,16 @@ mod tests {
     fn piped() -> (io::PipeReader, BackgroundWriter) {
         let (reader, writer) = io::pipe().expect("a pipe");
         let writer = File::from(OwnedFd::from(writer));
-        (reader, BackgroundWriter::start(writer, gap).expect("it starts"))
+        (reader, BackgroundWriter::start(writer, gap).expect("the writer starts"))
     }
 
-    /// Longer than a pipe takes at once, so that it is written in parts.
+    /// Returns a line longer than a pipe's buffer, so that it is written in parts.
     fn line(number: usize) -> Vec<u8> {
         format!("{number} {}\n", "x".repeat(100_000)).into_bytes()
     }
 
     #[test]
-    fn a_reader_that_stands_still_costs_lines_and_no_time() {
+    fn a_stalled_reader_drops_lines_without_blocking() {
         let (reader, writer) = piped();
         for number in 0..100 {
             writer.push(line(number));
@@ -199,9 +199,9 @@ mod tests {
         let Unwritten { waiting, dropped } = writer.unwritten();
         assert_eq!(waiting + dropped, 100);
         assert!(waiting * 100_000 <= WAITING_BYTES_MAX as u64 && dropped > 0);
-        let mut lines = BufReader::new(reader).lines().map(|line| line.expect("it is text"));
+        let mut lines = BufReader::new(reader).lines().map(|line| line.expect("the line is text"));
         for number in 0..waiting {
-            let line = lines.next().expect("it waited");
+            let line = lines.next().expect("a queued line arrives");
             assert!(line.starts_with(&format!("{number} ")) && line.ends_with('x'));
         }
         assert_eq!(lines.next(), Some(format!("{dropped} dropped")));
@@ -212,16 +212,16 @@ mod tests {
     }
 
     #[test]
-    fn the_end_waits_for_what_can_be_written_only() {
+    fn finish_waits_only_for_lines_that_can_be_written() {
         let (reader, writer) = piped();
         writer.push(b"the last\n".to_vec());
         writer.finish(SOON);
-        let mut said = String::new();
-        BufReader::new(&reader).read_line(&mut said).expect("it is there");
-        assert_eq!(said, "the last\n");
+        let mut received = String::new();
+        BufReader::new(&reader).read_line(&mut received).expect("the line was written");
+        assert_eq!(received, "the last\n");
         writer.push(line(1));
         writer.finish(Duration::from_millis(10));
-        assert_eq!(writer.unwritten().waiting, 1, "nobody reads");
+        assert_eq!(writer.unwritten().waiting, 1, "the pipe is not read");
         drop(reader);
         writer.finish(SOON);
         assert_eq!(writer.unwritten(), Unwritten { waiting: 0, dropped: 1 });
@@ -229,9 +229,9 @@ mod tests {
 
     #[test]
     fn a_full_disk_keeps_lines_waiting() {
-        let full = File::options().write(true).open("/dev/full").expect("Linux has it");
-        let writer = BackgroundWriter::start(full, gap).expect("it starts");
-        writer.push(b"no room\n".to_vec());
+        let full = File::options().write(true).open("/dev/full").expect("/dev/full exists");
+        let writer = BackgroundWriter::start(full, gap).expect("the writer starts");
+        writer.push(b"a line\n".to_vec());
         assert_eq!(writer.unwritten(), Unwritten { waiting: 1, dropped: 0 });
         writer.finish(SOON);
         assert_eq!(writer.unwritten(), Unwritten { waiting: 0, dropped: 1 });

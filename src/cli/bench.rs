@@ -1,11 +1,10 @@
 //! `arakoon bench`: a load generator for any server that speaks the Redis protocol.
 //!
-//! Closed loop: each client has one pipeline's worth of commands under way and sends the next when
-//! all are answered, so latency is that of the whole pipeline. With `--rate` each waits for its time before
-//! it sends, and latency counts from that time, late or not. Clients follow the master: a MOVED
-//! or a lost connection sends them to the next address, and what was under way counts as an error.
-//!
-//! Left out: other key distributions than uniform.
+//! The load is a closed loop. Each client sends one pipeline and waits for all replies, so the
+//! latency is that of the whole pipeline. With `--rate`, each pipeline has a scheduled time, and
+//! latency counts from that time even if it is sent late. Clients follow the master: after MOVED or
+//! a lost connection they switch to another address, and the commands in flight count as errors.
+//! Keys are always chosen uniformly.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -28,69 +27,72 @@ mod summary;
 use load::{Plan, Shared, Totals};
 use mix::Mix;
 
-/// How long the first question to a server may take.
+/// The timeout of the initial INFO request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Arguments of `arakoon bench`.
 #[derive(Args, Debug, Clone)]
 pub struct BenchArgs {
-    /// Any node of the cluster, or a Redis server.
+    /// The address of any node of the cluster, or of a Redis server.
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:4000")]
     pub connect: String,
-    /// Connections at the same time.
+    /// The number of concurrent connections.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub clients: u32,
-    /// Commands that each client sends before it waits for their replies.
+    /// The number of commands that each client sends before it waits for the replies.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub pipeline: u32,
-    /// Commands a second of all clients together, at random times; without it as many as are answered.
+    /// The total rate in commands per second, sent at random intervals. By default there is no
+    /// limit.
     #[arg(long, value_name = "PER_SECOND", value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: Option<u32>,
-    /// Bytes of each value.
+    /// The size of each value.
     #[arg(long, value_name = "BYTES", default_value_t = 100)]
     pub value_size: usize,
-    /// How many different keys, chosen uniformly.
+    /// The number of distinct keys, which are chosen uniformly.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub keys: u64,
-    /// What to send, with weights: set, get, incr and mset10, as in set=50,get=50.
+    /// The commands to send and their weights, such as set=50,get=50. Available: set, get, incr,
+    /// mset10.
     #[arg(long, default_value = "set=100")]
     pub mix: Mix,
-    /// How long to measure.
+    /// The duration of the measurement in seconds.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
-    /// Seconds of the same load before measuring.
+    /// How long to run the load before measuring.
     #[arg(long, value_name = "SECONDS", default_value_t = 1)]
     pub warmup: u64,
-    /// Do not write every key before reading: gets may meet keys that do not exist.
+    /// Do not write every key first, so GET may find keys missing.
     #[arg(long)]
     pub no_fill: bool,
-    /// Start of the random sequence: the same seed asks for the same keys.
+    /// The random seed. The same seed produces the same sequence of keys.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Threads of the load generator.
+    /// The number of threads that generate the load.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
     pub threads: u16,
-    /// For programs: one JSON object.
+    /// Print the result as one JSON object.
     #[arg(long)]
     pub json: bool,
 }
 
-/// What one run measured.
+/// The results of one run.
 pub struct Outcome {
-    /// Time that was measured.
+    /// The duration of the measurement.
     pub elapsed: Duration,
-    /// Added up over all clients.
+    /// The latencies of all clients.
     pub totals: Totals,
-    /// The longest time without an acknowledged write; none when the mix has no writes.
+    /// The longest time without an acknowledged write. `None`: the mix has no writes.
     pub write_gap_max: Option<Duration>,
-    /// Failed commands by first word; `closed` and `timeout` for lost connections.
+    /// The number of failed commands by the first word of the error. Lost connections count as
+    /// `closed` or `timeout`.
     pub errors: BTreeMap<String, u64>,
 }
 
-/// Runs the load and prints what it measured. Fails when nothing at all was answered.
+/// Runs the load and prints the results. The exit code is a failure if no command succeeded.
 pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
     if args.value_size > 16 * 1024 * 1024 {
-        bail!("--value-size {}: values have at most 16 MiB", args.value_size);
+        bail!("--value-size {}: the maximum is 16 MiB", args.value_size);
     }
     let addresses = find_addresses(&args.connect)?;
     let mut runtime = if args.threads == 1 {
@@ -113,10 +115,11 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
     Ok(if answered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Addresses to connect to, the master's first. A server that is no Arakoon names no others.
+/// Returns the addresses to connect to, with the master first. For a server other than Arakoon this
+/// is only `connect`.
 fn find_addresses(connect: &str) -> anyhow::Result<Vec<String>> {
     let Report { status, .. } = Report::fetch(connect, ANSWER_WITHIN)
-        .with_context(|| format!("no answer from {connect}; is the server running?"))?;
+        .with_context(|| format!("cannot reach {connect}; check that the server is running"))?;
     let master = status.master_address.clone().filter(|_| !status.is_master());
     let mut addresses: Vec<String> = master.into_iter().chain([connect.to_owned()]).collect();
     addresses.extend(status.members.into_iter().map(|member| member.client));
@@ -128,7 +131,7 @@ fn find_addresses(connect: &str) -> anyhow::Result<Vec<String>> {
 async fn measure(args: &BenchArgs, addresses: Vec<String>) -> anyhow::Result<Outcome> {
     let shared = Arc::new(Shared::new(addresses, usize::from(args.threads)));
     if args.mix.reads() && !args.no_fill {
-        say(&format!("filling {} keys ...", args.keys));
+        print_progress(&format!("filling {} keys ...", args.keys));
         fill::fill(&shared, args).await?;
     }
     let begin = Instant::now() + Duration::from_secs(args.warmup);
@@ -161,11 +164,11 @@ async fn show_progress(plan: &Plan, shared: &Shared) {
         answered_before = answered;
         let phase = if since < plan.begin { "warm-up" } else { "measuring" };
         let errors: u64 = shared.errors().values().sum();
-        say(&format!("{phase}: {rate:.0} commands/s, {errors} errors"));
+        print_progress(&format!("{phase}: {rate:.0} commands/s, {errors} errors"));
     }
 }
 
-fn say(progress: &str) {
-    // The load goes on when nobody reads this.
+fn print_progress(progress: &str) {
+    // A closed stderr does not stop the load.
     let _ = writeln!(std::io::stderr(), "{progress}");
 }

@@ -1,7 +1,6 @@
-//! A small blocking client: one command, one reply, and a deadline for both.
+//! A small blocking client with a deadline.
 //!
-//! For `status` and `dev`, which ask a node one thing and must not hang on it. It does not
-//! reconnect.
+//! The subcommands use it to query a node without hanging on it. It does not reconnect.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -11,11 +10,11 @@ use resp::{Reply, ReplyDecoder, encode_request};
 
 use crate::net::BlockingStream;
 
-/// The longest string in a reply.
+/// The maximum length of a string in a reply.
 const BULK_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// The most values in a reply.
+/// The maximum number of values in a reply.
 const ITEMS_MAX: usize = 1024 * 1024;
-/// Room for reading at a time.
+/// The size of the read buffer.
 const READ_BYTES: usize = 16 * 1024;
 
 /// A connection to one server.
@@ -27,7 +26,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Connects to `host:port`; it and all commands together must end within `timeout`.
+    /// Connects to `host:port`. Connecting and all later commands must together finish within
+    /// `timeout`.
     pub fn connect(address: &str, timeout: Duration) -> io::Result<Client> {
         let deadline = Instant::now() + timeout;
         Ok(Client {
@@ -38,13 +38,13 @@ impl Client {
         })
     }
 
-    /// Gives what follows another `timeout`.
+    /// Moves the deadline to `timeout` from now.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.deadline = Instant::now() + timeout;
     }
 
-    /// Sends one command and waits for its reply. After an error the connection is of no more use:
-    /// a late reply would be taken for the next one's.
+    /// Sends one command and waits for its reply. After an error the connection must not be reused,
+    /// because a late reply would be mistaken for the next one.
     pub fn call<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> io::Result<Reply> {
         self.send(arguments)?;
         self.receive()
@@ -57,7 +57,7 @@ impl Client {
         self.stream.send(&request, self.deadline)
     }
 
-    /// Waits for what comes next: an event, for one who has subscribed.
+    /// Waits for the next reply or pub/sub message.
     pub fn receive(&mut self) -> io::Result<Reply> {
         let mut bytes = [0; READ_BYTES];
         loop {
@@ -83,8 +83,8 @@ mod tests {
 
     use super::*;
 
-    /// A server that answers the first bytes it gets with `reply`, then closes.
-    fn answer_of(reply: &'static [u8]) -> io::Result<Reply> {
+    /// Sends a command to a server that writes `reply` and closes the connection.
+    fn call_with_reply(reply: &'static [u8]) -> io::Result<Reply> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let address = listener.local_addr()?.to_string();
         let server = std::thread::spawn(move || -> io::Result<Vec<u8>> {
@@ -102,25 +102,25 @@ mod tests {
 
     #[test]
     fn one_reply_is_read() -> io::Result<()> {
-        assert_eq!(answer_of(b"$4\r\na\r\nb\r\n")?, Reply::bulk("a\r\nb"));
+        assert_eq!(call_with_reply(b"$4\r\na\r\nb\r\n")?, Reply::bulk("a\r\nb"));
         Ok(())
     }
 
     #[test]
-    fn garbage_and_cut_replies_are_errors() {
+    fn malformed_and_truncated_replies_are_errors() {
         for garbage in [&b"hello\r\n"[..], b"$99999999999\r\n", b"$4\r\nab", b""] {
-            assert!(answer_of(garbage).is_err(), "{garbage:?}");
+            assert!(call_with_reply(garbage).is_err(), "{garbage:?}");
         }
     }
 
     #[test]
-    fn a_silent_server_costs_the_timeout() -> io::Result<()> {
+    fn a_silent_server_causes_a_timeout() -> io::Result<()> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let address = listener.local_addr()?.to_string();
         let started = Instant::now();
         let error = Client::connect(&address, Duration::from_millis(50))?
             .call(&["PING"])
-            .expect_err("nobody answers");
+            .expect_err("the server never replies");
         assert!(matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut));
         assert!(started.elapsed() < Duration::from_secs(5));
         Ok(())

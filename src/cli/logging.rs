@@ -1,7 +1,7 @@
-//! Log lines: one compact line per event on stderr, coloured only on a terminal.
+//! Logging: one compact line per event on stderr, coloured only on a terminal.
 //!
-//! Logging never holds the process up and never ends it; see `background_writer`. So whoever ends the
-//! process calls [`finish`] first, or what was logged last would be missing.
+//! Lines go through a `background_writer`, so logging never blocks or ends the process. Code that
+//! exits must call [`finish`] first, or the last lines would be lost.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fs::File;
@@ -19,90 +19,89 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use super::background_writer::{BackgroundWriter, Unwritten};
 use crate::server::shared::UnwrittenLog;
 
-/// How long the end of the process may wait for whoever reads the log.
+/// How long the exit may wait for a slow reader of the log.
 const FINISH_WITHIN: Duration = Duration::from_secs(1);
 
 static LOG: OnceLock<BackgroundWriter> = OnceLock::new();
 
-/// Starts logging for the whole process; once per process. `level` as `--log` takes it; without
-/// it RUST_LOG decides, else info.
+/// Starts logging, once per process. `level` is the value of `--log`. It defaults to RUST_LOG, and
+/// then to `info`.
 pub fn start(level: Option<&str>) -> anyhow::Result<()> {
     let filter = match level {
         Some(level) => EnvFilter::try_new(level)
-            .with_context(|| format!("--log {level}; write for example --log debug"))?,
+            .with_context(|| format!("invalid --log {level} (example: --log debug)"))?,
         None => match std::env::var("RUST_LOG") {
             Ok(level) => EnvFilter::try_new(&level)
-                .with_context(|| format!("RUST_LOG={level}; write for example RUST_LOG=debug"))?,
-            // sled reports its inner workings at info; nobody runs a node to read those.
+                .with_context(|| format!("invalid RUST_LOG={level} (example: RUST_LOG=debug)"))?,
+            // sled logs internal details at the level `info`, which are of no use to operators.
             Err(_) => EnvFilter::new("info,sled=warn"),
         },
     };
-    let stderr = File::from(io::stderr().as_fd().try_clone_to_owned().context("no stderr")?);
-    let writer = BackgroundWriter::start(stderr, gap).context("logging cannot start")?;
+    let stderr =
+        File::from(io::stderr().as_fd().try_clone_to_owned().context("cannot access stderr")?);
+    let writer = BackgroundWriter::start(stderr, gap).context("cannot start logging")?;
     let writer = LOG.get_or_init(|| writer);
     tracing_subscriber::fmt()
         .compact()
         .with_env_filter(filter)
         .with_writer(|| writer.clone())
-        // It would tell of them on stderr, and panic where that cannot be written.
+        // The subscriber would report them on stderr, and panic if that cannot be written.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal())
         .try_init()
-        .map_err(|error| anyhow::anyhow!("logging cannot start: {error}"))
+        .map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
 }
 
-/// What stands in the log for lines that were dropped.
+/// Formats the log line that replaces dropped lines.
 fn gap(lines: u64) -> String {
     let mut time = String::new();
-    // Without it the line still says what matters.
+    // The line is useful even without a time.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));
     format!(
-        "{time}  WARN {}: {lines} log lines were dropped here: too many waited\n",
+        "{time}  WARN {}: {lines} log lines were dropped here because the output was too slow or full\n",
         module_path!()
     )
 }
 
-/// Log lines that nobody can read yet, or ever.
+/// Returns the counts of queued and dropped log lines.
 pub fn unwritten() -> UnwrittenLog {
     let Unwritten { waiting, dropped } =
         LOG.get().map(BackgroundWriter::unwritten).unwrap_or_default();
     UnwrittenLog { waiting, dropped }
 }
 
-/// Writes a line for a person, behind all that was logged, and returns once it is out, or cannot be
-/// written soon.
-pub fn last_words(text: &str) {
+/// Writes a final message after all queued log lines, and waits briefly until it is written.
+pub fn write_final_message(text: &str) {
     match LOG.get() {
         Some(log) => {
             log.push(format!("{text}\n").into_bytes());
             finish();
         }
-        // Nobody is left to tell when stderr is closed.
+        // If stderr is closed, the error cannot be reported anywhere.
         None => drop(writeln!(io::stderr(), "{text}")),
     }
 }
 
-/// For a panic hook: what the standard one prints, which could wait for the log's reader for ever.
+/// Prints a panic like the standard hook, which could block forever on a stalled reader of the log.
 pub fn log_panic(panic: &PanicHookInfo) {
     let thread = std::thread::current();
-    let mut text = format!("thread '{}' {panic}", thread.name().unwrap_or("without a name"));
+    let mut text = format!("thread '{}' {panic}", thread.name().unwrap_or("<unnamed>"));
     let backtrace = Backtrace::capture();
     match backtrace.status() {
         BacktraceStatus::Captured => text += &format!("\n{backtrace}"),
-        _ => text += "\nRUST_BACKTRACE=1 in the environment shows more",
+        _ => text += "\nset RUST_BACKTRACE=1 in the environment for a backtrace",
     }
-    last_words(&text);
+    write_final_message(&text);
 }
 
-/// To be called before the process ends or becomes another program: returns once all is out that can
-/// be written soon.
+/// Waits briefly until the queued lines are written. Call it before an exit or an exec.
 pub fn finish() {
     if let Some(log) = LOG.get() {
         log.finish(FINISH_WITHIN);
     }
 }
 
-/// Ends the process at once, but for what it has logged.
+/// Writes the queued log lines and exits the process.
 pub fn exit(code: i32) -> ! {
     finish();
     std::process::exit(code)

@@ -1,7 +1,7 @@
-//! The `arakoon` program: its subcommands and what `--help` teaches.
+//! The command line of the `arakoon` program.
 //!
-//! Here are the arguments; what they do is in a module per subcommand. An error ends the program
-//! with exit code 1 and one line on stderr; wrong arguments end it with 2.
+//! This file defines the arguments and the help text, and each subcommand has its own module. An
+//! error prints one line on stderr and exits with code 1. Invalid arguments exit with code 2.
 
 use std::io::Write;
 use std::net::IpAddr;
@@ -36,17 +36,17 @@ Examples:
   One node, clients on 127.0.0.1:4000, data in ./arakoon-data:
     arakoon serve
 
-  One node of a cluster; the same file on every machine:
+  One node of a cluster, with the same config file on every machine:
     arakoon serve --config cluster.toml --node n1
 
-  How is the cluster? Exit code 0 only with a master and a quorum:
+  Check the cluster (exits with 0 only if it has a master and a quorum):
     arakoon status --config cluster.toml
     arakoon status --connect 127.0.0.1:4000 --json
 
-  How fast is it?
+  Measure throughput and latency:
     arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
 
-The smallest config file for three nodes:
+A minimal config file for three nodes:
     [cluster]
     id = \"demo\"
 
@@ -61,8 +61,8 @@ The smallest config file for three nodes:
 #[derive(Parser, Debug)]
 #[command(name = "arakoon", version, after_help = EXAMPLES, arg_required_else_help = true)]
 struct Program {
-    /// What to log: error, warn, info, debug, trace, or a filter such as `arakoon::node=debug`.
-    /// Without it, RUST_LOG decides; without that, info.
+    /// The log level (error, warn, info, debug or trace), or a filter such as
+    /// `arakoon::node=debug`. Defaults to RUST_LOG, or else info.
     #[arg(long, global = true, value_name = "LEVEL")]
     log: Option<String>,
     #[command(subcommand)]
@@ -71,15 +71,17 @@ struct Program {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Run one node: alone, or a node of the cluster in a config file.
+    /// Run one node, either standalone or as a member of the cluster in a config file.
     Serve(ServeArgs),
-    /// Run a whole cluster on this machine, each node a process of its own.
+    /// Run a whole cluster on this machine, with one process per node.
     Dev(DevArgs),
-    /// Show each node's role and progress; exit code 0 only with a master, a quorum and equal data.
+    /// Show each node's role and progress. Exits with 0 only if there is a master with a quorum and
+    /// no node's data differs.
     Status(StatusArgs),
-    /// Make a new cluster from what one node has left, after a majority was lost for good.
+    /// Start a new cluster from one surviving node, after a majority of the nodes was permanently
+    /// lost.
     Recover(RecoverArgs),
-    /// Put load on a server and measure throughput and latency.
+    /// Run a load against a server, and measure throughput and latency.
     Bench(bench::BenchArgs),
 }
 
@@ -89,16 +91,16 @@ pub struct ServeArgs {
     /// The cluster's config file.
     #[arg(long, value_name = "FILE", requires = "node", value_parser = path_parser())]
     pub config: Option<PathBuf>,
-    /// Which node of the config file this is.
+    /// The name of this node in the config file.
     #[arg(long, value_name = "NAME", requires = "config")]
     pub node: Option<String>,
-    /// Address for clients of a node that runs alone.
+    /// The address on which a standalone node listens for clients.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", conflicts_with = "config")]
     pub bind: IpAddr,
-    /// Port for clients of a node that runs alone.
+    /// The port on which a standalone node listens for clients.
     #[arg(long, default_value_t = 4000, conflicts_with = "config")]
     pub port: u16,
-    /// Data directory of a node that runs alone.
+    /// The data directory of a standalone node.
     #[arg(
         long,
         default_value = "arakoon-data",
@@ -106,14 +108,15 @@ pub struct ServeArgs {
         value_parser = path_parser()
     )]
     pub dir: PathBuf,
-    /// Answer as Redis does without a cluster, like `redis_cluster = false` in the config file.
+    /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
+    /// file.
     #[arg(long)]
     pub no_redis_cluster: bool,
     /// Let the cluster continue without commands that panic on a majority of its nodes, even though they may have
     /// been acknowledged. Use it on one node, and only when the log asks for it.
     #[arg(long)]
     pub skip_failed_commands: bool,
-    /// End when this process, the parent, is gone; how `dev` keeps nodes from staying behind.
+    /// Exit when this parent process exits. `dev` uses it so that no node is left running.
     #[arg(long, value_name = "PID", hide = true)]
     pub exit_with_parent: Option<i32>,
 }
@@ -121,19 +124,21 @@ pub struct ServeArgs {
 /// Arguments of `arakoon recover`.
 #[derive(Args, Debug)]
 pub struct RecoverArgs {
-    /// The config file of the new cluster; it may list other nodes than the old one.
+    /// The config file of the new cluster. It may list different nodes than the old one.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     pub config: PathBuf,
-    /// The node whose data is left.
+    /// The surviving node whose data the new cluster starts from.
     #[arg(long, value_name = "NAME")]
     pub node: String,
-    /// Nodes to leave out of the comparison, because they are lost or their writes are given up.
+    /// Nodes to exclude from the comparison of survivors, because they are lost or you give up
+    /// their writes.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub without: Vec<String>,
-    /// Go on without commands that panic while the log is replayed, even though they may have been acknowledged.
+    /// Skip commands that panic while the log is replayed, even though they may have been
+    /// acknowledged.
     #[arg(long)]
     pub skip_failed_commands: bool,
-    /// Do it; without this, only say what would be lost.
+    /// Perform the recovery. Without this flag, only report what would be lost.
     #[arg(long)]
     pub yes: bool,
 }
@@ -141,28 +146,30 @@ pub struct RecoverArgs {
 /// Arguments of `arakoon dev`.
 #[derive(Args, Debug)]
 pub struct DevArgs {
-    /// How many nodes.
+    /// The number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub nodes: u16,
-    /// Client port of the first node; the others follow. Peer ports are 500 above.
+    /// The client port of the first node. The other nodes use the next ports, and peer ports are
+    /// 500 higher.
     #[arg(long, default_value_t = 4000)]
     pub port: u16,
-    /// Where config and data are; kept when the cluster stops.
+    /// The directory for the config file and the data. It is kept when the cluster stops.
     #[arg(long, default_value = "arakoon-dev", value_parser = path_parser())]
     pub dir: PathBuf,
-    /// Answer as Redis does without a cluster, like `redis_cluster = false` in the config file.
+    /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
+    /// file.
     #[arg(long)]
     pub no_redis_cluster: bool,
 }
 
-/// Arguments of `arakoon status`.
+/// The two ways to name the cluster for `arakoon status`.
 #[derive(Args, Debug)]
 #[group(required = true, multiple = false, id = "target")]
 pub struct StatusTarget {
     /// The cluster's config file.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     pub config: Option<PathBuf>,
-    /// Any node of the cluster; it names the others.
+    /// The client address of any node. The other nodes are discovered from it.
     #[arg(long, value_name = "HOST:PORT")]
     pub connect: Option<String>,
 }
@@ -170,10 +177,10 @@ pub struct StatusTarget {
 /// Arguments of `arakoon status`.
 #[derive(Args, Debug)]
 pub struct StatusArgs {
-    /// Which cluster.
+    /// The cluster to query.
     #[command(flatten)]
     pub target: StatusTarget,
-    /// For programs: one JSON object.
+    /// Print the status as one JSON object.
     #[arg(long)]
     pub json: bool,
 }
@@ -196,14 +203,15 @@ pub fn main() -> ExitCode {
         Command::Bench(args) => bench::run(&args),
     };
     let code = result.unwrap_or_else(|error| {
-        logging::last_words(&format!("arakoon: {}", one_line(&error)));
+        logging::write_final_message(&format!("arakoon: {}", one_line(&error)));
         ExitCode::FAILURE
     });
     logging::finish();
     code
 }
 
-/// An error with its causes, each of them once: some tell of their cause themselves.
+/// Formats an error with its causes. A cause that an outer message already includes is not
+/// repeated.
 fn one_line(error: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
@@ -216,7 +224,7 @@ fn one_line(error: &anyhow::Error) -> String {
     text
 }
 
-/// A path from the command line. `--dir=~/data` is one that shells leave alone.
+/// Parses a path, and rejects one that the shell did not expand, as in `--dir=~/data`.
 fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| match path.to_str().map(path_without_shell) {
         Some(Err(why)) => Err(why),
@@ -224,8 +232,7 @@ fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
     })
 }
 
-/// Writes to stdout. Whoever has read enough of it and closed it still gets the exit code that
-/// belongs to the answer.
+/// Writes to stdout. A closed pipe is not an error, so the exit code still reflects the result.
 fn print(text: &str) -> anyhow::Result<()> {
     let mut stdout = std::io::stdout();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
@@ -246,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_a_cluster_takes_no_settings_of_a_single_node() {
+    fn conflicting_or_incomplete_arguments_are_rejected() {
         let parse = |line: &str| Program::try_parse_from(line.split(' ')).map(|_| ());
         assert!(parse("arakoon serve").is_ok());
         assert!(parse("arakoon serve --config c.toml --node n1").is_ok());
@@ -262,17 +269,17 @@ mod tests {
     fn a_path_that_a_shell_did_not_expand_is_refused() {
         for line in ["serve --dir=~/data", "dev --dir=~ann/data", "status --config=$HOME/c.toml"] {
             let error = Program::try_parse_from(format!("arakoon {line}").split(' '))
-                .expect_err("it names no directory");
+                .expect_err("the path is not expanded");
             assert!(error.to_string().contains("only a shell expands"), "{error}");
         }
         assert!(Program::try_parse_from(["arakoon", "serve", "--dir=./~"]).is_ok());
     }
 
     #[test]
-    fn a_cause_is_told_once() {
-        let cause = || std::io::Error::other("no room");
-        let told = anyhow::Error::new(cause()).context("cannot write a: no room").context("b");
-        assert_eq!(one_line(&told), "b: cannot write a: no room");
-        assert_eq!(one_line(&anyhow::Error::new(cause()).context("a")), "a: no room");
+    fn a_cause_is_printed_once() {
+        let cause = || std::io::Error::other("disk full");
+        let error = anyhow::Error::new(cause()).context("cannot write a: disk full").context("b");
+        assert_eq!(one_line(&error), "b: cannot write a: disk full");
+        assert_eq!(one_line(&anyhow::Error::new(cause()).context("a")), "a: disk full");
     }
 }

@@ -1,22 +1,23 @@
-//! How many files and connections the operating system lets this process have.
+//! Adjusts the limit on open files, and derives the limit on clients from it.
 
 use std::os::fd::AsFd;
 
 use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files that are not clients: the store's, of which it keeps up to 256 open and opens more while it
-/// merges; the log, heads, the other nodes.
+/// Descriptors reserved for everything but clients: the log, snapshots, peers and the store. The
+/// store keeps up to 256 files open, and more during a merge.
 const OTHER_FILES: u64 = 600;
 
-/// Raises the limit as far as needed and allowed; how many of the `wanted` clients then fit.
+/// Raises the soft limit as far as needed and allowed. Returns how many of the `wanted` clients
+/// fit.
 pub fn clients_allowed(wanted: usize) -> usize {
     let needed = needed(wanted);
     let limit = getrlimit(Resource::Nofile);
     let enough = |current: Option<u64>| current.is_none_or(|current| current >= needed);
     let mut current = limit.current;
     if !enough(current) {
-        // None is "no limit".
+        // `None` means unlimited.
         let raised = limit.maximum.map_or(needed, |maximum| maximum.min(needed));
         let rlimit = Rlimit { current: Some(raised), maximum: limit.maximum };
         if setrlimit(Resource::Nofile, rlimit).is_ok() {
@@ -24,32 +25,32 @@ pub fn clients_allowed(wanted: usize) -> usize {
         }
     }
     let Some(current) = current.filter(|_| !enough(current)) else { return wanted };
-    let allowed = room(current);
+    let allowed = clients_under_limit(current);
     tracing::warn!(
         open_files_max = current,
-        "room for {allowed} clients instead of {wanted}; raise the limit (ulimit -n)"
+        "the limit on open files allows only {allowed} clients instead of {wanted}; raise it (ulimit -n)"
     );
     allowed
 }
 
-/// Open files with so many clients. Those beside the driver take two.
+/// Returns the number of descriptors needed for this many clients.
 fn needed(clients: usize) -> u64 {
     clients as u64 + OTHER_FILES
 }
 
-/// Makes the table of open files as large as it may become with so many clients. To be called before
-/// there are any: each growth waits until every processor has passed a point of rest, tens of
-/// milliseconds and more, for which a thread that accepts clients stands still.
+/// Grows the kernel's descriptor table to its final size. Call it before accepting clients: each
+/// growth waits for an RCU grace period, which would stall the accepting thread for tens of
+/// milliseconds.
 pub fn reserve_descriptors(clients: usize) {
-    // Without it all works, only slower.
+    // A failure only makes later accepts slower.
     let last = i32::try_from(needed(clients) - 1).unwrap_or(i32::MAX);
     drop(fcntl_dupfd_cloexec(std::io::stderr().as_fd(), last));
 }
 
-/// Clients that fit when there may be so many files.
-fn room(open_files_max: u64) -> usize {
+/// Returns how many clients fit under this limit on open files.
+fn clients_under_limit(open_files_max: u64) -> usize {
     let left = usize::try_from(open_files_max.saturating_sub(OTHER_FILES)).unwrap_or(usize::MAX);
-    // However low the limit is, someone must be able to connect and ask.
+    // An operator must be able to connect, however low the limit is.
     left.max(16)
 }
 
@@ -59,12 +60,12 @@ mod tests {
     use crate::store::FjallEngine;
 
     #[test]
-    fn clients_leave_room_for_the_store() {
+    fn clients_leave_descriptors_for_the_store() {
         for open_files_max in [1024, 4096] {
-            let clients = room(open_files_max as u64);
+            let clients = clients_under_limit(open_files_max as u64);
             let left = open_files_max - clients;
             assert!(left >= 2 * FjallEngine::OPEN_FILES_MAX, "{left} of {open_files_max}");
         }
-        assert_eq!(room(100), 16);
+        assert_eq!(clients_under_limit(100), 16);
     }
 }

@@ -1,6 +1,7 @@
-//! `arakoon recover`: starts a new cluster from one survivor after a majority is lost for good.
+//! `arakoon recover`: starts a new cluster from one survivor after a majority is permanently lost.
 //!
-//! This file talks to the operator; `survivors.rs` compares the nodes, and `node::disaster_recovery` does the work.
+//! This file reports to the operator, `survivors.rs` compares the nodes, and `node::disaster_recovery`
+//! rewrites the directory.
 
 mod survivors;
 
@@ -26,20 +27,24 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// The last second that RFC 3339 can express.
 const TIME_MS_MAX: u64 = 253_402_300_799_000;
 
-/// Compares the survivors, and with `--yes` recovers this one unless another has more.
+/// Compares the survivors. With `--yes` it recovers this node, unless another one may have later
+/// writes.
 pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let options = ServerOptions::for_node(Config::load(&args.config)?, &args.node, &args.config)?;
     let (config, name) = (&options.config, &args.node);
     let members = options.membership.names();
     let names = members.join(", ");
     if let Some(unknown) = args.without.iter().find(|it| *it == name || !members.contains(it)) {
-        bail!("--without {unknown}: name nodes of {} other than {name}", args.config.display());
+        bail!(
+            "--without {unknown}: expected a node in {} other than {name}",
+            args.config.display()
+        );
     }
-    let reports = survivors::ask(config);
-    let beside_master = survivors::refuse_master(config, &reports);
+    let reports = survivors::query_all(config);
+    let no_master = survivors::refuse_master(config, &reports);
     let dir = &options.node().dir;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    let no_data = || format!("{}: no data is here to go on with", dir.display());
+    let no_data = || format!("{}: this directory has no data to recover", dir.display());
     let surveyed = dir.is_dir().then_some(()).with_context(no_data).and_then(|()| {
         let lock = data_directory::lock(dir)?;
         let usable = disaster_recovery::salvage(&disk, dir, &config.cluster.id, name)
@@ -47,26 +52,26 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         let own = disaster_recovery::survey(&usable.disk, dir, &config.cluster.id, name)?;
         Ok(((lock, usable), own.with_context(no_data)?))
     });
-    if let (Err(_), Ok((_, own))) = (&beside_master, &surveyed) {
-        // The operator compares the rank of a node that has turned up late.
+    if let (Err(_), Ok((_, own))) = (&no_master, &surveyed) {
+        // The operator needs this rank to judge a survivor that reappeared after the recovery.
         print(&describe(name, own))?;
     }
-    beside_master?;
+    no_master?;
     let ((_lock, usable), own) = surveyed?;
     if let Some((file, offset)) = &usable.ends_at {
         print(&format!(
-            "The log of {name} is damaged in {} at byte {offset}. Only the entries before that count; later writes \
+            "The log of {name} is damaged in {} at byte {offset}. Only the entries before that are recovered; later writes \
              are lost unless another survivor has them.\n",
             file.display()
         ))?;
     }
     let stored = ClusterIdentity::read(dir)?;
     let next = format!(
-        "Now start {name}, and the others with empty directories: they fetch all from it, and the cluster \
-         serves once all of them run.\n"
+        "Next, start {name}, and start the other nodes with empty directories. They copy the data from {name}, \
+         and the cluster serves clients once all of them are running.\n"
     );
     if own.seats == 0 && stored.as_ref().is_some_and(|it| it.members == members) {
-        print(&format!("{name} is the start of a new cluster of {names} already.\n{next}"))?;
+        print(&format!("{name} is already the first node of a new cluster of {names}.\n{next}"))?;
         return Ok(ExitCode::SUCCESS);
     }
     let others = Others::find(&options, reports, &own, stored.as_ref(), &args.without);
@@ -75,13 +80,13 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         bail!("{objection}. Nothing was changed");
     }
     print(&format!(
-        "Lost is whatever the other nodes have acknowledged and {name} had not got: nothing, if {name} was \
-         up to date.\n"
+        "Recovery loses every write that the other nodes acknowledged and {name} had not received. If {name} \
+         was up to date, nothing is lost.\n"
     ))?;
     if !args.yes {
         print(&format!(
-            "Nothing was changed. With --yes this becomes the start of a new cluster of {names}, which \
-             nodes of the old one cannot join with their data.\n"
+            "Nothing was changed. Add --yes to make {name} the first node of a new cluster of {names}. Nodes of \
+             the old cluster cannot join it with their data.\n"
         ))?;
         return Ok(ExitCode::FAILURE);
     }
@@ -89,13 +94,11 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let cluster = new_cluster(&options, members, args.skip_failed_commands);
     let kept =
         disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
-            .context(
-                "the recovery did not finish and lost nothing; remove the cause and run it again",
-            )?;
-    // Only empty directories are left there, and they do no harm.
+            .context("the recovery failed, but no data was lost; fix the cause and run it again")?;
+    // Only empty directories remain there, so a failure is harmless.
     let _ = std::fs::remove_dir_all(dir.join(STAGING));
     print(&format!(
-        "{name} is the start of a new cluster of {names}. The old data is kept in {}.\n{next}",
+        "{name} is now the first node of a new cluster of {names}. The old data is kept in {}.\n{next}",
         kept.display()
     ))?;
     Ok(ExitCode::SUCCESS)
@@ -104,10 +107,10 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
 fn describe(name: &str, own: &Survivor) -> String {
     let updated = own.updated_ms.map_or(String::new(), |ms| {
         let time = UNIX_EPOCH + Duration::from_millis(ms.min(TIME_MS_MAX));
-        format!("; the last update is of {}", humantime::format_rfc3339_seconds(time))
+        format!("; its last write was at {}", humantime::format_rfc3339_seconds(time))
     });
     format!(
-        "{name} has {} entries that it knows to be committed and {} more{updated}.\n{name}: {}\n",
+        "{name} has {} log entries that it knows to be committed, and {} further entries{updated}.\n{name}: {}\n",
         own.chosen,
         own.rank.index.0 - own.chosen.0,
         survivors::rank_text(own.rank),

@@ -143,24 +143,27 @@ mod tests {
     }
 
     #[test]
-    fn without_arguments_a_node_runs_alone() {
-        let options = options(&args(None, None)).expect("defaults are right");
+    fn without_arguments_a_node_is_standalone() {
+        let options = options(&args(None, None)).expect("the defaults are valid");
         assert!(options.standalone);
         assert_eq!(options.node().client, "127.0.0.1:4000");
     }
 
     #[test]
-    fn a_name_that_the_file_lacks_is_refused_with_those_it_has() {
+    fn an_unknown_node_name_is_rejected_with_the_known_ones() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("c.toml");
         let text = "[cluster]\nid = \"c\"\n[[node]]\nname = \"a\"\nclient = \"h:1\"\n\
                     peer = \"h:2\"\ndir = \"a\"\n";
         std::fs::write(&file, text).expect("the file is written");
         assert_eq!(
-            options(&args(Some(file.clone()), Some("a"))).expect("a is there").membership.own_id(),
+            options(&args(Some(file.clone()), Some("a"))).expect("a is listed").membership.own_id(),
             NodeId(0)
         );
-        let error = options(&args(Some(file.clone()), Some("b"))).expect_err("no b");
-        assert_eq!(error.to_string(), format!("--node b: {} has the nodes a", file.display()));
+        let error = options(&args(Some(file.clone()), Some("b"))).expect_err("b is not listed");
+        assert_eq!(
+            error.to_string(),
+            format!("--node b: no such node in {}, which lists a", file.display())
+        );
     }
 }

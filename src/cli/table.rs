@@ -1,6 +1,6 @@
-//! Columns of text for a terminal.
+//! Formats tables for a terminal.
 
-/// Lines of a table under a heading; cells are padded to their column's width.
+/// Returns the heading and the rows as lines, with each cell padded to the width of its column.
 pub fn render(heading: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = heading.iter().map(|cell| cell.chars().count()).collect();
     for row in rows {

@@ -1,9 +1,9 @@
-//! Connections from Redis clients: accepted by [`connection::listener`], driven by [`connection`], listed in
-//! [`registry`].
+//! The server around a node: it assembles the node and serves its Redis clients.
 //!
-//! A [`Session`] is one client's side of the conversation as a state machine: requests in, encoded
-//! replies and submissions out. It knows its node through [`Backend`] only and has no socket, thread
-//! or clock, so the simulator runs the very code that serves real clients.
+//! [`Server`] starts all parts. A [`connection`] reads a client's requests on one of the I/O [`threads`], and passes
+//! them to its [`Session`]. The session is a state machine that turns requests into replies and submissions. It has no
+//! socket, thread or clock, and reaches the node only through [`Backend`], so the simulator runs the same code that
+//! serves real clients. [`Shared`] holds the state that all sessions have in common.
 
 pub mod backend;
 pub mod blocking;
@@ -22,13 +22,10 @@ pub mod status;
 pub mod threads;
 
 pub use backend::handover::{FailoverRefused, FailoverRequest, Target};
-pub use backend::node;
 pub use backend::refusal::ClientRefusal;
 pub use backend::{Backend, ClientSubmission, Synced};
 pub use clients::{limits, registry};
 pub use session::{Session, Step};
 pub use shared::Shared;
 pub use startup::Server;
-use status::hello as info;
 pub use status::{NodeInfo, NodeRole, PeerInfo};
-pub use threads::{io_threads, relay};

@@ -1,6 +1,7 @@
-//! CONFIG: the settings that Redis clients and tools ask for, under Redis' names, with what is true
-//! here. Those in [`Parameters`] can be changed while the node runs and are back at their defaults
-//! when it starts anew; all others come from the config file or are what the program does.
+//! CONFIG GET and CONFIG SET, with Redis' setting names and values that describe this server.
+//!
+//! The settings in [`Parameters`] can be changed at run time and return to their defaults at a
+//! restart. All others come from the config file or describe fixed behaviour.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -16,13 +17,14 @@ use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
 use crate::config::OutputLimits;
 use crate::keyspace::DATABASES;
+use crate::server::NodeInfo;
 use crate::server::pubsub::tracking;
-use crate::server::{NodeInfo, info};
+use crate::server::status::hello;
 
-/// As Redis: below what load balancers and NAT usually allow a silent connection.
+/// Redis' default, which is below the usual idle timeouts of load balancers and NAT.
 const KEEPALIVE_DEFAULT_S: i64 = 300;
 
-/// Settings that CONFIG SET changes, and one that is fixed at the start.
+/// The settings that CONFIG SET can change, and two values that are set at startup.
 #[derive(Debug)]
 pub struct Parameters {
     slowlog_slower_than_us: AtomicI64,
@@ -39,9 +41,9 @@ pub struct Parameters {
     pub output_limits: Arc<SharedOutputLimits>,
     /// See [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
-    /// Nodes answer as those of a Redis cluster. From the config file, said once.
+    /// The node presents itself as part of a Redis cluster. It is set once, from the config file.
     cluster_enabled: AtomicBool,
-    /// What the limit of clients was at the start: as many as there may be open files.
+    /// The highest allowed `maxclients`, which follows from the limit on open files at startup.
     clients_allowed: AtomicU64,
 }
 
@@ -67,54 +69,55 @@ impl Default for Parameters {
 }
 
 impl Parameters {
-    /// Commands that take longer are in SLOWLOG; negative: none.
+    /// Returns the duration above which a command is added to SLOWLOG. A negative value disables
+    /// SLOWLOG.
     pub fn slowlog_slower_than_us(&self) -> i64 {
         self.slowlog_slower_than_us.load(Ordering::Relaxed)
     }
 
-    /// Entries that SLOWLOG keeps.
+    /// Returns the number of entries that SLOWLOG keeps.
     pub fn slowlog_entries_max(&self) -> usize {
         usize::try_from(self.slowlog_entries_max.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
-    /// Events that take longer are in LATENCY; 0: none.
+    /// Returns the duration above which LATENCY records an event. 0 disables the monitor.
     pub fn latency_threshold_ms(&self) -> i64 {
         self.latency_threshold_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether INFO shows how long each command took.
+    /// Returns whether INFO shows latency percentiles for each command.
     pub fn latency_tracking(&self) -> bool {
         self.latency_tracking.load(Ordering::Relaxed)
     }
 
-    /// Which percentiles of it.
+    /// Returns the percentiles that INFO shows.
     pub fn percentiles(&self) -> Vec<f64> {
         self.percentiles.lock().clone()
     }
 
-    /// Clients that say nothing for so long are parted from; 0: never.
+    /// Returns the idle time after which a client is disconnected. 0 means never.
     pub fn timeout_s(&self) -> u64 {
         u64::try_from(self.timeout_s.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
-    /// How long a connection is silent before TCP probes whether the client's machine is still there;
-    /// `None`: it never does.
+    /// Returns the idle time after which TCP sends keepalive probes. `None` disables them.
     pub fn keepalive(&self) -> Option<Duration> {
         let seconds = u64::try_from(self.keepalive_s.load(Ordering::Relaxed)).unwrap_or(0);
         (seconds > 0).then_some(Duration::from_secs(seconds))
     }
 
-    /// Who would wait for a script that has run for so long is answered BUSY; 0: never.
+    /// Returns how long a script may run before clients that would wait for it get BUSY. 0 means
+    /// never.
     pub fn busy_threshold_ms(&self) -> u64 {
         u64::try_from(self.busy_threshold_ms.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
-    /// Entries that ACL LOG keeps.
+    /// Returns the number of entries that ACL LOG keeps.
     pub fn acl_log_entries_max(&self) -> usize {
         usize::try_from(self.acl_log_entries_max.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
-    /// Whether clients are told of a Redis cluster.
+    /// Returns whether the node presents itself as part of a Redis cluster.
     pub fn cluster_enabled(&self) -> bool {
         self.cluster_enabled.load(Ordering::Relaxed)
     }
@@ -124,24 +127,24 @@ impl Parameters {
         self.cluster_enabled.store(enabled, Ordering::Relaxed);
     }
 
-    /// How often in a second rates are sampled and idle clients looked for.
+    /// Returns how many times per second rates are sampled and idle clients are checked.
     pub fn hz(&self) -> u64 {
         u64::try_from(self.hz.load(Ordering::Relaxed)).unwrap_or(1)
     }
 }
 
-/// What values are made of.
-struct Facts<'a> {
+/// The sources from which the values of settings are computed.
+struct Sources<'a> {
     node: &'a NodeInfo,
     parameters: &'a Parameters,
     registry: Option<&'a ClientRegistry>,
 }
 
-/// How a setting may change.
+/// How CONFIG SET treats a setting.
 enum Change {
-    /// Not in Redis either.
+    /// It cannot be set, as in Redis.
     Immutable,
-    /// Redis could change it; here only the value that it has is taken.
+    /// Redis can change it, but here only its current value is accepted.
     Fixed,
     Number(i64, i64, fn(&Parameters) -> &AtomicI64),
     Switch(fn(&Parameters) -> &AtomicBool),
@@ -152,30 +155,30 @@ enum Change {
 
 struct Setting {
     name: &'static str,
-    value: fn(&Facts) -> String,
+    value: fn(&Sources) -> String,
     change: Change,
 }
 
-const fn immutable(name: &'static str, value: fn(&Facts) -> String) -> Setting {
+const fn immutable(name: &'static str, value: fn(&Sources) -> String) -> Setting {
     Setting { name, value, change: Change::Immutable }
 }
 
-const fn fixed(name: &'static str, value: fn(&Facts) -> String) -> Setting {
+const fn fixed(name: &'static str, value: fn(&Sources) -> String) -> Setting {
     Setting { name, value, change: Change::Fixed }
 }
 
 const fn number(
     name: &'static str,
-    least: i64,
-    most: i64,
-    value: fn(&Facts) -> String,
-    place: fn(&Parameters) -> &AtomicI64,
+    min: i64,
+    max: i64,
+    value: fn(&Sources) -> String,
+    field: fn(&Parameters) -> &AtomicI64,
 ) -> Setting {
-    Setting { name, value, change: Change::Number(least, most, place) }
+    Setting { name, value, change: Change::Number(min, max, field) }
 }
 
-/// What Redis' encodings depend on, with its defaults. Values here have none: the numbers are remembered, and do
-/// nothing.
+/// The defaults of the thresholds that select Redis' internal encodings. They can be set and read
+/// back, but have no effect here.
 const ENCODINGS: [i64; 12] = [512, 64, 3000, 0, -2, 512, 128, 64, 4096, 100, 128, 64];
 
 const fn encoding<const AT: usize>(name: &'static str) -> Setting {
@@ -183,7 +186,7 @@ const fn encoding<const AT: usize>(name: &'static str) -> Setting {
         name,
         i64::MIN,
         i64::MAX,
-        |facts| facts.parameters.encodings[AT].load(Ordering::Relaxed).to_string(),
+        |sources| sources.parameters.encodings[AT].load(Ordering::Relaxed).to_string(),
         |it| &it.encodings[AT],
     )
 }
@@ -193,40 +196,40 @@ const fn busy_threshold(name: &'static str) -> Setting {
         name,
         0,
         i64::MAX,
-        |facts| facts.parameters.busy_threshold_ms().to_string(),
+        |sources| sources.parameters.busy_threshold_ms().to_string(),
         |it| &it.busy_threshold_ms,
     )
 }
 
-fn nothing(_: &Facts) -> String {
+fn nothing(_: &Sources) -> String {
     String::new()
 }
 
-fn yes(_: &Facts) -> String {
+fn yes(_: &Sources) -> String {
     "yes".to_owned()
 }
 
-fn no(_: &Facts) -> String {
+fn no(_: &Sources) -> String {
     "no".to_owned()
 }
 
-fn zero(_: &Facts) -> String {
+fn zero(_: &Sources) -> String {
     "0".to_owned()
 }
 
-/// Other nodes that have an update on disk before it is acknowledged.
-fn replicas_to_write(facts: &Facts) -> String {
-    facts.node.peers.len().div_ceil(2).to_string()
+/// Returns how many other nodes have a write on disk before it is acknowledged.
+fn replicas_to_write(sources: &Sources) -> String {
+    sources.node.peers.len().div_ceil(2).to_string()
 }
 
-/// By name.
+/// All settings, sorted by name.
 static SETTINGS: &[Setting] = &[
     immutable("aclfile", nothing),
     number(
         "acllog-max-len",
         0,
         i64::MAX,
-        |facts| facts.parameters.acl_log_entries_max().to_string(),
+        |sources| sources.parameters.acl_log_entries_max().to_string(),
         |it| &it.acl_log_entries_max,
     ),
     fixed("activedefrag", no),
@@ -235,21 +238,21 @@ static SETTINGS: &[Setting] = &[
     fixed("aof-use-rdb-preamble", yes),
     fixed("appendfsync", |_| "always".to_owned()),
     fixed("appendonly", yes),
-    fixed("bind", |facts| info::host_and_port(&facts.node.address).0.to_owned()),
+    fixed("bind", |sources| hello::host_and_port(&sources.node.address).0.to_owned()),
     busy_threshold("busy-reply-threshold"),
     Setting {
         name: "client-output-buffer-limit",
-        value: |facts| facts.parameters.output_limits.get().to_string(),
+        value: |sources| sources.parameters.output_limits.get().to_string(),
         change: Change::OutputLimits,
     },
-    immutable("cluster-enabled", |facts| {
-        if facts.parameters.cluster_enabled() { "yes" } else { "no" }.to_owned()
+    immutable("cluster-enabled", |sources| {
+        if sources.parameters.cluster_enabled() { "yes" } else { "no" }.to_owned()
     }),
     immutable("daemonize", no),
     immutable("databases", |_| DATABASES.to_string()),
-    fixed("dir", |facts| facts.node.directory.clone()),
+    fixed("dir", |sources| sources.node.directory.clone()),
     fixed("dynamic-hz", no),
-    immutable("enable-debug-command", |facts| facts.node.debug_command.name().to_owned()),
+    immutable("enable-debug-command", |sources| sources.node.debug_command.name().to_owned()),
     immutable("enable-module-command", no),
     immutable("enable-protected-configs", no),
     encoding::<0>("hash-max-listpack-entries"),
@@ -257,7 +260,7 @@ static SETTINGS: &[Setting] = &[
     encoding::<0>("hash-max-ziplist-entries"),
     encoding::<1>("hash-max-ziplist-value"),
     encoding::<2>("hll-sparse-max-bytes"),
-    number("hz", 1, 500, |facts| facts.parameters.hz().to_string(), |it| &it.hz),
+    number("hz", 1, 500, |sources| sources.parameters.hz().to_string(), |it| &it.hz),
     immutable("io-threads", |_| {
         std::thread::available_parallelism().map_or(1, |threads| threads.get()).to_string()
     }),
@@ -265,18 +268,20 @@ static SETTINGS: &[Setting] = &[
         "latency-monitor-threshold",
         0,
         i64::MAX,
-        |facts| facts.parameters.latency_threshold_ms().to_string(),
+        |sources| sources.parameters.latency_threshold_ms().to_string(),
         |it| &it.latency_threshold_ms,
     ),
     Setting {
         name: "latency-tracking",
-        value: |facts| if facts.parameters.latency_tracking() { "yes" } else { "no" }.to_owned(),
+        value: |sources| {
+            if sources.parameters.latency_tracking() { "yes" } else { "no" }.to_owned()
+        },
         change: Change::Switch(|it| &it.latency_tracking),
     },
     Setting {
         name: "latency-tracking-info-percentiles",
-        value: |facts| {
-            let percentiles = facts.parameters.percentiles();
+        value: |sources| {
+            let percentiles = sources.parameters.percentiles();
             percentiles.iter().map(f64::to_string).collect::<Vec<_>>().join(" ")
         },
         change: Change::Percentiles,
@@ -291,25 +296,25 @@ static SETTINGS: &[Setting] = &[
     fixed("masteruser", nothing),
     Setting {
         name: "maxclients",
-        value: |facts| {
-            let known = facts.registry.map(|registry| registry.clients_max() as u64);
-            known.unwrap_or(facts.node.clients_max).to_string()
+        value: |sources| {
+            let known = sources.registry.map(|registry| registry.clients_max() as u64);
+            known.unwrap_or(sources.node.clients_max).to_string()
         },
         change: Change::Clients,
     },
     fixed("maxmemory", zero),
     fixed("maxmemory-clients", zero),
     fixed("maxmemory-policy", |_| "noeviction".to_owned()),
-    // Nothing is evicted, so nothing is looked at for it.
+    // Keys are never evicted, so none are sampled.
     fixed("maxmemory-samples", zero),
     fixed("min-replicas-to-write", replicas_to_write),
     fixed("min-slaves-to-write", replicas_to_write),
     fixed("no-appendfsync-on-rewrite", no),
-    // Set through the log, for all nodes.
-    fixed("notify-keyspace-events", |facts| facts.node.events.to_string()),
+    // This setting is changed through the log, for all nodes.
+    fixed("notify-keyspace-events", |sources| sources.node.events.to_string()),
     fixed("oom-score-adj", no),
     immutable("pidfile", nothing),
-    fixed("port", |facts| info::host_and_port(&facts.node.address).1.to_owned()),
+    fixed("port", |sources| hello::host_and_port(&sources.node.address).1.to_owned()),
     fixed("protected-mode", no),
     fixed("proto-max-bulk-len", |_| PAIR_BYTES_LIMIT.to_string()),
     immutable("rdbchecksum", yes),
@@ -319,10 +324,12 @@ static SETTINGS: &[Setting] = &[
     immutable("replicaof", nothing),
     fixed("requirepass", nothing),
     fixed("save", nothing),
-    // Set through the log, for all nodes.
-    fixed("script-max-instructions", |facts| facts.node.script_limits.instructions.to_string()),
-    fixed("script-max-memory", |facts| facts.node.script_limits.memory_bytes.to_string()),
-    fixed("script-max-written-bytes", |facts| facts.node.script_limits.written_bytes.to_string()),
+    // These settings are changed through the log, for all nodes.
+    fixed("script-max-instructions", |sources| sources.node.script_limits.instructions.to_string()),
+    fixed("script-max-memory", |sources| sources.node.script_limits.memory_bytes.to_string()),
+    fixed("script-max-written-bytes", |sources| {
+        sources.node.script_limits.written_bytes.to_string()
+    }),
     encoding::<5>("set-max-intset-entries"),
     encoding::<6>("set-max-listpack-entries"),
     encoding::<7>("set-max-listpack-value"),
@@ -334,14 +341,14 @@ static SETTINGS: &[Setting] = &[
         "slowlog-log-slower-than",
         -1,
         i64::MAX,
-        |facts| facts.parameters.slowlog_slower_than_us().to_string(),
+        |sources| sources.parameters.slowlog_slower_than_us().to_string(),
         |it| &it.slowlog_slower_than_us,
     ),
     number(
         "slowlog-max-len",
         0,
         i64::MAX,
-        |facts| facts.parameters.slowlog_entries_max().to_string(),
+        |sources| sources.parameters.slowlog_entries_max().to_string(),
         |it| &it.slowlog_entries_max,
     ),
     fixed("stop-writes-on-bgsave-error", no),
@@ -353,14 +360,14 @@ static SETTINGS: &[Setting] = &[
         "tcp-keepalive",
         0,
         i32::MAX as i64,
-        |facts| facts.parameters.keepalive().map_or(0, |it| it.as_secs()).to_string(),
+        |sources| sources.parameters.keepalive().map_or(0, |it| it.as_secs()).to_string(),
         |it| &it.keepalive_s,
     ),
     number(
         "timeout",
         0,
         i32::MAX as i64,
-        |facts| facts.parameters.timeout_s().to_string(),
+        |sources| sources.parameters.timeout_s().to_string(),
         |it| &it.timeout_s,
     ),
     fixed("tls-port", zero),
@@ -373,8 +380,8 @@ static SETTINGS: &[Setting] = &[
     encoding::<11>("zset-max-ziplist-value"),
 ];
 
-/// A value that passed its check, and where it goes.
-enum New {
+/// A validated value that is ready to be applied.
+enum Validated {
     Same,
     Number(&'static Setting, i64),
     Switch(&'static Setting, bool),
@@ -384,22 +391,22 @@ enum New {
 }
 
 impl Parameters {
-    /// CONFIG GET with these patterns.
+    /// Returns the reply to CONFIG GET for these patterns.
     pub(super) fn get(
         &self,
         patterns: &[Bytes],
         node: &NodeInfo,
         registry: Option<&ClientRegistry>,
     ) -> Reply {
-        let facts = Facts { node, parameters: self, registry };
+        let sources = Sources { node, parameters: self, registry };
         let patterns: Vec<Vec<u8>> = patterns.iter().map(|it| it.to_ascii_lowercase()).collect();
         let asked = |name: &str| patterns.iter().any(|it| glob::matches_name(it, name));
         let found = SETTINGS.iter().filter(|setting| asked(setting.name));
-        let pair = |it: &Setting| (Reply::bulk(it.name), Reply::bulk((it.value)(&facts)));
+        let pair = |it: &Setting| (Reply::bulk(it.name), Reply::bulk((it.value)(&sources)));
         Reply::Map(found.map(pair).collect())
     }
 
-    /// CONFIG SET with these names and values: all are changed, or none.
+    /// Runs CONFIG SET with these names and values. It changes either all settings or none.
     pub(super) fn set(
         &self,
         pairs: &[Bytes],
@@ -412,7 +419,7 @@ impl Parameters {
         let mut found: Vec<(&'static Setting, &Bytes)> = Vec::new();
         let mut refused = None;
         for pair in pairs.chunks(2) {
-            // A name that is not known counts before other mistakes, wherever it stands.
+            // An unknown name takes precedence over other errors, wherever it appears.
             let Some(setting) = SETTINGS.iter().find(|setting| is(&pair[0], setting.name)) else {
                 let name = shown(&pair[0]);
                 return Err(Reply::error(format!(
@@ -429,12 +436,12 @@ impl Parameters {
         if let Some(refused) = refused {
             return Err(refused);
         }
-        let facts = Facts { node, parameters: self, registry };
+        let sources = Sources { node, parameters: self, registry };
         let parse = |(setting, value): &(&'static Setting, &Bytes)| {
-            let new = self.parse(setting, value, &facts);
+            let new = self.parse(setting, value, &sources);
             new.map_err(|reason| failed(setting.name.as_bytes(), &reason))
         };
-        let new = found.iter().map(parse).collect::<Result<Vec<New>, Reply>>()?;
+        let new = found.iter().map(parse).collect::<Result<Vec<Validated>, Reply>>()?;
         new.into_iter().for_each(|new| self.apply(new, registry));
         Ok(())
     }
@@ -443,34 +450,35 @@ impl Parameters {
         &self,
         setting: &'static Setting,
         value: &Bytes,
-        facts: &Facts,
-    ) -> Result<New, String> {
+        sources: &Sources,
+    ) -> Result<Validated, String> {
         match setting.change {
-            Change::Immutable | Change::Fixed => match value == (setting.value)(facts).as_bytes() {
-                true => Ok(New::Same),
+            Change::Immutable | Change::Fixed => match value == (setting.value)(sources).as_bytes()
+            {
+                true => Ok(Validated::Same),
                 false => Err(IMMUTABLE.to_owned()),
             },
-            Change::Number(least, most, _) => {
-                Ok(New::Number(setting, number_between(value, least, most)?))
+            Change::Number(min, max, _) => {
+                Ok(Validated::Number(setting, number_between(value, min, max)?))
             }
             Change::Switch(_) => match value {
-                _ if is(value, "yes") => Ok(New::Switch(setting, true)),
-                _ if is(value, "no") => Ok(New::Switch(setting, false)),
+                _ if is(value, "yes") => Ok(Validated::Switch(setting, true)),
+                _ if is(value, "no") => Ok(Validated::Switch(setting, false)),
                 _ => Err("argument must be 'yes' or 'no'".to_owned()),
             },
-            Change::Percentiles => percentiles(value).map(New::Percentiles),
+            Change::Percentiles => percentiles(value).map(Validated::Percentiles),
             Change::OutputLimits => {
                 let limits = self.output_limits.get().with(&String::from_utf8_lossy(value))?;
-                Ok(New::OutputLimits(limits))
+                Ok(Validated::OutputLimits(limits))
             }
             Change::Clients => {
                 let clients = number_between(value, 1, i64::from(u32::MAX))? as u64;
                 let allowed = match self.clients_allowed.load(Ordering::Relaxed) {
-                    0 => facts.node.clients_max,
+                    0 => sources.node.clients_max,
                     allowed => allowed,
                 };
-                match clients <= allowed && facts.registry.is_some() {
-                    true => Ok(New::Clients(clients as usize)),
+                match clients <= allowed && sources.registry.is_some() {
+                    true => Ok(Validated::Clients(clients as usize)),
                     false => Err(format!(
                         "The operating system is not able to handle the specified number of \
                          clients, try with {allowed}"
@@ -480,22 +488,22 @@ impl Parameters {
         }
     }
 
-    fn apply(&self, new: New, registry: Option<&ClientRegistry>) {
+    fn apply(&self, new: Validated, registry: Option<&ClientRegistry>) {
         match new {
-            New::Same => (),
-            New::Number(setting, value) => {
-                if let Change::Number(_, _, place) = setting.change {
-                    place(self).store(value, Ordering::Relaxed);
+            Validated::Same => (),
+            Validated::Number(setting, value) => {
+                if let Change::Number(_, _, field) = setting.change {
+                    field(self).store(value, Ordering::Relaxed);
                 }
             }
-            New::Switch(setting, value) => {
-                if let Change::Switch(place) = setting.change {
-                    place(self).store(value, Ordering::Relaxed);
+            Validated::Switch(setting, value) => {
+                if let Change::Switch(field) = setting.change {
+                    field(self).store(value, Ordering::Relaxed);
                 }
             }
-            New::Percentiles(percentiles) => *self.percentiles.lock() = percentiles,
-            New::OutputLimits(limits) => self.output_limits.set(limits),
-            New::Clients(clients) => {
+            Validated::Percentiles(percentiles) => *self.percentiles.lock() = percentiles,
+            Validated::OutputLimits(limits) => self.output_limits.set(limits),
+            Validated::Clients(clients) => {
                 if let Some(registry) = registry {
                     registry.set_clients_max(clients);
                 }
@@ -503,13 +511,13 @@ impl Parameters {
         }
     }
 
-    /// No more clients than these can be allowed.
+    /// Sets the highest value that `maxclients` may be given.
     pub(super) fn set_clients_allowed(&self, clients: u64) {
         self.clients_allowed.store(clients, Ordering::Relaxed);
     }
 }
 
-/// INFO shows each of them for each command.
+/// The most percentiles that can be configured. INFO shows each of them for every command.
 const PERCENTILES_MAX: usize = 16;
 
 const IMMUTABLE: &str = "can't set immutable config";
@@ -521,11 +529,11 @@ fn failed(name: &[u8], reason: &str) -> Reply {
     ))
 }
 
-fn number_between(value: &[u8], least: i64, most: i64) -> Result<i64, String> {
+fn number_between(value: &[u8], min: i64, max: i64) -> Result<i64, String> {
     let number = integer(value).ok_or("argument couldn't be parsed into an integer")?;
-    match (least..=most).contains(&number) {
+    match (min..=max).contains(&number) {
         true => Ok(number),
-        false => Err(format!("argument must be between {least} and {most} inclusive")),
+        false => Err(format!("argument must be between {min} and {max} inclusive")),
     }
 }
 
@@ -555,19 +563,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_are_in_order_and_none_stands_there_twice() {
+    fn settings_are_sorted_and_unique() {
         assert!(SETTINGS.windows(2).all(|pair| pair[0].name < pair[1].name));
     }
 
     #[test]
-    fn percentiles_are_few() {
-        let most = vec!["99.9"; PERCENTILES_MAX].join(" ");
-        assert_eq!(percentiles(most.as_bytes()).unwrap(), vec![99.9; PERCENTILES_MAX]);
+    fn the_number_of_percentiles_is_limited() {
+        let max = vec!["99.9"; PERCENTILES_MAX].join(" ");
+        assert_eq!(percentiles(max.as_bytes()).unwrap(), vec![99.9; PERCENTILES_MAX]);
         assert_eq!(percentiles(b"").unwrap(), Vec::<f64>::new());
 
         let (parameters, node) = (Parameters::default(), NodeInfo::default());
         let name = "latency-tracking-info-percentiles";
-        let pair = [Bytes::from(name), Bytes::from(format!("{most} 50"))];
+        let pair = [Bytes::from(name), Bytes::from(format!("{max} 50"))];
         let expected = format!(
             "ERR CONFIG SET failed (possibly related to argument '{name}') - {name} takes at most 16 \
              parameters"
@@ -577,11 +585,11 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_takes_what_it_answers_unless_it_is_immutable() {
+    fn a_setting_accepts_its_own_value_unless_it_is_immutable() {
         let (parameters, node) = (Parameters::default(), NodeInfo::default());
-        let facts = Facts { node: &node, parameters: &parameters, registry: None };
+        let sources = Sources { node: &node, parameters: &parameters, registry: None };
         for setting in SETTINGS.iter().filter(|it| !matches!(it.change, Change::Clients)) {
-            let pair = [Bytes::from(setting.name), Bytes::from((setting.value)(&facts))];
+            let pair = [Bytes::from(setting.name), Bytes::from((setting.value)(&sources))];
             let immutable = matches!(setting.change, Change::Immutable);
             let set = parameters.set(&pair, &node, None);
             assert_eq!(set.is_err(), immutable, "{}: {set:?}", setting.name);

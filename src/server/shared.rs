@@ -16,10 +16,10 @@ use super::clients::registry::ClientRegistry;
 use super::parameters::Parameters;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
-use super::relay::Relay;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
 use crate::keyspace::ClusterRecord;
+use crate::server::threads::relay::Relay;
 
 /// The parts of a node that sessions share. Each part has one job and does its own locking.
 pub struct Shared {

@@ -1,4 +1,4 @@
-//! Writes every key once before a load, so that gets find values of the right size.
+//! Writes every key once before a load, so that GET finds values of the right size.
 
 use std::time::{Duration, Instant};
 
@@ -12,21 +12,23 @@ use super::load::{ANSWER_WITHIN, CONNECT_WITHIN, PAUSE_AFTER_ERROR, Refusal, Sha
 use super::{BenchArgs, mix, replies};
 use crate::net::Stream;
 
-/// Keys per MSET, at most,
+/// The most keys per MSET.
 const KEYS_MAX: u64 = 50;
-/// and bytes of its values, unless one value alone is larger.
+/// The most bytes of values per MSET, unless a single value is larger.
 const BYTES_MAX: u64 = 1024 * 1024;
-/// Nothing was written for so long: an election or a restart has passed by then.
-const GIVES_UP_AFTER: Duration = Duration::from_secs(30);
+/// The fill fails after this long without progress, which is longer than an election or a restart
+/// takes.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why a part was not written, as far as is known.
+/// Why an MSET was not acknowledged.
 enum Failure {
-    /// Another server can do it, or this one later.
-    NotNow(String),
+    /// A retry may succeed, later or on another server.
+    Retryable(String),
     Final(String),
 }
 
-/// Writes them all. What a lost master leaves uncertain is written again: it is the same.
+/// Writes all keys. An MSET with an unknown outcome is repeated, which is safe because it is
+/// idempotent.
 pub async fn fill(shared: &Shared, args: &BenchArgs) -> anyhow::Result<()> {
     let value = vec![b'v'; args.value_size];
     let keys_at_once = (BYTES_MAX / args.value_size.max(1) as u64).clamp(1, KEYS_MAX);
@@ -41,10 +43,10 @@ pub async fn fill(shared: &Shared, args: &BenchArgs) -> anyhow::Result<()> {
         encode_request(&arguments, &mut request);
         match write(shared, &mut stream, &request).await {
             Ok(()) => (first, written_at) = (last, Instant::now()),
-            Err(Failure::NotNow(why)) if written_at.elapsed() > GIVES_UP_AFTER => {
-                bail!("no key was written for {GIVES_UP_AFTER:?}; the last answer: {why}")
+            Err(Failure::Retryable(why)) if written_at.elapsed() > PROGRESS_TIMEOUT => {
+                bail!("no key was written for {PROGRESS_TIMEOUT:?}; last error: {why}")
             }
-            Err(Failure::NotNow(_)) => {
+            Err(Failure::Retryable(_)) => {
                 stream = None;
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
             }
@@ -60,31 +62,31 @@ async fn write(
     request: &[u8],
 ) -> Result<(), Failure> {
     let (position, address) = shared.address();
-    let answer = timeout(ANSWER_WITHIN, ask(stream, &address, request)).await;
-    let text = match answer.unwrap_or_else(|_| Err(Failure::NotNow("none in time".into()))) {
+    let answer = timeout(ANSWER_WITHIN, send(stream, &address, request)).await;
+    let text = match answer.unwrap_or_else(|_| Err(Failure::Retryable("timed out".into()))) {
         Ok(None) => return Ok(()),
         Ok(Some(text)) => text,
         Err(failure) => {
-            shared.leave(position);
+            shared.switch_from(position);
             return Err(failure);
         }
     };
-    let said = format!("{address} answered {text}");
+    let message = format!("{address} replied {text}");
     match Refusal::of(&text) {
         Some(Refusal::Moved(master)) => shared.moved_to(&master),
-        Some(Refusal::NotNow) => shared.leave(position),
-        None => return Err(Failure::Final(said)),
+        Some(Refusal::Retryable) => shared.switch_from(position),
+        None => return Err(Failure::Final(message)),
     }
-    Err(Failure::NotNow(said))
+    Err(Failure::Retryable(message))
 }
 
-/// The error that was answered, if one was.
-async fn ask(
+/// Sends a request. Returns the text of the reply if it is an error.
+async fn send(
     stream: &mut Option<Stream>,
     address: &str,
     request: &[u8],
 ) -> Result<Option<String>, Failure> {
-    let lost = |error: std::io::Error| Failure::NotNow(format!("{address}: {error}"));
+    let lost = |error: std::io::Error| Failure::Retryable(format!("{address}: {error}"));
     let stream = match stream {
         Some(stream) => stream,
         None => {
@@ -105,7 +107,9 @@ async fn ask(
                 return Ok(found.error.map(|text| String::from_utf8_lossy(text).into_owned()));
             }
             Err(_) => {
-                return Err(Failure::Final(format!("{address} does not answer as Redis does")));
+                return Err(Failure::Final(format!(
+                    "{address} sent a reply that is not valid RESP"
+                )));
             }
         }
     }
@@ -130,17 +134,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_goes_to_the_master_and_on_after_a_lost_one() {
+    async fn the_fill_follows_moved_and_retries_after_a_failover() {
         let master = server("+OK\r\n".into()).await;
-        fill_from(format!("-MOVED 1 {master}\r\n")).await.expect("the master takes all");
+        fill_from(format!("-MOVED 1 {master}\r\n")).await.expect("the master accepts all keys");
         let args = Command::parse_from(["bench", "--keys", "120"]).args;
         let lost = server("-UNCERTAIN the master was lost\r\n".into()).await;
-        fill(&Shared::new(vec![lost, master], 1), &args).await.expect("it is written again");
+        fill(&Shared::new(vec![lost, master], 1), &args).await.expect("the write is retried");
     }
 
     #[tokio::test]
-    async fn what_will_not_pass_ends_it() {
-        let error = fill_from("-OOM no room\r\n".into()).await.expect_err("it cannot be written");
-        assert!(error.to_string().ends_with("answered OOM no room"), "{error}");
+    async fn a_permanent_error_ends_the_fill() {
+        let error = fill_from("-OOM out of memory\r\n".into()).await.expect_err("OOM is permanent");
+        assert!(error.to_string().ends_with("replied OOM out of memory"), "{error}");
     }
 }

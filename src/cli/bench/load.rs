@@ -1,4 +1,4 @@
-//! The clients of a load, and what they count.
+//! The clients that generate the load, and their measurements.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,31 +16,31 @@ use super::mix::{self, Kind, Mix};
 use super::{BenchArgs, replies};
 use crate::net::Stream;
 
-/// A pipeline that is not answered within this is given up: longer than any bound of the server.
+/// The timeout of a pipeline. It is longer than any timeout of the server.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 pub(super) const CONNECT_WITHIN: Duration = Duration::from_secs(1);
-/// Pause after an error that says "not now", so that errors do not become the load.
+/// The pause after a retryable error, so that errors do not dominate the load.
 pub(super) const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(5);
-/// Room for reading replies at a time.
+/// The size of the read buffer.
 const READ_BYTES: usize = 16 * 1024;
 
-/// What every client does.
+/// The parameters that all clients share.
 pub struct Plan {
     mix: Mix,
     pipeline: usize,
     keys: u64,
     value_size: usize,
     seed: u64,
-    /// Between two pipelines of one client, on average.
+    /// The mean time between two pipelines of one client. `None`: no rate limit.
     interval: Option<Duration>,
-    /// What is sent from here on counts,
+    /// The start of the measurement. Commands sent earlier are warm-up.
     pub begin: Instant,
-    /// if it is answered by then.
+    /// The end of the measurement. Later replies are not counted.
     pub end: Instant,
 }
 
 impl Plan {
-    /// The plan that the arguments describe.
+    /// Creates the plan that the arguments describe.
     pub fn new(args: &BenchArgs, begin: Instant, end: Instant) -> Plan {
         Plan {
             mix: args.mix.clone(),
@@ -63,31 +63,31 @@ pub struct Totals {
 }
 
 impl Totals {
-    /// Nothing counted yet.
+    /// Creates empty histograms.
     pub fn new() -> Totals {
         let histogram =
             || Histogram::new_with_bounds(1, 60_000_000, 3).expect("1 us to 60 s is a valid range");
         Totals { by_kind: Kind::ALL.iter().map(|_| histogram()).collect() }
     }
 
-    /// Counts others in.
+    /// Adds the samples of `other`.
     pub fn add(&mut self, other: &Totals) {
         for (mine, others) in self.by_kind.iter_mut().zip(&other.by_kind) {
             mine.add(others).expect("all histograms have the same range");
         }
     }
 
-    /// Commands that were answered without an error.
+    /// Returns the number of commands that succeeded.
     pub fn count(&self) -> u64 {
         self.by_kind.iter().map(Histogram::len).sum()
     }
 
-    /// The latencies of one kind, in microseconds.
+    /// Returns the latencies of one kind, in microseconds.
     pub fn of(&self, kind: Kind) -> &Histogram<u64> {
         &self.by_kind[kind.position()]
     }
 
-    /// The latencies of all kinds together, in microseconds.
+    /// Returns the latencies of all kinds together, in microseconds.
     pub fn all(&self) -> Histogram<u64> {
         let mut all = Totals::new().by_kind.swap_remove(0);
         for histogram in &self.by_kind {
@@ -102,15 +102,15 @@ impl Totals {
     }
 }
 
-/// What the clients tell each other and the progress line.
+/// The state that the clients share with each other and with the progress display.
 pub struct Shared {
     addresses: Mutex<Vec<String>>,
-    /// Which of them to connect to.
+    /// The index of the address to connect to.
     current: AtomicUsize,
-    /// Commands answered without an error, warm-up included.
+    /// The number of commands that succeeded, including the warm-up.
     pub answered: AtomicU64,
     errors: Mutex<BTreeMap<String, u64>>,
-    /// As many as there are threads: one per client would be a megabyte for each.
+    /// One set of histograms per thread. One per client would cost a megabyte each.
     totals: Vec<Mutex<Totals>>,
     started: Instant,
     write_last_ns: AtomicU64,
@@ -118,7 +118,7 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// For servers at these addresses, the likely master first, and clients on so many threads.
+    /// Creates the state for these servers, with the likely master first.
     pub fn new(addresses: Vec<String>, threads: usize) -> Shared {
         assert!(!addresses.is_empty(), "a load needs a server");
         assert!(threads > 0, "a load needs a thread");
@@ -134,21 +134,21 @@ impl Shared {
         }
     }
 
-    /// Errors so far, by first word.
+    /// Returns the number of errors so far, by first word.
     pub fn errors(&self) -> BTreeMap<String, u64> {
         self.errors.lock().clone()
     }
 
-    /// Of all clients.
+    /// Returns the latencies of all clients.
     pub fn totals(&self) -> Totals {
         let mut all = Totals::new();
         self.totals.iter().for_each(|totals| all.add(&totals.lock()));
         all
     }
 
-    /// The longest time within the measured one in which no write was acknowledged.
+    /// Returns the longest time during the measurement in which no write was acknowledged.
     pub fn write_gap_max(&self, plan: &Plan) -> Duration {
-        self.write_gap_ends(plan, plan.end);
+        self.end_write_gap(plan, plan.end);
         Duration::from_nanos(self.write_gap_max_ns.load(Ordering::Relaxed))
     }
 
@@ -156,7 +156,7 @@ impl Shared {
         *self.errors.lock().entry(word.to_string()).or_default() += count;
     }
 
-    fn write_gap_ends(&self, plan: &Plan, now: Instant) {
+    fn end_write_gap(&self, plan: &Plan, now: Instant) {
         let ns = |at: Instant| (at - self.started).as_nanos() as u64;
         let now_ns = ns(now);
         let last_ns = self.write_last_ns.swap(now_ns, Ordering::Relaxed).max(ns(plan.begin));
@@ -169,8 +169,9 @@ impl Shared {
         (current, addresses[current].clone())
     }
 
-    /// The server at `failed` is of no use: the next one's turn, unless somebody else said so.
-    pub(super) fn leave(&self, failed: usize) {
+    /// Switches from the server at index `failed` to the next one, unless another client has
+    /// already switched.
+    pub(super) fn switch_from(&self, failed: usize) {
         let next = (failed + 1) % self.addresses.lock().len();
         let _ = self.current.compare_exchange(failed, next, Ordering::Relaxed, Ordering::Relaxed);
     }
@@ -186,7 +187,7 @@ impl Shared {
     }
 }
 
-/// One client until the plan's end.
+/// Runs one client until the end of the plan.
 pub async fn client(plan: std::sync::Arc<Plan>, shared: std::sync::Arc<Shared>, number: u32) {
     let mut random = fastrand::Rng::with_seed(plan.seed.wrapping_add(u64::from(number) << 32));
     let value: Vec<u8> = (0..plan.value_size).map(|_| random.alphanumeric() as u8).collect();
@@ -194,8 +195,8 @@ pub async fn client(plan: std::sync::Arc<Plan>, shared: std::sync::Arc<Shared>, 
     let mut connection: Option<Connection> = None;
     let mut request = BytesMut::new();
     let mut kinds = Vec::with_capacity(plan.pipeline);
-    // Looking at the clock costs more than making a request up, so the end of one exchange is taken
-    // for the beginning of the next.
+    // Reading the clock costs more than building a request, so the end of one exchange is used as
+    // the start of the next.
     let mut now = Instant::now();
     let mut due = now;
     while now < plan.end {
@@ -217,16 +218,17 @@ pub async fn client(plan: std::sync::Arc<Plan>, shared: std::sync::Arc<Shared>, 
             kinds.push(kind);
         }
         let mut round = Round { plan: &plan, shared: &shared, totals, sent: now, answered: now };
-        let goes_on = open.exchange(&request, &kinds, &mut round).await;
+        let is_usable = open.exchange(&request, &kinds, &mut round).await;
         now = round.answered;
-        if !goes_on {
+        if !is_usable {
             connection = None;
             now = Instant::now();
         }
     }
 }
 
-/// To some 0.1 ms: Tokio's timers know milliseconds only, so a thread of its own sleeps the last of them.
+/// Sleeps with a precision of about 0.1 ms. Tokio's timers have millisecond resolution, so a
+/// blocking thread sleeps for the remainder.
 async fn wait_until(due: Instant) {
     const TIMER: Duration = Duration::from_millis(2);
     tokio::time::sleep_until((due - TIMER).into()).await;
@@ -237,18 +239,18 @@ async fn wait_until(due: Instant) {
     }
 }
 
-/// Where the answers of one pipeline are counted.
+/// Records the replies to one pipeline.
 struct Round<'a> {
     plan: &'a Plan,
     shared: &'a Shared,
     totals: &'a Mutex<Totals>,
     sent: Instant,
-    /// When replies came last.
+    /// When replies last arrived.
     answered: Instant,
 }
 
 impl Round<'_> {
-    /// Counts `kinds`, answered just now without an error.
+    /// Records commands that have just succeeded.
     fn count(&self, kinds: &[Kind]) {
         if kinds.is_empty() {
             return;
@@ -264,17 +266,18 @@ impl Round<'_> {
         }
         drop(totals);
         if kinds.iter().any(|kind| kind.writes()) {
-            self.shared.write_gap_ends(self.plan, now);
+            self.shared.end_write_gap(self.plan, now);
         }
     }
 }
 
 struct Connection {
     stream: Stream,
-    /// Of the server's address.
+    /// The index of the server's address.
     position: usize,
     buffer: BytesMut,
-    /// Ends when a pipeline may be overdue. Set anew only then: most are answered long before.
+    /// Fires when a pipeline may have timed out. It is reset only then, because most pipelines
+    /// finish much earlier.
     overdue: Pin<Box<Sleep>>,
 }
 
@@ -289,14 +292,14 @@ impl Connection {
                 Some(Connection { stream, position, buffer, overdue })
             }
             _ => {
-                shared.leave(position);
+                shared.switch_from(position);
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
                 None
             }
         }
     }
 
-    /// Sends one pipeline and reads its answers; false when the connection is of no more use.
+    /// Sends one pipeline and reads its replies. Returns false if the connection must be replaced.
     async fn exchange(&mut self, request: &[u8], kinds: &[Kind], round: &mut Round<'_>) -> bool {
         let mut done = 0;
         let mut refusal = None;
@@ -312,11 +315,11 @@ impl Connection {
         let failure = tokio::select! {
             biased;
             answered = answers => answered.err().map(|_| "closed"),
-            () = passes(overdue, deadline) => Some("timeout"),
+            () = sleep_until_deadline(overdue, deadline) => Some("timeout"),
         };
         if let Some(word) = failure {
             round.shared.count_errors(word, (kinds.len() - done) as u64);
-            round.shared.leave(self.position);
+            round.shared.switch_from(self.position);
             return false;
         }
         match refusal {
@@ -326,18 +329,18 @@ impl Connection {
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
                 false
             }
-            Some(Refusal::NotNow) => {
+            Some(Refusal::Retryable) => {
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
-                // The server may stay in this state while another one becomes the master.
-                round.shared.leave(self.position);
+                // This server may stay unavailable while another one becomes the master.
+                round.shared.switch_from(self.position);
                 false
             }
         }
     }
 }
 
-/// Waits until then. The timer may be set for an earlier time.
-async fn passes(timer: &mut Pin<Box<Sleep>>, deadline: tokio::time::Instant) {
+/// Waits until the deadline, with a timer that may be set for an earlier time.
+async fn sleep_until_deadline(timer: &mut Pin<Box<Sleep>>, deadline: tokio::time::Instant) {
     timer.as_mut().await;
     while timer.deadline() < deadline {
         timer.as_mut().reset(deadline);
@@ -345,7 +348,7 @@ async fn passes(timer: &mut Pin<Box<Sleep>>, deadline: tokio::time::Instant) {
     }
 }
 
-/// Reads once and counts the replies that are whole; how many.
+/// Reads from the socket once, and records the complete replies. Returns their number.
 async fn read_replies(
     stream: &mut Stream,
     buffer: &mut BytesMut,
@@ -379,10 +382,10 @@ async fn read_replies(
     Ok(count)
 }
 
-/// Errors after which a client goes elsewhere.
+/// An error after which a client switches to another server.
 pub(super) enum Refusal {
     Moved(String),
-    NotNow,
+    Retryable,
 }
 
 impl Refusal {
@@ -390,9 +393,9 @@ impl Refusal {
         let mut words = text.split(' ');
         match words.next()? {
             "MOVED" => words.nth(1).map(|address| Refusal::Moved(address.to_string())),
-            // Without `redis_cluster` in the config.
+            // This is the redirect when `redis_cluster` is off.
             "READONLY" => words.next_back().map(|address| Refusal::Moved(address.to_string())),
-            "CLUSTERDOWN" | "LOADING" | "TRYAGAIN" | "UNCERTAIN" => Some(Refusal::NotNow),
+            "CLUSTERDOWN" | "LOADING" | "TRYAGAIN" | "UNCERTAIN" => Some(Refusal::Retryable),
             _ => None,
         }
     }
@@ -407,7 +410,8 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// A server that answers whatever it reads with `reply`; with nothing, it closes instead.
+    /// Starts a server that sends `reply` for each request. If `reply` is empty, it closes the
+    /// connection instead.
     pub async fn server(reply: String) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
@@ -423,7 +427,7 @@ pub(super) mod tests {
         address
     }
 
-    /// One client's short load on these servers.
+    /// Runs one client briefly against these servers.
     async fn load(addresses: Vec<String>) -> Shared {
         let begin = Instant::now();
         let plan = Plan {
@@ -442,20 +446,20 @@ pub(super) mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_goes_where_moved_sends_it() {
+    async fn a_client_follows_moved() {
         let master = server("+OK\r\n".into()).await;
         let replica = server(format!("-MOVED 1 {master}\r\n")).await;
         let shared = load(vec![replica]).await;
         let totals = shared.totals();
         assert!(totals.of(Kind::Set).len() > 1);
         assert_eq!(shared.errors(), BTreeMap::from([("MOVED".to_string(), 1)]));
-        // The last answer may come after the end.
+        // The last reply may arrive after the end of the measurement.
         let answered = shared.answered.load(Ordering::Relaxed);
         assert!((answered - 1..=answered).contains(&totals.count()), "{answered} answered");
     }
 
     #[tokio::test]
-    async fn a_client_leaves_a_server_that_closes_or_cannot_answer_now() {
+    async fn a_client_switches_from_a_closed_or_unavailable_server() {
         for (reply, word) in [("", "closed"), ("-CLUSTERDOWN no\r\n", "CLUSTERDOWN")] {
             let bad = server(reply.into()).await;
             let good = server("+OK\r\n".into()).await;

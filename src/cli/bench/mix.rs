@@ -1,4 +1,4 @@
-//! Which commands a load is made of.
+//! The mix of commands in a load.
 
 use std::str::FromStr;
 
@@ -12,17 +12,17 @@ pub enum Kind {
     Set,
     /// `GET key`
     Get,
-    /// `INCR counter`; counters have keys of their own.
+    /// `INCR counter`. Counters have their own keys.
     Incr,
     /// `MSET` of ten keys.
     Mset10,
 }
 
 impl Kind {
-    /// In the order of [`Kind::position`].
+    /// All kinds, in the order of [`Kind::position`].
     pub const ALL: [Kind; 4] = [Kind::Set, Kind::Get, Kind::Incr, Kind::Mset10];
 
-    /// As written in `--mix`.
+    /// Returns the name that `--mix` uses.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Set => "set",
@@ -32,18 +32,18 @@ impl Kind {
         }
     }
 
-    /// Place in [`Kind::ALL`].
+    /// Returns the index in [`Kind::ALL`].
     pub fn position(self) -> usize {
         self as usize
     }
 
-    /// It changes something.
+    /// Returns whether the command is a write.
     pub fn writes(self) -> bool {
         self != Kind::Get
     }
 }
 
-/// Kinds with their weights, at least one above 0.
+/// Kinds of commands with their weights, of which at least one is positive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mix {
     weights: Vec<(Kind, u32)>,
@@ -51,7 +51,7 @@ pub struct Mix {
 }
 
 impl Mix {
-    /// A kind, as often as its weight says.
+    /// Picks a kind at random, in proportion to its weight.
     pub fn choose(&self, random: &mut fastrand::Rng) -> Kind {
         let mut at = random.u32(0..self.total);
         for (kind, weight) in &self.weights {
@@ -63,12 +63,12 @@ impl Mix {
         unreachable!("{at} is past all weights of {self:?}")
     }
 
-    /// It changes something.
+    /// Returns whether the mix contains a write.
     pub fn writes(&self) -> bool {
         self.weights.iter().any(|(kind, _)| kind.writes())
     }
 
-    /// It reads something.
+    /// Returns whether the mix contains a read.
     pub fn reads(&self) -> bool {
         self.weights.iter().any(|(kind, _)| !kind.writes())
     }
@@ -85,11 +85,11 @@ impl FromStr for Mix {
             let kind = Kind::ALL
                 .into_iter()
                 .find(|kind| kind.name() == name.trim())
-                .ok_or(format!("no command \"{name}\"; known are set, get, incr, mset10"))?;
+                .ok_or(format!("unknown command \"{name}\"; choose from set, get, incr, mset10"))?;
             let weight: u32 = weight
                 .trim()
                 .parse()
-                .map_err(|_| format!("\"{part}\" has no weight; write for example {name}=50"))?;
+                .map_err(|_| format!("\"{part}\" has no valid weight (example: {name}=50)"))?;
             total = total.checked_add(weight).ok_or("the weights are too large")?;
             if weight > 0 {
                 weights.push((kind, weight));
@@ -102,7 +102,7 @@ impl FromStr for Mix {
     }
 }
 
-/// Appends one command with random keys. Key names have the same length, whatever their number.
+/// Appends one command with random keys. All key names have the same length.
 pub fn write_command(
     buffer: &mut BytesMut,
     kind: Kind,
@@ -130,7 +130,7 @@ pub fn write_command(
 
 const KEY_BYTES: usize = 16;
 
-/// `key:` and twelve digits.
+/// Returns `key:` followed by twelve digits.
 pub fn key_name(number: u64) -> [u8; KEY_BYTES] {
     let mut name = *b"key:000000000000";
     let mut left = number;
@@ -156,10 +156,10 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_mix_says_what_to_write() {
-        let error = |text: &str| text.parse::<Mix>().expect_err("wrong");
-        assert_eq!(error("put=1"), "no command \"put\"; known are set, get, incr, mset10");
-        assert_eq!(error("set=x"), "\"set=x\" has no weight; write for example set=50");
+    fn an_invalid_mix_is_explained() {
+        let error = |text: &str| text.parse::<Mix>().expect_err("the mix is invalid");
+        assert_eq!(error("put=1"), "unknown command \"put\"; choose from set, get, incr, mset10");
+        assert_eq!(error("set=x"), "\"set=x\" has no valid weight (example: set=50)");
         assert_eq!(error("set=0"), "all weights are 0");
     }
 

@@ -1,16 +1,17 @@
-//! Finds the ends of replies without decoding them: the load generator only counts.
+//! Finds the boundaries of replies without decoding them, because the load generator only counts
+//! them.
 
 /// One reply at the start of a buffer.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Found<'a> {
-    /// Bytes it takes.
+    /// Its length in bytes.
     pub length: usize,
-    /// The text of an error, without `-` and line end.
+    /// The text of an error, without the `-` and the line ending.
     pub error: Option<&'a [u8]>,
 }
 
-/// The first reply in `bytes`: none when it is not whole yet. Errors on what no command of the
-/// load is answered with (arrays, RESP3), and on garbage.
+/// Returns the first reply in `bytes`, or `None` if it is incomplete. Fails on malformed input, and
+/// on types that no command of the load returns (arrays and RESP3).
 pub fn first(bytes: &[u8]) -> Result<Option<Found<'_>>, NotAReply> {
     let Some(end) = bytes.iter().position(|byte| *byte == b'\n') else {
         return if bytes.len() > LINE_BYTES_MAX { Err(NotAReply) } else { Ok(None) };
@@ -31,11 +32,11 @@ pub fn first(bytes: &[u8]) -> Result<Option<Found<'_>>, NotAReply> {
     }
 }
 
-/// These bytes are no reply that the load can have.
+/// The bytes are not a valid reply to any command of the load.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NotAReply;
 
-/// No line of a reply is longer.
+/// The maximum length of a line in a reply.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 
 #[cfg(test)]
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_replies_are_found_and_cut_ones_are_waited_for() {
+    fn complete_replies_are_found_and_partial_ones_are_not() {
         for reply in [&b"+OK\r\n"[..], b":12\r\n", b"$-1\r\n", b"$3\r\na\nb\r\n", b"$0\r\n\r\n"] {
             let followed = [reply, b"+OK\r\n"].concat();
             assert_eq!(first(&followed), Ok(Some(Found { length: reply.len(), error: None })));

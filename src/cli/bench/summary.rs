@@ -1,4 +1,4 @@
-//! What a load measured, for people and for programs.
+//! Formats the results of a load as text or JSON.
 
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use super::mix::Kind;
 use super::{BenchArgs, Outcome};
 use crate::cli::table;
 
-/// A table with a line per kind of command and one for all.
+/// Returns a table with one row per kind of command and one for the total.
 pub fn text(args: &BenchArgs, outcome: &Outcome) -> String {
     let seconds = outcome.elapsed.as_secs_f64();
     let row = |name: &str, latencies: &Histogram<u64>| {
@@ -48,7 +48,7 @@ pub fn text(args: &BenchArgs, outcome: &Outcome) -> String {
     text
 }
 
-/// The same as one object.
+/// Returns the results as one JSON object.
 pub fn json(args: &BenchArgs, outcome: &Outcome) -> Value {
     let seconds = outcome.elapsed.as_secs_f64();
     let figures = |latencies: &Histogram<u64>| {

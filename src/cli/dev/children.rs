@@ -1,5 +1,5 @@
-//! The processes of a `dev` cluster. Signals go to exact pids only, and a pid is ours until its
-//! exit has been collected, which only this module does.
+//! The processes of a `dev` cluster. Signals are sent to exact pids. A pid cannot be reused until
+//! its process is reaped, and only this module reaps them.
 
 use std::io::{self, Read};
 use std::os::unix::process::CommandExt;
@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::config::Config;
 
-/// One process per node, by seat. Dropping it kills those that still run.
+/// One process per node, in the order of the config. Dropping this kills those that still run.
 pub struct Children {
     nodes: Vec<Node>,
 }
@@ -22,7 +22,7 @@ struct Node {
 }
 
 impl Children {
-    /// Starts every node. Must be called from a thread that lives as long as they shall.
+    /// Starts every node. The calling thread must outlive the processes.
     pub fn start(config: &Config, file: &Path, log: Option<&str>) -> anyhow::Result<Children> {
         let program = std::env::current_exe().context("cannot find the arakoon program itself")?;
         let mut children = Children { nodes: Vec::new() };
@@ -36,7 +36,8 @@ impl Children {
             if let Some(log) = log {
                 command.args(["--log", log]);
             }
-            // A group of its own: Ctrl-C reaches `dev` alone, which then stops them in order.
+            // In a separate process group, Ctrl-C reaches only `dev`, which then stops the nodes
+            // gracefully.
             let process = command
                 .process_group(0)
                 .stdin(Stdio::null())
@@ -49,60 +50,60 @@ impl Children {
         Ok(children)
     }
 
-    /// What each node writes, with its seat; once.
+    /// Takes the stdout and stderr of each node, with the node's index. Later calls return nothing.
     pub fn take_outputs(&mut self) -> Vec<(usize, Box<dyn Read + Send>)> {
         let mut outputs: Vec<(usize, Box<dyn Read + Send>)> = Vec::new();
-        for (seat, node) in self.nodes.iter_mut().enumerate() {
+        for (index, node) in self.nodes.iter_mut().enumerate() {
             if let Some(output) = node.process.stdout.take() {
-                outputs.push((seat, Box::new(output)));
+                outputs.push((index, Box::new(output)));
             }
             if let Some(output) = node.process.stderr.take() {
-                outputs.push((seat, Box::new(output)));
+                outputs.push((index, Box::new(output)));
             }
         }
         outputs
     }
 
-    /// The process id of a seat.
-    pub fn pid(&self, seat: usize) -> u32 {
-        self.nodes[seat].process.id()
+    /// Returns the pid of a node.
+    pub fn pid(&self, index: usize) -> u32 {
+        self.nodes[index].process.id()
     }
 
-    /// Collects the exits since the last call.
+    /// Reaps and returns the processes that have exited since the last call.
     pub fn exited(&mut self) -> io::Result<Vec<(usize, ExitStatus)>> {
         let mut exits = Vec::new();
-        for (seat, node) in self.nodes.iter_mut().enumerate() {
+        for (index, node) in self.nodes.iter_mut().enumerate() {
             if node.exit.is_none()
                 && let Some(exit) = node.process.try_wait()?
             {
                 node.exit = Some(exit);
-                exits.push((seat, exit));
+                exits.push((index, exit));
             }
         }
         Ok(exits)
     }
 
-    /// No process is left.
-    pub fn are_gone(&self) -> bool {
+    /// Returns whether all processes have exited.
+    pub fn all_exited(&self) -> bool {
         self.nodes.iter().all(|node| node.exit.is_some())
     }
 
-    /// Asks every remaining process to stop in order.
+    /// Sends SIGTERM to every remaining process.
     pub fn terminate(&self) {
         for node in self.nodes.iter().filter(|node| node.exit.is_none()) {
-            // It may have ended by itself just now.
+            // The process may have just exited.
             let _ = kill_process(Pid::from_child(&node.process), Signal::TERM);
         }
     }
 
-    /// Kills every remaining process and waits for its end; their seats.
+    /// Kills and reaps every remaining process. Returns the indexes of those nodes.
     pub fn kill(&mut self) -> io::Result<Vec<usize>> {
         let mut killed = Vec::new();
-        for (seat, node) in self.nodes.iter_mut().enumerate() {
+        for (index, node) in self.nodes.iter_mut().enumerate() {
             if node.exit.is_none() {
                 node.process.kill()?;
                 node.exit = Some(node.process.wait()?);
-                killed.push(seat);
+                killed.push(index);
             }
         }
         Ok(killed)
@@ -111,7 +112,7 @@ impl Children {
 
 impl Drop for Children {
     fn drop(&mut self) {
-        // The kernel kills what this cannot, as soon as the main thread ends.
+        // If this fails, the kernel kills the processes when the main thread ends.
         let _ = self.kill();
     }
 }

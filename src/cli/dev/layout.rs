@@ -1,4 +1,4 @@
-//! The config file that `dev` writes, or finds again.
+//! Writes the config file of a `dev` cluster, or reuses an existing one.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -11,28 +11,28 @@ use crate::config::Config;
 
 /// Distance between a node's client port and its peer port.
 const PEER_PORT_OFFSET: u16 = 500;
-/// Nodes of a `dev` that was killed just now may still be ending.
+/// How long to wait for the ports. The nodes of a `dev` that was just killed may still hold them.
 const PORTS_FREE_WITHIN: Duration = Duration::from_secs(1);
 const FILE_NAME: &str = "cluster.toml";
 
-/// Makes sure that the directory holds the config that the arguments ask for, and that its ports
-/// are free. An existing config may differ in what `dev` has no argument for, such as the lease.
+/// Ensures that the directory holds the config that the arguments describe, and that its ports are
+/// free. An existing config may add settings that `dev` has no flag for, such as the lease.
 pub fn prepare(args: &DevArgs) -> anyhow::Result<(Config, PathBuf)> {
     let text = text(args)?;
     let file = args.dir.join(FILE_NAME);
-    let wanted = Config::parse(&file, &text).expect("the config that dev writes is right");
+    let wanted = Config::parse(&file, &text).expect("the config that dev writes is valid");
     if file.exists() {
         let existing = Config::load(&file)?;
-        let seats = |config: &Config| -> Vec<(String, String, PathBuf)> {
-            let seat = |node: &crate::config::NodeConfig| {
+        let nodes_of = |config: &Config| -> Vec<(String, String, PathBuf)> {
+            let describe = |node: &crate::config::NodeConfig| {
                 (node.name.clone(), node.client.clone(), node.dir.clone())
             };
-            config.nodes.iter().map(seat).collect()
+            config.nodes.iter().map(describe).collect()
         };
-        if seats(&existing) != seats(&wanted) {
+        if nodes_of(&existing) != nodes_of(&wanted) {
             let first = &existing.nodes[0].client;
             bail!(
-                "{} has another cluster, {} nodes from {first}; start it with its own --nodes and \
+                "{} holds a different cluster ({} nodes, starting at {first}); pass the matching --nodes and \
                  --port, or choose another --dir",
                 args.dir.display(),
                 existing.nodes.len(),
@@ -51,16 +51,16 @@ pub fn prepare(args: &DevArgs) -> anyhow::Result<(Config, PathBuf)> {
 fn text(args: &DevArgs) -> anyhow::Result<String> {
     let last = u32::from(args.port) + u32::from(PEER_PORT_OFFSET) + u32::from(args.nodes) - 1;
     if args.port == 0 || last > u32::from(u16::MAX) {
-        bail!("--port {}: choose one from 1 to 65000", args.port);
+        bail!("--port {}: choose a port from 1 to 65000", args.port);
     }
     let mut text = String::from(
-        "# Written by arakoon dev; keys that it has no argument for may be added.\n\
+        "# Written by arakoon dev; you may add settings that it has no flag for.\n\
          [cluster]\nid = \"dev\"\n",
     );
-    for seat in 0..args.nodes {
-        let client = args.port + seat;
+    for index in 0..args.nodes {
+        let client = args.port + index;
         let peer = client + PEER_PORT_OFFSET;
-        let name = format!("n{}", seat + 1);
+        let name = format!("n{}", index + 1);
         text += &format!(
             "\n[[node]]\nname = \"{name}\"\nclient = \"127.0.0.1:{client}\"\n\
              peer = \"127.0.0.1:{peer}\"\ndir = \"{name}\"\n"
@@ -69,7 +69,7 @@ fn text(args: &DevArgs) -> anyhow::Result<String> {
     Ok(text)
 }
 
-/// Better one clear line now than one per node from processes that cannot listen.
+/// Checks the ports up front, so that the user gets one clear error instead of one per node.
 fn check_ports(config: &Config) -> anyhow::Result<()> {
     let deadline = Instant::now() + PORTS_FREE_WITHIN;
     for address in config.nodes.iter().flat_map(|node| [&node.client, &node.peer]) {
@@ -92,37 +92,37 @@ mod tests {
         DevArgs { nodes, port, dir: dir.to_path_buf(), no_redis_cluster: false }
     }
 
-    /// A port that is free, as are the two next ones and those 500 above: below the range that the
-    /// system gives to outgoing connections, where other tests would take one in between.
+    /// Returns the first of three free ports whose peer ports are free, too. They are below the
+    /// ephemeral range, where other tests could take one at any time.
     fn free_port() -> u16 {
         let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
         let is_fit = |first: &u16| (*first..*first + 3).all(|port| free(port) && free(port + 500));
         std::iter::repeat_with(|| fastrand::u16(2_000..9_000))
             .take(1000)
             .find(is_fit)
-            .expect("one of so many is free")
+            .expect("a free port exists")
     }
 
     #[test]
     fn the_same_directory_keeps_its_config_and_refuses_another() {
         let dir = tempfile::tempdir().expect("a directory");
         let port = free_port();
-        let (config, file) = prepare(&args(dir.path(), 3, port)).expect("a new one");
+        let (config, file) = prepare(&args(dir.path(), 3, port)).expect("a new config");
         assert_eq!(config.nodes.len(), 3);
         assert_eq!(config.nodes[2].dir, dir.path().join("n3"));
 
         let edited = std::fs::read_to_string(&file)
-            .expect("it was written")
+            .expect("the config exists")
             .replace("id = \"dev\"", "id = \"dev\"\nlease = \"2s\"");
-        std::fs::write(&file, edited).expect("it can be changed");
-        let (again, _) = prepare(&args(dir.path(), 3, port)).expect("the same one");
+        std::fs::write(&file, edited).expect("the config is writable");
+        let (again, _) = prepare(&args(dir.path(), 3, port)).expect("the existing config");
         assert_eq!(again.cluster.lease.as_secs(), 2, "an added key is kept");
 
-        let error = prepare(&args(dir.path(), 5, port)).expect_err("not the same");
+        let error = prepare(&args(dir.path(), 5, port)).expect_err("the node count differs");
         assert_eq!(
             error.to_string(),
             format!(
-                "{} has another cluster, 3 nodes from 127.0.0.1:{port}; start it with its own \
+                "{} holds a different cluster (3 nodes, starting at 127.0.0.1:{port}); pass the matching \
                  --nodes and --port, or choose another --dir",
                 dir.path().display()
             )
@@ -134,8 +134,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let (taken, port) = (20_000..65_000)
             .find_map(|port| Some((TcpListener::bind(("127.0.0.1", port)).ok()?, port)))
-            .expect("one of so many is free");
-        let error = prepare(&args(dir.path(), 1, port)).expect_err("it is taken");
+            .expect("a free port exists");
+        let error = prepare(&args(dir.path(), 1, port)).expect_err("the port is in use");
         assert_eq!(
             error.to_string(),
             format!("cannot listen on 127.0.0.1:{port}; choose another --port")

@@ -1,7 +1,8 @@
 //! Finds the other survivors and decides whether the node to be recovered is the right one.
 //!
-//! A running node reports the rank of its log in INFO. The directory of a stopped node is read if it is on this
-//! machine. A silent node on another machine may be a survivor, too, unless the cluster is too small for that.
+//! A running node reports the rank of its log in INFO. The directory of a stopped node is read if
+//! it is on this machine. An unreachable node on another machine may also be a survivor, unless the
+//! cluster is too small for that.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ enum Found {
     /// It has nothing to recover, for this reason.
     Nothing(String),
     /// It is on another machine and does not reply.
-    Silent,
+    Unreachable,
     /// It has data that cannot be compared, for this reason.
     Unclear(String),
 }
@@ -33,25 +34,25 @@ enum Found {
 /// The other nodes of the old cluster.
 pub(super) struct Others {
     own: Rank,
-    /// The nodes of the old cluster.
+    /// The number of members of the old cluster.
     seats: usize,
     nodes: Vec<(String, Found)>,
-    /// Those of them that run with their data and have a vote.
+    /// The other nodes that are running with their data and have a vote.
     voters: Vec<String>,
 }
 
-/// Asks every node of the config.
-pub(super) fn ask(config: &Config) -> Vec<Option<NodeInfo>> {
+/// Queries every node of the config. The result is `None` for an unreachable node.
+pub(super) fn query_all(config: &Config) -> Vec<Option<NodeInfo>> {
     let reports = query::fetch_all(&query::config_members(config));
     reports.into_iter().map(|report| report.ok().map(|report| report.status)).collect()
 }
 
-/// Fails if a node is a master: its cluster would go on beside the new one.
+/// Fails if a node is a master, because its cluster would keep running beside the new one.
 pub(super) fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> anyhow::Result<()> {
     for (node, report) in config.nodes.iter().zip(reports) {
         if report.as_ref().is_some_and(NodeInfo::is_master) {
             bail!(
-                "{} is the master of a cluster that lives: there is nothing to recover",
+                "{} is the master of a running cluster, so there is nothing to recover",
                 node.name
             );
         }
@@ -59,13 +60,14 @@ pub(super) fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> an
     Ok(())
 }
 
-/// A rank as the operator compares it: by the numbers from left to right.
+/// Formats a rank so that an operator can compare the numbers from left to right.
 pub(super) fn rank_text(rank: Rank) -> String {
     format!("rank {}.{}/{}", rank.ballot.round, rank.ballot.node.0, rank.index)
 }
 
 impl Others {
-    /// Looks at every node of the config that was a member. `reports` are those of [`ask`].
+    /// Inspects every node of the config that was a member. `reports` is the result of
+    /// [`query_all`].
     pub fn find(
         options: &ServerOptions,
         reports: Vec<Option<NodeInfo>>,
@@ -83,7 +85,7 @@ impl Others {
             }
             let votes = report.as_ref().is_some_and(|it| it.votes);
             let (found, theirs) = match report {
-                _ if without.contains(&node.name) => (nothing("left out by --without"), None),
+                _ if without.contains(&node.name) => (nothing("excluded by --without"), None),
                 Some(report) => read_report(&report),
                 None => read_directory(node, here, &config.cluster.id),
             };
@@ -106,17 +108,18 @@ impl Others {
         Others { own: own.rank, seats: own.seats, nodes, voters }
     }
 
-    /// One line for each node.
+    /// Returns one line for each node.
     pub fn describe(&self) -> String {
         let line = |(name, found): &(String, Found)| match found {
             Found::Log(rank) => format!("{name}: {}\n", rank_text(*rank)),
             Found::Nothing(reason) | Found::Unclear(reason) => format!("{name}: {reason}\n"),
-            Found::Silent => format!("{name}: does not reply\n"),
+            Found::Unreachable => format!("{name}: does not reply\n"),
         };
         self.nodes.iter().map(line).collect()
     }
 
-    /// Why the node `name` must not be recovered, and what to do instead.
+    /// Returns why the node `name` must not be recovered and what to do instead, or `None` if it
+    /// may be.
     pub fn objection(&self, name: &str) -> Option<String> {
         let logs = self.nodes.iter().filter_map(|(other, found)| match found {
             Found::Log(rank) => Some((*rank, other)),
@@ -135,20 +138,20 @@ impl Others {
             let voters = self.voters.join(",");
             return Some(format!(
                 "{name} and the running nodes {voters} are a majority of the cluster: start {name} instead. To \
-                 recover all the same, stop them first"
+                 recover anyway, stop them first"
             ));
         }
         // With a majority lost, at most half of the nodes are left.
         let may_be_more = survivors < self.seats / 2;
         let unknown = self.nodes.iter().filter(|(_, found)| match found {
-            Found::Silent => may_be_more,
+            Found::Unreachable => may_be_more,
             found => matches!(found, Found::Unclear(_)),
         });
         let unknown: Vec<&str> = unknown.map(|(other, _)| other.as_str()).collect();
         (!unknown.is_empty()).then(|| {
             format!(
                 "cannot tell whether {} may hold acknowledged writes that {name} lacks: start each node that \
-                 still has its data so that it can be asked, and name those that are lost as in --without {}",
+                 still has its data so that it can be queried, and exclude the lost ones, as in --without {}",
                 unknown.join(" or "),
                 unknown.join(","),
             )
@@ -160,7 +163,7 @@ impl Others {
 pub(super) fn explain(error: StartError) -> anyhow::Error {
     match error {
         StartError::Log(LogError::Damaged { file, .. }) => anyhow::anyhow!(
-            "the log is damaged from its beginning ({}); to go on with the node's snapshot alone, move the log \
+            "the log is damaged from its beginning ({}); to continue with the node's snapshot alone, move the log \
              directory away, which gives up the writes after that snapshot",
             file.display()
         ),
@@ -172,34 +175,35 @@ fn nothing(reason: &str) -> Found {
     Found::Nothing(reason.to_owned())
 }
 
-/// What a running node holds, and the identity of its cluster.
+/// Returns what a running node holds, and the identity of its cluster.
 fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
     let found = match report.log_rank {
         Some(rank) if rank.index > Index(0) => Found::Log(rank),
         _ if report.state == Some(NodeState::Joining) && report.last_index == 0 => {
-            nothing("runs without data")
+            nothing("running, but has no data")
         }
-        Some(_) => nothing("runs without data"),
+        Some(_) => nothing("running, but has no data"),
         None => Found::Unclear("is still loading, or runs an older release".to_owned()),
     };
     (found, report.cluster_identity.clone())
 }
 
-/// What a stopped node holds, and the identity of its cluster.
+/// Returns what a stopped node holds, and the identity of its cluster.
 fn read_directory(
     node: &NodeConfig,
     here: &NodeConfig,
     cluster_id: &str,
 ) -> (Found, Option<String>) {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    // Nodes on different machines often have the same path, so only the log says whose directory this is.
+    // Nodes on different machines often use the same path, so only the log shows which node owns
+    // this directory.
     let is_here = match TransactionLog::read_identity(&*disk, &node.dir.join("log")) {
         Ok(Some(identity)) => identity.node_name == node.name,
         _ => node.dir != here.dir && node.dir.join("heads").is_dir(),
     };
     if !is_here {
         let same_machine = machine(node) == machine(here);
-        return (if same_machine { nothing("no data") } else { Found::Silent }, None);
+        return (if same_machine { nothing("no data") } else { Found::Unreachable }, None);
     }
     let _lock = match data_directory::lock(&node.dir) {
         Ok(lock) => lock,
@@ -218,7 +222,7 @@ fn read_directory(
     (found, stored.map(|stored| stored.identity.to_string()))
 }
 
-/// The host of a node's peer address; the same for all loopback addresses.
+/// Returns the host of a node's peer address. All loopback addresses count as one host.
 fn machine(node: &NodeConfig) -> &str {
     match node.peer.parse::<std::net::SocketAddr>() {
         Ok(address) if address.ip().is_loopback() => "localhost",
@@ -235,9 +239,9 @@ mod tests {
         Found::Log(Rank { ballot: Ballot { round, ..Ballot::ZERO }, index: Index(index) })
     }
 
-    /// The objection to recovering n1, which has 10 entries under round 2.
+    /// Returns the objection to recovering n1, which has 10 entries in round 2.
     fn objection(others: &[Found]) -> Option<String> {
-        let Found::Log(own) = log(2, 10) else { unreachable!("it is a log") };
+        let Found::Log(own) = log(2, 10) else { unreachable!("`log` returns a log") };
         let nodes = (2..).zip(others).map(|(number, found)| (format!("n{number}"), found.clone()));
         Others { own, seats: others.len() + 1, nodes: nodes.collect(), voters: Vec::new() }
             .objection("n1")
@@ -245,7 +249,7 @@ mod tests {
 
     #[test]
     fn a_running_majority_is_not_recovered() {
-        let Found::Log(own) = log(2, 10) else { unreachable!("it is a log") };
+        let Found::Log(own) = log(2, 10) else { unreachable!("`log` returns a log") };
         let others =
             |seats| Others { own, seats, nodes: Vec::new(), voters: vec!["n2".to_owned()] };
         assert!(others(3).objection("n1").expect("two of three").contains("start n1 instead"));
@@ -255,18 +259,26 @@ mod tests {
     #[test]
     fn only_the_best_survivor_is_recovered() {
         assert_eq!(objection(&[log(1, 60), log(2, 10)]), None);
-        let refusal = objection(&[log(2, 11), log(3, 9)]).expect("both have more");
+        let refusal = objection(&[log(2, 11), log(3, 9)]).expect("both have later entries");
         assert!(refusal.contains("recover n3 instead"), "{refusal}");
     }
 
     #[test]
     fn silent_nodes_must_be_named_if_one_of_them_may_have_survived() {
-        use Found::Silent;
-        assert_eq!(objection(&[Silent, Silent]), None, "a lost majority of three leaves one");
-        assert_eq!(objection(&[log(1, 5), Silent, Silent, Silent]), None, "and of five two");
-        let refusal =
-            objection(&[nothing(""), Silent, nothing(""), Silent]).expect("one may be left");
+        use Found::Unreachable;
+        assert_eq!(
+            objection(&[Unreachable, Unreachable]),
+            None,
+            "a lost majority of three leaves one"
+        );
+        assert_eq!(
+            objection(&[log(1, 5), Unreachable, Unreachable, Unreachable]),
+            None,
+            "a lost majority of five leaves two"
+        );
+        let refusal = objection(&[nothing(""), Unreachable, nothing(""), Unreachable])
+            .expect("one may have survived");
         assert!(refusal.ends_with("--without n3,n5"), "{refusal}");
-        assert!(objection(&[Found::Unclear(String::new()), Silent]).is_some());
+        assert!(objection(&[Found::Unclear(String::new()), Unreachable]).is_some());
     }
 }

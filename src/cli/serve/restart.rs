@@ -1,4 +1,4 @@
-//! Starting the program anew in place: the same process with the same arguments.
+//! Restarts the program with `exec`, keeping its pid and arguments.
 
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -8,10 +8,10 @@ use rustix::thread;
 
 use crate::cli::logging;
 
-/// Names the program that runs, whatever became of its file.
+/// Refers to the running executable, even if its file was replaced or deleted.
 const RUNNING: &str = "/proc/self/exe";
 
-/// Returns only if that cannot be.
+/// Re-executes the running program. It returns only on failure.
 pub fn exec_self() -> std::io::Error {
     logging::finish();
     let mut arguments = std::env::args_os();
@@ -22,18 +22,19 @@ pub fn exec_self() -> std::io::Error {
     command.args(arguments).exec()
 }
 
-/// An upgrade replaces the file under the running program. The new one counts from the restart on that
-/// whoever upgrades decides on, not from this one.
+/// Returns the path to execute. If an upgrade has replaced the file, this is still the old program,
+/// because the operator decides when the new one starts.
 fn program(running: &Path) -> PathBuf {
-    // Of a file that is gone the link says so behind the name.
+    // For a deleted file the link ends in " (deleted)", so that path does not exist.
     let file = std::fs::read_link(running).ok().filter(|file| file.exists());
     file.unwrap_or_else(|| running.to_owned())
 }
 
-/// A program started by that name is called `exe` in `ps` and `top`, where nobody would find it.
+/// Restores the process name. A program started as `/proc/self/exe` would appear as `exe` in `ps`
+/// and `top`.
 pub fn keep_process_name() {
     if thread::name().is_ok_and(|name| name.as_bytes() == b"exe") {
-        // Without it only the name is wrong.
+        // A failure affects only the name.
         let _ = thread::set_name(c"arakoon");
     }
 }
@@ -48,18 +49,18 @@ mod tests {
     fn a_program_whose_file_was_replaced_can_be_started_again() {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("program");
-        std::fs::copy("/bin/cat", &file).expect("it can be copied");
+        std::fs::copy("/bin/cat", &file).expect("the file is copied");
         let mut running =
-            Command::new(&file).stdin(Stdio::piped()).spawn().expect("it can be started");
+            Command::new(&file).stdin(Stdio::piped()).spawn().expect("the program starts");
         let link = PathBuf::from(format!("/proc/{}/exe", running.id()));
         assert_eq!(program(&link), file);
         let another = directory.path().join("another");
-        std::fs::write(&another, "of another version").expect("it is written");
-        std::fs::rename(another, &file).expect("it is replaced");
+        std::fs::write(&another, "of another version").expect("the file is written");
+        std::fs::rename(another, &file).expect("the file is replaced");
         assert_eq!(program(&link), link);
         let again = Command::new(program(&link)).arg("/dev/null").status();
         drop(running.stdin.take());
-        running.wait().expect("it ends with its input");
-        assert!(again.expect("it can be started").success());
+        running.wait().expect("cat exits at the end of its input");
+        assert!(again.expect("the program starts").success());
     }
 }

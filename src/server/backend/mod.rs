@@ -1,4 +1,4 @@
-//! What a session needs of its node.
+//! The interface between sessions and their node.
 
 mod collect_status;
 pub mod handover;
@@ -15,100 +15,105 @@ use super::status::NodeInfo;
 use crate::node::{Keepers, Outcome};
 use crate::store::{Rows, StoreError};
 
-/// The node as its sessions see it. All calls but [`Backend::with_rows_for_long`]
-/// and [`Backend::put_in_order`] return at once; these two are for [`super::Session::handle_for_long`].
+/// A node, as its sessions see it. Only [`Backend::with_rows_for_long`] and
+/// [`Backend::put_in_order`] may block, so sessions call those two off the I/O threads.
 pub trait Backend: Send + Sync {
-    /// Calls `read` once with a view of the applied state, in which every entry is there as a whole
-    /// or not at all. Returns the index of the last entry in it.
+    /// Calls `read` once with a view of the applied state, which contains each entry completely or
+    /// not at all. Returns the index of the last entry in the view.
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
-    /// The same for long: the view holds nothing up while it is read. Long reads run one at a time.
-    /// [`ClientRefusal::TryAgain`] means that `read` has not had its turn yet; the caller checks whether to wait on.
+    /// Like [`Backend::with_rows`], but with a frozen view that does not block writes. Long reads
+    /// run one at a time. [`ClientRefusal::TryAgain`] means that `read` has not had its turn yet, and the
+    /// caller decides whether to keep waiting.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
-    /// Whether the rows are in order, or soon will be: those that [`Backend::with_rows`] has refused to
-    /// scan with [`StoreError::WouldWait`], or that an update is about to scan.
+    /// Returns whether the memtables are sorted, or soon will be. A scan needs that:
+    /// [`Backend::with_rows`] fails with [`StoreError::WouldWait`] otherwise, and a write that
+    /// scans checks it beforehand.
     fn is_in_order(&self) -> bool;
 
-    /// Puts them in order. May take a while, and holds up only who waits for it.
+    /// Sorts the memtables. It may take a while, but blocks only its callers.
     fn put_in_order(&self);
 
-    /// Whether this node is master, its lease holds at this moment, and a view at `view_index` is
-    /// of this mastership: one taken earlier may lack what another master acknowledged meanwhile.
-    /// Asked AFTER the view was read and before the reply leaves: only then was the view the newest
-    /// there is. `u64::MAX`: nothing was read.
+    /// Checks that this node is the master, that its lease holds now, and that a view at
+    /// `view_index` belongs to its current leadership. An earlier view may lack writes that another
+    /// master acknowledged meanwhile.
+    ///
+    /// It must be called AFTER the view was read and before the reply is sent, which proves that
+    /// the view was current. Pass `u64::MAX` if nothing was read.
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal>;
 
-    /// Whether reads in READONLY mode may be answered: this node leads, or follows somebody, or did a
-    /// moment ago.
+    /// Checks that READONLY reads may be served: this node leads or follows a leader, or did so
+    /// very recently.
     fn follows(&self) -> Result<(), ClientRefusal>;
 
-    /// Whether a write has a chance; a cheap early answer, the proposal may still be refused.
+    /// Checks cheaply whether a write can succeed. The proposal may still be refused.
     fn may_write(&self) -> Result<(), ClientRefusal>;
 
-    /// What the master would stamp an entry with now, in ms since the epoch. A clock item submitted
-    /// after this call brings the log's clock to at least this.
+    /// Returns the timestamp that the master would give an entry now, in ms since the epoch. A
+    /// clock item that is submitted after this call advances the log clock at least this far.
     fn stamp_ms(&self) -> u64;
 
-    /// The time of day by the log's clock, in ms since the epoch.
+    /// Returns the real time according to the log clock, in ms since the epoch.
     fn real_time_ms(&self) -> u64 {
         self.stamp_ms()
     }
 
-    /// How far each node's log is on its disk.
+    /// Returns up to which index each node's log is on disk.
     fn synced(&self) -> Synced;
 
-    /// What INFO, ROLE and HELLO tell.
+    /// Returns the node's status, without the memory and CPU usage of the process.
     fn info(&self) -> NodeInfo;
 
-    /// The same with what the process takes of its machine. For those commands only that show it: to ask takes longer
-    /// than most others as a whole.
+    /// Returns the status including the usage of the process. Reading that takes longer than most
+    /// commands, so only commands that show it call this.
     fn info_with_process(&self) -> NodeInfo {
         self.info()
     }
 
-    /// Asks for a head now. `Ok`: the log's next entry but few will ask all nodes for it, unless
-    /// this node leads no longer when it comes to that, or has asked for one that is neither written
-    /// here nor failed yet.
+    /// Requests a snapshot. After `Ok`, one of the next log entries asks all nodes to write one.
+    /// That does not happen if this node loses its leadership first, or if an earlier request has
+    /// neither finished nor failed here.
     fn write_head(&self) -> Result<(), ClientRefusal>;
 
-    /// Asks for a raise of the cluster version to at least this one. `Ok`: the master is about to propose it.
-    /// [`ClientRefusal::TryAgain`] says what blocks it.
+    /// Requests an upgrade to at least this cluster version. `Ok` means that the master is about to
+    /// propose it, and [`ClientRefusal::TryAgain`] says what blocks it.
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal>;
 
-    /// Stops this node in order, soon: what it leads is handed over first.
+    /// Starts a graceful shutdown of this node. A master transfers its leadership first.
     fn shut_down(&self);
 
-    /// Begins a planned handover; it happens later, and `info` says how far it is.
+    /// Starts a planned handover. It completes asynchronously, and [`Backend::info`] shows its
+    /// progress.
     fn hand_over(&self, order: FailoverRequest) -> Result<(), FailoverRefused>;
 
-    /// Ends a handover that has not happened yet; whether there was one.
+    /// Aborts a pending handover. Returns whether there was one.
     fn abort_hand_over(&self) -> bool;
 
-    /// The store could not answer a read: the node must stop. The session closes.
+    /// Reports that a read from the store failed. The node must stop, and the session closes.
     fn store_failed(&self, error: StoreError);
 }
 
-/// How far the logs are on the disks, as the master knows it: at least so far.
+/// The indexes up to which the logs are known to be on disk. They are lower bounds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Synced {
-    /// This node's.
+    /// The index of this node.
     pub here: u64,
-    /// The others'.
+    /// The indexes of the followers.
     pub others: Vec<u64>,
 }
 
-/// Items to be proposed, in the encoding of `command::batch`. Its outcome is one reply for each
-/// item, or one refusal for all: `Result<Vec<Reply>, ClientRefusal>`.
+/// Items to propose, in the encoding of `command::batch`. The outcome is either one reply per item
+/// or one refusal for all of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientSubmission {
-    /// The items one after the other.
+    /// The concatenated items.
     pub items: Bytes,
-    /// How many.
+    /// The number of items.
     pub count: u32,
-    /// What their results may come to, in bytes, see `command::size_estimate`.
+    /// The estimated size of their replies in bytes; see `command::size_estimate`.
     pub charge: usize,
-    /// Who of those that wait keep values of their own.
+    /// The tracking clients that the items belong to.
     pub keepers: Keepers,
 }
 

@@ -100,8 +100,8 @@ impl NodeBackend {
         self.shutdown.notified().await;
     }
 
-    /// Has the driver propose a submission of a client on that I/O thread. If `to` is dropped, the outcome is unknown.
-    /// The permit is dropped with the outcome.
+    /// Submits items to the driver for a client on this I/O thread. If `to` is dropped without a
+    /// value, the outcome is unknown. The permit is released when the outcome is known.
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
@@ -109,7 +109,8 @@ impl NodeBackend {
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
     ) {
-        // A submission with a permit may come from another thread, and others wait for it.
+        // A submission with a permit may come from another thread, and other writes wait for it, so
+        // it wakes the driver at once.
         let is_urgent = permit.is_some();
         let outcomes = self.services.outcomes.clone();
         let respond = Box::new(move |outcome| {
@@ -124,14 +125,15 @@ impl NodeBackend {
         self.services.outcomes.note_submitted(thread);
     }
 
-    /// Has the driver propose it. Whoever has the outcome responds, the apply thread as a rule.
+    /// Submits items to the driver. `respond` runs on the thread that learns the outcome, usually
+    /// the apply thread.
     pub fn propose(&self, submission: ClientSubmission, respond: Respond) {
         let respond =
             Box::new(move |outcome: node::Outcome| respond(outcome.map_err(ClientRefusal::from)));
         self.handle.submit(submission.for_driver(self.handle.boot_us(), respond));
     }
 
-    /// Where this node listens for clients.
+    /// Returns the address on which this node listens for clients.
     pub(in crate::server) fn own_address(&self) -> &str {
         &self.listen_address
     }
@@ -200,7 +202,8 @@ impl Backend for NodeBackend {
     }
 
     fn write_head(&self) -> Result<(), ClientRefusal> {
-        // Also when updates are refused for want of room: it makes log droppable.
+        // A snapshot is allowed even when low disk space blocks writes, because it lets the log be
+        // compacted.
         self.handle.serves(self.handle.store().applied())?;
         self.handle.write_head();
         Ok(())
@@ -272,7 +275,8 @@ impl Backend for NodeBackend {
     }
 
     fn store_failed(&self, error: StoreError) {
-        // A head is replacing the store: this node is far behind and answers nobody meanwhile.
+        // `Replaced` is not a disk failure: a snapshot is replacing the store of a node that is far
+        // behind.
         if !matches!(error, StoreError::Replaced) {
             (self.fatal)(&format!("the store failed: {error}"));
         }

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use redis_protocol::redis_keyslot;
 use resp::Reply;
 
-use crate::server::info::host_and_port;
+use crate::server::status::hello::host_and_port;
 
 /// Why a command was not served. Only after [`ClientRefusal::Uncertain`] may a write have been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]

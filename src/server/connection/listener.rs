@@ -13,9 +13,9 @@ use tokio::time::{sleep, timeout};
 
 use super::{Connection, ConnectionHandler};
 use crate::net::Stream;
-use crate::server::io_threads::IoThreads;
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry};
+use crate::server::threads::io_threads::IoThreads;
 
 /// Accepts clients on one port. Dropping it stops accepting, but existing connections continue.
 #[derive(Debug)]

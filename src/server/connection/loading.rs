@@ -14,8 +14,8 @@ use crate::config::ClusterConfig;
 use crate::node::clock;
 use crate::paxos::Membership;
 use crate::server::backend::refusal::ClientRefusal;
-use crate::server::statistics::process::with_process;
-use crate::server::statistics::report;
+use crate::server::status::info;
+use crate::server::status::process::with_process;
 use crate::server::{NodeInfo, Shared};
 
 /// The state that a loading node reports in `INFO`.
@@ -41,7 +41,7 @@ impl Loading {
     fn info(&self, asked: &[Bytes]) -> String {
         let uptime_ms = (clock::boot_us() - self.started_us) / 1000;
         let node = with_process(NodeInfo { uptime_ms, ..self.node.clone() });
-        report::text(asked, &node, &self.shared, None)
+        info::text(asked, &node, &self.shared, None)
     }
 }
 

@@ -44,10 +44,10 @@ use tokio::time::{Instant, sleep_until, timeout};
 use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
-use super::io_threads::LONG_STEP_THREADS_MAX;
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
 use crate::net::Stream;
+use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 
 /// How long input is read and discarded before closing. Closing with unread input would reset the
 /// connection and destroy replies that the client has not read yet.

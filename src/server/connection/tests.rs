@@ -16,8 +16,8 @@ use tokio::time::timeout;
 
 use super::listener::ClientListener;
 use super::{ConnectionHandler, Step};
-use crate::server::io_threads::IoThreads;
 use crate::server::limits::{ConnectionLimits, OUTPUT_TURN_BYTES};
+use crate::server::threads::io_threads::IoThreads;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 

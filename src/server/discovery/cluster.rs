@@ -1,8 +1,8 @@
-//! CLUSTER: the nodes as a Redis cluster of one shard. All slots belong to the master, the other
-//! nodes are its replicas.
+//! CLUSTER: presents the nodes as a Redis cluster with one shard. The master owns all slots, and
+//! the other nodes are its replicas.
 //!
-//! There is no Redis cluster bus: its port is shown as 0, LINKS is empty, and nobody reports failures
-//! over it. Subcommands that would change the cluster are unknown.
+//! There is no cluster bus, so its port is shown as 0, LINKS is empty, and there are no failure
+//! reports. Subcommands that would change the cluster are not supported.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,31 +10,31 @@ use resp::Reply;
 use crate::server::NodeInfo;
 use crate::server::discovery::topology::{Member, Topology, shard_id};
 
-/// Hash slots of a Redis cluster.
+/// The number of hash slots in a Redis cluster.
 pub const SLOTS: u16 = 16_384;
 
 pub(in crate::server) const HELP: &[&str] = &[
     "CLUSTER <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "COUNT-FAILURE-REPORTS <node-id>",
-    "    Answer 0: nodes do not report each other.",
+    "    Return 0, because there are no failure reports.",
     "COUNTKEYSINSLOT <slot>",
-    "    Answer the number of keys in a slot; looks at every key.",
+    "    Return the number of keys in a slot. This scans all keys.",
     "FAILOVER [FORCE|TAKEOVER]",
-    "    Ask the master to hand over to this replica.",
+    "    Ask the master to transfer its leadership to this replica.",
     "GETKEYSINSLOT <slot> <count>",
-    "    Answer keys in a slot; looks at every key.",
+    "    Return keys in a slot. This scans all keys.",
     "INFO",
     "    Describe the cluster.",
     "KEYSLOT <key>",
-    "    Answer the slot of a key.",
+    "    Return the hash slot of a key.",
     "LINKS",
-    "    Answer no links: there is no cluster bus.",
+    "    Return an empty list, because there is no cluster bus.",
     "MYID",
-    "    Answer this node's id.",
+    "    Return this node's id.",
     "MYSHARDID",
-    "    Answer the id of the only shard.",
+    "    Return the id of the only shard.",
     "NODES",
-    "    Describe the nodes, one a line.",
+    "    Describe the nodes, one per line.",
     "REPLICAS <node-id>",
     "    Describe the replicas of a master.",
     "SHARDS",
@@ -45,22 +45,23 @@ pub(in crate::server) const HELP: &[&str] = &[
     "    Print this help.",
 ];
 
-/// CLUSTER SLOTS. Nodes that cannot be reached are left out, but not the last master.
+/// CLUSTER SLOTS. Unreachable replicas are omitted, but the last known master is always listed.
 pub(in crate::server) fn slots(node: &NodeInfo) -> Reply {
     let topology = Topology::of(node);
     let Some(master) = topology.shown_master() else { return Reply::Array(Vec::new()) };
     let replicas = topology.replicas().filter(|member| member.reachable);
-    let place = |member: &Member| {
+    let address = |member: &Member| {
         Reply::Array(vec![
             Reply::bulk(member.host.to_owned()),
             Reply::Integer(i64::from(member.port)),
             Reply::bulk(member.id.clone()),
-            // Host names beside the address; the config has one or the other.
+            // The map for an additional host name stays empty, because the config has either a name
+            // or an IP address.
             Reply::Map(Vec::new()),
         ])
     };
     let range = [Reply::Integer(0), Reply::Integer(i64::from(SLOTS) - 1)];
-    let nodes = std::iter::once(master).chain(replicas).map(place);
+    let nodes = std::iter::once(master).chain(replicas).map(address);
     Reply::Array(vec![Reply::Array(range.into_iter().chain(nodes).collect())])
 }
 
@@ -159,7 +160,7 @@ fn find(topology: &Topology, id: &[u8]) -> Result<(), Reply> {
     }
 }
 
-/// A line of CLUSTER NODES, with Redis' fields in Redis' order.
+/// Formats a line of CLUSTER NODES, with the same fields and order as Redis.
 fn line(node: &NodeInfo, topology: &Topology, member: &Member) -> String {
     let master = topology.shown_master();
     let is_master = master.is_some_and(|master| master.id == member.id);
@@ -181,7 +182,7 @@ fn line(node: &NodeInfo, topology: &Topology, member: &Member) -> String {
     format!(
         "{} {}@0 {} {of} 0 0 {} {link}{slots}",
         member.id,
-        member.place(),
+        member.address(),
         flags.join(","),
         node.epoch
     )

@@ -1,23 +1,24 @@
-//! Who was master last, as this node has seen it: remembered while none is known, since tables go on
-//! naming it.
+//! Remembers the last master that this node knew. The discovery commands keep naming it while there
+//! is no master.
 
 use parking_lot::Mutex;
 
 use crate::paxos::NodeId;
 
-/// What is known.
+/// The current or last known master, and when it was lost.
 #[derive(Debug, Default)]
 pub struct LastMaster(Mutex<Known>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
     last: Option<NodeId>,
-    /// By the boot clock; `None`: there is one now, or there never was.
+    /// When the master was lost, by the boot clock. `None`: there is a master now, or there never
+    /// was one.
     lost_at_us: Option<u64>,
 }
 
 impl LastMaster {
-    /// The master is that node now, or none is known. To be told of every change, in order.
+    /// Records a new master, or its loss. It must be called for every change, in order.
     pub fn record(&self, master: Option<NodeId>, now_us: u64) {
         let mut known = self.0.lock();
         match master {
@@ -29,12 +30,13 @@ impl LastMaster {
         }
     }
 
-    /// The present master, or the last one.
+    /// Returns the current master, or else the last one.
     pub fn get(&self) -> Option<NodeId> {
         self.0.lock().last
     }
 
-    /// For how long none has been known, in microseconds; 0: one is, or none ever was.
+    /// Returns for how long there has been no master, in microseconds. 0: there is one, or there
+    /// never was one.
     pub fn lost_us(&self, now_us: u64) -> u64 {
         self.0.lock().lost_at_us.map_or(0, |at| now_us.saturating_sub(at))
     }

@@ -1,4 +1,5 @@
-//! How clients find the master: the nodes as a Redis cluster, as Sentinels and as replicas.
+//! Lets clients find the master, by presenting the nodes as a Redis cluster, as Sentinels and as
+//! Redis replicas.
 
 pub mod cluster;
 pub mod last_master;

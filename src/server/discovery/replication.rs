@@ -1,7 +1,8 @@
-//! ROLE and the section `replication` of INFO, in Redis' form, for whatever watches Redis: HAProxy's
-//! tcp-check, exporters, and clients that ask a server whether it is the master.
+//! ROLE and the section `replication` of INFO, in Redis' format. HAProxy's tcp-check, exporters and
+//! clients use them to find the master.
 //!
-//! Offsets are indexes of the log. A replica's lag is in seconds since it was heard, as in Redis.
+//! Replication offsets are log indexes. As in Redis, a replica's lag is the time since its last
+//! message, in seconds.
 
 use std::fmt::Display;
 
@@ -11,7 +12,7 @@ use resp::Reply;
 use crate::server::discovery::topology::{Topology, replication_id};
 use crate::server::{NodeInfo, NodeRole};
 
-/// ROLE's reply, with Redis' words for clients that act on them.
+/// Returns the reply to ROLE. It uses Redis' terms, because clients match on them.
 pub(in crate::server) fn role(node: &NodeInfo) -> Reply {
     let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
     let topology = Topology::of(node);
@@ -35,7 +36,7 @@ pub(in crate::server) fn role(node: &NodeInfo) -> Reply {
     ])
 }
 
-/// The lines of INFO's section.
+/// Adds the fields of the section `replication`.
 pub(in crate::server) fn section(node: &NodeInfo, add: &mut dyn FnMut(&str, &dyn Display)) {
     let topology = Topology::of(node);
     if node.role == NodeRole::Master {
@@ -86,7 +87,7 @@ pub(in crate::server) fn section(node: &NodeInfo, add: &mut dyn FnMut(&str, &dyn
     add("master_replid2", &"0".repeat(40));
     add("master_repl_offset", &node.applied_index);
     add("second_repl_offset", &-1);
-    // A replica is caught up from the log and from heads; there is no buffer of its own for that.
+    // Replicas catch up from the log and from snapshots, so there is no backlog buffer.
     add("repl_backlog_active", &0);
     add("repl_backlog_size", &0);
     add("repl_backlog_first_byte_offset", &0);

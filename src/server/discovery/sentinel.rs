@@ -1,8 +1,8 @@
-//! SENTINEL: each node answers as a Redis Sentinel would that watches this cluster, under the
-//! cluster's id and under the name `mymaster`.
+//! SENTINEL: each node replies like a Redis Sentinel that monitors this cluster, under both the
+//! cluster's id and the name `mymaster`.
 //!
-//! Without a master the last one is named, and shown as down. Nothing here can be configured: who is in
-//! the cluster stands in the config file.
+//! While there is no master, the last one is reported as down. These commands cannot change the
+//! configuration, because the config file defines the members.
 
 use resp::Reply;
 
@@ -11,42 +11,42 @@ use crate::command::parse::{integer, shown};
 use crate::server::NodeInfo;
 use crate::server::discovery::topology::{Member, Topology, node_id};
 
-/// The name that Sentinel clients use when nobody tells them another.
-const USUAL_NAME: &str = "mymaster";
+/// The master name that Sentinel clients use by default.
+const DEFAULT_NAME: &str = "mymaster";
 
 pub(in crate::server) const HELP: &[&str] = &[
     "SENTINEL <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "CKQUORUM <master-name>",
-    "    Say whether a majority of the nodes can be reached from here.",
+    "    Check whether this node can reach a majority of the nodes.",
     "FAILOVER <master-name>",
-    "    Hand the mastership over, in order and without loss.",
+    "    Transfer the leadership gracefully, without losing writes.",
     "GET-MASTER-ADDR-BY-NAME <master-name>",
-    "    Answer host and port of the master, or of the last one.",
+    "    Return the host and port of the master, or of the last one.",
     "IS-MASTER-DOWN-BY-ADDR <ip> <port> <current-epoch> <runid>",
-    "    Say whether the master at that place is lost.",
+    "    Check whether the master at this address is down.",
     "MASTER <master-name>",
     "    Describe the master.",
     "MASTERS",
     "    Describe the master under each of its names.",
     "MYID",
-    "    Answer this node's id.",
+    "    Return this node's id.",
     "REPLICAS <master-name>",
     "    Describe the replicas.",
     "RESET <pattern>",
-    "    Answer how many names match; there is nothing to reset.",
+    "    Return the number of matching names. There is no state to reset.",
     "SENTINELS <master-name>",
     "    Describe the other nodes.",
     "HELP",
     "    Print this help.",
 ];
 
-/// The names under which the master is known.
+/// Returns the names under which the master is known.
 pub fn names(cluster_id: &str) -> impl Iterator<Item = &str> {
-    let usual = (cluster_id != USUAL_NAME).then_some(USUAL_NAME);
-    std::iter::once(cluster_id).chain(usual)
+    let default = (cluster_id != DEFAULT_NAME).then_some(DEFAULT_NAME);
+    std::iter::once(cluster_id).chain(default)
 }
 
-/// Refuses a name that is not the master's.
+/// Fails unless `name` is one of the master's names.
 pub(in crate::server) fn check_name(node: &NodeInfo, name: &[u8]) -> Result<(), Reply> {
     match names(&node.cluster_id).any(|known| known.as_bytes() == name) {
         true => Ok(()),
@@ -54,8 +54,8 @@ pub(in crate::server) fn check_name(node: &NodeInfo, name: &[u8]) -> Result<(), 
     }
 }
 
-/// SENTINEL GET-MASTER-ADDR-BY-NAME. Nil would say that there is no such name: a client gives up, while
-/// a master that does not answer has it ask again.
+/// SENTINEL GET-MASTER-ADDR-BY-NAME. It names a master even if that one is down. Nil would mean an
+/// unknown name and make the client give up, whereas an unreachable address makes it ask again.
 pub(in crate::server) fn master_address(node: &NodeInfo, name: &[u8]) -> Reply {
     if check_name(node, name).is_err() {
         return Reply::NullArray;
@@ -65,11 +65,11 @@ pub(in crate::server) fn master_address(node: &NodeInfo, name: &[u8]) -> Reply {
     Reply::Array(vec![text(master.host), text(&master.port.to_string())])
 }
 
-/// The master or the last one. Before the first is known it is one that all nodes agree on, as
-/// Sentinels start with the one that they are configured with.
+/// Returns the current or last master. Before the first election it returns the member with the
+/// lowest id, so that all nodes name the same one, like Sentinels with a configured initial master.
 fn named_master<'a, 'b>(topology: &'b Topology<'a>) -> &'b Member<'a> {
     let first = || topology.members.iter().min_by(|a, b| a.id.cmp(&b.id));
-    topology.shown_master().or_else(first).expect("the node that answers is a member")
+    topology.shown_master().or_else(first).expect("the replying node is a member")
 }
 
 /// SENTINEL MASTERS
@@ -88,7 +88,8 @@ pub(in crate::server) fn master(node: &NodeInfo, name: &[u8]) -> Reply {
 fn describe_master(node: &NodeInfo, name: &str) -> Reply {
     let topology = Topology::of(node);
     let flags = match topology.master {
-        // Its process has ended, most likely: some libraries would wait for it for ever.
+        // The master's process has most likely exited. Without this flag some client libraries
+        // would wait for it forever.
         Some(_) if node.master_disconnected => "master,disconnected",
         Some(_) => "master",
         None => "s_down,o_down,master,disconnected",
@@ -120,14 +121,14 @@ pub(in crate::server) fn replicas(node: &NodeInfo, name: &[u8]) -> Reply {
     let describe = |member: &Member| {
         let flags = if member.reachable { "slave" } else { "s_down,slave,disconnected" };
         let link = if topology.master.is_some() && member.reachable { "ok" } else { "err" };
-        let mut fields = common_fields(node, member.place(), member, flags);
+        let mut fields = common_fields(node, member.address(), member, flags);
         fields.extend([
             ("info-refresh", member.silent_ms.to_string()),
             ("role-reported", "slave".to_owned()),
             ("master-link-status", link.to_owned()),
             ("master-host", master.host.to_owned()),
             ("master-port", master.port.to_string()),
-            // Fixed: any replica may become master as well as another.
+            // All replicas are equally eligible to become the master.
             ("slave-priority", "100".to_owned()),
             ("slave-repl-offset", member.offset.to_string()),
             ("replica-announced", "1".to_owned()),
@@ -137,7 +138,7 @@ pub(in crate::server) fn replicas(node: &NodeInfo, name: &[u8]) -> Reply {
     Reply::Array(topology.replicas().map(describe).collect())
 }
 
-/// SENTINEL SENTINELS: every node is one; the one that answers is left out, as Redis does.
+/// SENTINEL SENTINELS. Every node is a Sentinel, and as in Redis the replying one is omitted.
 pub(in crate::server) fn sentinels(node: &NodeInfo, name: &[u8]) -> Reply {
     if let Err(unknown) = check_name(node, name) {
         return unknown;
@@ -148,7 +149,7 @@ pub(in crate::server) fn sentinels(node: &NodeInfo, name: &[u8]) -> Reply {
         let mut fields = common_fields(node, member.id.clone(), member, flags);
         fields.extend([
             ("last-hello-message", member.silent_ms.to_string()),
-            // Fixed: nobody votes as a Sentinel does.
+            // These values are constant, because nodes do not vote as Sentinels.
             ("voted-leader", "?".to_owned()),
             ("voted-leader-epoch", "0".to_owned()),
         ]);
@@ -160,7 +161,7 @@ pub(in crate::server) fn sentinels(node: &NodeInfo, name: &[u8]) -> Reply {
 
 type Fields = Vec<(&'static str, String)>;
 
-/// What a description begins with, whatever it describes.
+/// Returns the fields that start the description of a master, a replica or a Sentinel.
 fn common_fields(node: &NodeInfo, name: String, member: &Member, flags: &str) -> Fields {
     let silent_ms = member.silent_ms.to_string();
     vec![
@@ -169,7 +170,8 @@ fn common_fields(node: &NodeInfo, name: String, member: &Member, flags: &str) ->
         ("port", member.port.to_string()),
         ("runid", member.id.clone()),
         ("flags", flags.to_owned()),
-        // Fixed: nodes hear of each other all the time, and nothing of it waits on a link.
+        // These values are constant, because there is no Sentinel link on which commands could be
+        // pending.
         ("link-pending-commands", "0".to_owned()),
         ("link-refcount", "1".to_owned()),
         ("last-ping-sent", "0".to_owned()),
@@ -200,8 +202,8 @@ pub(in crate::server) fn check_quorum(node: &NodeInfo, name: &[u8]) -> Reply {
     }
 }
 
-/// SENTINEL IS-MASTER-DOWN-BY-ADDR, with its four arguments. No vote is given: the nodes elect a
-/// master in their own way.
+/// SENTINEL IS-MASTER-DOWN-BY-ADDR, given its four arguments. It never grants a vote, because Paxos
+/// elects the master.
 pub(in crate::server) fn is_master_down(node: &NodeInfo, args: &[bytes::Bytes]) -> Reply {
     let (Some(port), Some(_)) = (integer(&args[1]), integer(&args[2])) else {
         return crate::command::parse::NOT_AN_INTEGER;
@@ -225,7 +227,7 @@ pub(in crate::server) fn reset(node: &NodeInfo, pattern: &[u8]) -> Reply {
     Reply::Integer(matching as i64)
 }
 
-/// Sentinel's error when there is nobody to hand over to.
+/// Returns Sentinel's error for a failover without an eligible replica.
 pub(in crate::server) fn no_good_replica(reason: &str) -> Reply {
     Reply::error(format!(
         "NOGOODSLAVE No suitable replica to promote: {}",

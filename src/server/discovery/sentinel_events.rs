@@ -1,8 +1,8 @@
-//! What a Redis Sentinel publishes, made from what this node sees: who is master, and who can be
-//! reached. Channels, messages and their order are Sentinel's.
+//! Derives the events that a Redis Sentinel would publish from this node's view of the master and
+//! of which nodes are reachable. Channels, messages and their order match Sentinel's.
 //!
-//! One Sentinel leads a failover, the others hear of it. Here the node that has become the master has
-//! led it, and all steps happen at once.
+//! In Redis, one Sentinel leads a failover and the others observe it. Here the new master publishes
+//! the leader's events, and all steps are published at once.
 
 use std::collections::BTreeSet;
 
@@ -10,46 +10,46 @@ use crate::server::NodeInfo;
 use crate::server::discovery::sentinel::{majority, names};
 use crate::server::discovery::topology::{Member, Topology};
 
-/// To be published.
+/// A Sentinel event to publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its name: the channel.
+    /// The channel, which is the event's name.
     pub channel: &'static str,
-    /// Whom it is about.
+    /// The message, which identifies the affected node.
     pub message: String,
 }
 
-/// What has been published so far.
+/// Remembers the state that has been published, so that only changes produce events.
 #[derive(Debug, Default)]
 pub struct Observer {
-    /// The master's id; `None` before the first look at one.
+    /// The master's id. `None` until a master has been seen.
     master: Option<String>,
-    /// It was said to be down.
+    /// The master was reported as down.
     master_is_down: bool,
-    /// Ids of the other nodes that were said to be down.
+    /// The ids of the other nodes that were reported as down.
     down: BTreeSet<String>,
 }
 
-/// Whom a step is about, in the words of its message.
+/// The subject of an event, which determines the format of its message.
 #[derive(Clone, Copy)]
-enum About<'a> {
+enum Subject<'a> {
     Epoch,
     Vote(&'a Member<'a>),
     Master(&'a Member<'a>),
-    /// With how many nodes see it so, and how many must.
+    /// The master, the number of nodes that consider it down, and the quorum.
     MasterByQuorum(&'a Member<'a>, usize, usize),
     Switch(&'a Member<'a>, &'a Member<'a>),
-    /// Of the second one.
+    /// A replica and its master.
     Replica(&'a Member<'a>, &'a Member<'a>),
-    /// Watching the second one.
+    /// A Sentinel and the master that it monitors.
     Sentinel(&'a Member<'a>, &'a Member<'a>),
 }
 
-type Step<'a> = (&'static str, About<'a>);
+type Step<'a> = (&'static str, Subject<'a>);
 
 impl Observer {
-    /// What has happened since the last look, under each of the master's names. `lost`: there is no
-    /// master, and no other node is about to take over.
+    /// Returns the events since the last call, once for each of the master's names. `lost` means
+    /// that there is no master and no handover is about to provide one.
     pub fn poll(&mut self, node: &NodeInfo, lost: bool) -> Vec<Event> {
         let topology = Topology::of(node);
         let Some(master) = topology.shown_master() else { return Vec::new() };
@@ -57,7 +57,7 @@ impl Observer {
         let find = |id: &String| topology.members.iter().find(|member| member.id == *id);
         let mut steps = Vec::new();
         match before.as_ref().and_then(find) {
-            // Whoever connects now can ask.
+            // The initial state produces no events, because a client queries it when it connects.
             None => self.down = ids_of_down(&topology),
             Some(old) if old.id != master.id => {
                 if !self.master_is_down && !old.reachable {
@@ -71,8 +71,10 @@ impl Observer {
                 self.master_is_down = true;
             }
             Some(_) if self.master_is_down && topology.master.is_some() => {
-                steps
-                    .extend([("-sdown", About::Master(master)), ("-odown", About::Master(master))]);
+                steps.extend([
+                    ("-sdown", Subject::Master(master)),
+                    ("-odown", Subject::Master(master)),
+                ]);
                 self.master_is_down = false;
             }
             Some(_) => (),
@@ -84,13 +86,13 @@ impl Observer {
                 (true, false) => "-sdown",
                 _ => continue,
             };
-            steps.push((channel, About::Replica(member, master)));
-            steps.push((channel, About::Sentinel(member, master)));
+            steps.push((channel, Subject::Replica(member, master)));
+            steps.push((channel, Subject::Sentinel(member, master)));
         }
         self.down = down;
-        let event = |name: &str, (channel, about): &Step| Event {
+        let event = |name: &str, (channel, subject): &Step| Event {
             channel,
-            message: message(name, *about, node.epoch),
+            message: message(name, *subject, node.epoch),
         };
         let named = |name| steps.iter().map(move |step| event(name, step));
         names(&node.cluster_id).flat_map(named).collect()
@@ -109,8 +111,8 @@ fn master_went_down<'a>(
 ) {
     let others = topology.members.iter().filter(|member| member.id != master.id);
     let agree = others.filter(|member| member.reachable).count();
-    steps.push(("+sdown", About::Master(master)));
-    steps.push(("+odown", About::MasterByQuorum(master, agree, majority(topology))));
+    steps.push(("+sdown", Subject::Master(master)));
+    steps.push(("+odown", Subject::MasterByQuorum(master, agree, majority(topology))));
 }
 
 fn master_switched<'a>(
@@ -119,7 +121,7 @@ fn master_switched<'a>(
     topology: &'a Topology<'a>,
     steps: &mut Vec<Step<'a>>,
 ) {
-    use About::{Epoch, Master, Replica, Sentinel, Switch, Vote};
+    use Subject::{Epoch, Master, Replica, Sentinel, Switch, Vote};
     steps.push(("+new-epoch", Epoch));
     if new.own {
         steps.extend([
@@ -147,20 +149,20 @@ fn master_switched<'a>(
     steps.extend(topology.replicas().map(|member| ("+slave", Replica(member, new))));
 }
 
-fn message(name: &str, about: About, epoch: u64) -> String {
+fn message(name: &str, subject: Subject, epoch: u64) -> String {
     let at = |member: &Member| format!("{} {}", member.host, member.port);
-    match about {
-        About::Epoch => epoch.to_string(),
-        About::Vote(member) => format!("{} {epoch}", member.id),
-        About::Master(member) => format!("master {name} {}", at(member)),
-        About::MasterByQuorum(member, agree, needed) => {
+    match subject {
+        Subject::Epoch => epoch.to_string(),
+        Subject::Vote(member) => format!("{} {epoch}", member.id),
+        Subject::Master(member) => format!("master {name} {}", at(member)),
+        Subject::MasterByQuorum(member, agree, needed) => {
             format!("master {name} {} #quorum {agree}/{needed}", at(member))
         }
-        About::Switch(old, new) => format!("{name} {} {}", at(old), at(new)),
-        About::Replica(member, master) => {
-            format!("slave {} {} @ {name} {}", member.place(), at(member), at(master))
+        Subject::Switch(old, new) => format!("{name} {} {}", at(old), at(new)),
+        Subject::Replica(member, master) => {
+            format!("slave {} {} @ {name} {}", member.address(), at(member), at(master))
         }
-        About::Sentinel(member, master) => {
+        Subject::Sentinel(member, master) => {
             format!("sentinel {} {} @ {name} {}", member.id, at(member), at(master))
         }
     }
@@ -171,7 +173,7 @@ mod tests {
     use super::*;
     use crate::server::PeerInfo;
 
-    /// As node a of the cluster `mymaster` sees it, which so has one name only.
+    /// Returns the view of node a. The cluster's id is `mymaster`, so the master has only one name.
     fn seen(master: Option<&str>, last: &str, reachable: [bool; 2]) -> NodeInfo {
         let peer = |name: &str, reachable| PeerInfo {
             name: name.to_owned(),
@@ -196,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failover_is_told_as_the_sentinel_that_hears_of_it_does() {
+    fn a_replica_publishes_the_events_of_an_observing_sentinel() {
         let mut observer = Observer::default();
         assert_eq!(observer.poll(&seen(Some("b"), "b", [true, true]), false), []);
         let events = observer.poll(&seen(None, "b", [false, true]), true);
@@ -222,10 +224,10 @@ mod tests {
     }
 
     #[test]
-    fn the_new_master_tells_it_as_the_leader_does() {
+    fn the_new_master_publishes_the_events_of_the_leading_sentinel() {
         let mut observer = Observer::default();
         observer.poll(&seen(Some("b"), "b", [true, true]), false);
-        // Handed over: nobody was down.
+        // This is a handover, so no node is reported as down.
         assert_eq!(observer.poll(&seen(None, "b", [true, true]), false), []);
         let events = observer.poll(&seen(Some("a"), "a", [true, true]), false);
         let channels = channels(&events);
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_master_that_is_replaced_before_it_is_missed_was_down_all_the_same() {
+    fn a_master_replaced_between_polls_is_still_reported_down() {
         let mut observer = Observer::default();
         observer.poll(&seen(Some("b"), "b", [true, true]), false);
         let events = observer.poll(&seen(Some("c"), "c", [false, true]), false);

@@ -1,51 +1,51 @@
-//! Which node is where and what, in the form in which Redis clients ask for it.
+//! The addresses and roles of the nodes, in the form that Redis clients expect.
 //!
-//! Clients know three kinds of place to ask: a replica (ROLE, INFO), a cluster (CLUSTER) and a
-//! Sentinel (SENTINEL). All are answered from one [`Topology`], so that they never contradict each
-//! other. Where no master is known, the last one stays in the tables, marked as failed.
+//! Clients discover the master through replication (ROLE, INFO), CLUSTER or SENTINEL. All three are
+//! built from one [`Topology`], so they never contradict each other. While there is no master, the
+//! last one stays listed and is marked as failed.
 
 use crate::server::NodeInfo;
-use crate::server::info::host_and_port;
+use crate::server::status::hello::host_and_port;
 
 /// One node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member<'a> {
-    /// 40 hexadecimal digits, the same for this node at any time.
+    /// The node's id of 40 hexadecimal digits, which never changes.
     pub id: String,
-    /// Host name or address, without brackets.
+    /// The host name or IP address, without brackets.
     pub host: &'a str,
-    /// Of clients.
+    /// The client port.
     pub port: u16,
-    /// It is the one that answers.
+    /// This is the node that replies.
     pub own: bool,
-    /// It can be reached from the one that answers.
+    /// The replying node can reach it.
     pub reachable: bool,
-    /// The last entry that it is known to have.
+    /// The index of the last entry that it is known to have.
     pub offset: u64,
-    /// Milliseconds since it was heard; 0: just now, or not known.
+    /// The time since its last message, in ms. 0: just now, or not known.
     pub silent_ms: u64,
 }
 
 impl Member<'_> {
-    /// As Redis writes it: host and port, an IPv6 address without brackets.
-    pub fn place(&self) -> String {
+    /// Returns `host:port` as Redis formats it, without brackets around an IPv6 address.
+    pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 }
 
-/// All nodes, the one that answers first.
+/// The nodes of the cluster, as one node sees them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topology<'a> {
-    /// The nodes.
+    /// All nodes, with the replying one first.
     pub members: Vec<Member<'a>>,
-    /// The master's place in `members`, if one is known now.
+    /// The index of the current master in `members`, if there is one.
     pub master: Option<usize>,
-    /// The same, or that of the last one known.
+    /// The index of the current master, or else of the last known one.
     pub last_master: Option<usize>,
 }
 
 impl<'a> Topology<'a> {
-    /// As the node knows it.
+    /// Builds the topology from a node's status.
     pub fn of(node: &'a NodeInfo) -> Topology<'a> {
         let own = Member {
             id: node_id(&node.cluster_id, &node.name),
@@ -75,23 +75,24 @@ impl<'a> Topology<'a> {
         Topology { members: std::iter::once(own).chain(others).collect(), master, last_master }
     }
 
-    /// The master that the tables show: the present one, or the last.
+    /// Returns the master that replies list: the current one, or else the last one.
     pub fn shown_master(&self) -> Option<&Member<'a>> {
         self.last_master.map(|at| &self.members[at])
     }
 
-    /// The present master.
+    /// Returns the current master.
     pub fn master(&self) -> Option<&Member<'a>> {
         self.master.map(|at| &self.members[at])
     }
 
-    /// All but the master that the tables show.
+    /// Returns all nodes except the listed master.
     pub fn replicas(&self) -> impl Iterator<Item = &Member<'a>> {
         let members = self.members.iter().enumerate();
         members.filter(|(at, _)| Some(*at) != self.last_master).map(|(_, member)| member)
     }
 
-    /// Whether the master that the tables show is the present one and can be reached.
+    /// Returns whether a node is shown as up. The listed master is up only if it is the current
+    /// one.
     pub fn is_up(&self, member: &Member) -> bool {
         let is_shown = self.shown_master().is_some_and(|master| master.id == member.id);
         if is_shown { self.master.is_some() } else { member.reachable }
@@ -111,22 +112,22 @@ fn at(address: &str) -> Member<'_> {
     }
 }
 
-/// The id of a node, for ever: the config refuses to change its name.
+/// Returns the id of a node. It is permanent, because a node cannot be renamed.
 pub fn node_id(cluster_id: &str, name: &str) -> String {
     digits(&["node", cluster_id, name])
 }
 
-/// The id of the one shard that all nodes are.
+/// Returns the id of the single shard.
 pub fn shard_id(cluster_id: &str) -> String {
     digits(&["shard", cluster_id])
 }
 
-/// The id of the one history that all nodes replicate.
+/// Returns the replication id, which is the same on all nodes.
 pub fn replication_id(cluster_id: &str) -> String {
     digits(&["replication", cluster_id])
 }
 
-/// 40 hexadecimal digits that stand for these parts.
+/// Hashes the parts to 40 hexadecimal digits.
 fn digits(parts: &[&str]) -> String {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_of_40_digits_and_stay() {
+    fn ids_are_stable_and_have_40_digits() {
         assert_eq!(node_id("demo", "n1"), node_id("demo", "n1"));
         let ids = [node_id("demo", "n1"), node_id("demo", "n2"), node_id("other", "n1")];
         let ids = ids.into_iter().chain([shard_id("demo"), replication_id("demo")]);
@@ -172,9 +173,9 @@ mod tests {
         let node =
             NodeInfo { master_address: Some("[::2]:4000".to_owned()), ..node("[fe80::1]:4000") };
         let topology = Topology::of(&node);
-        let places: Vec<String> = topology.members.iter().map(Member::place).collect();
-        assert_eq!(places, ["fe80::1:4000", "db2.example:4000", "::2:4000"]);
-        assert_eq!(topology.master().map(Member::place), Some("::2:4000".to_owned()));
+        let addresses: Vec<String> = topology.members.iter().map(Member::address).collect();
+        assert_eq!(addresses, ["fe80::1:4000", "db2.example:4000", "::2:4000"]);
+        assert_eq!(topology.master().map(Member::address), Some("::2:4000".to_owned()));
         assert_eq!(topology.replicas().count(), 2);
     }
 

@@ -12,7 +12,8 @@ use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::scripts::running::Slot;
-use crate::server::{Backend, ClientRefusal, Shared, info};
+use crate::server::status::hello;
+use crate::server::{Backend, ClientRefusal, Shared};
 
 /// The result of a handler. After `Err` the request stays first in the queue and is handled again.
 pub type Handled = Result<Response, Wait>;
@@ -137,7 +138,7 @@ impl NodePolicy for Context<'_> {
             Allowed::No => false,
             Allowed::Yes => true,
             Allowed::Local => {
-                let (host, _) = info::host_and_port(self.client.address());
+                let (host, _) = hello::host_and_port(self.client.address());
                 host.parse().is_ok_and(|host: IpAddr| host.is_loopback())
             }
         }

@@ -1,5 +1,6 @@
-//! Addresses to listen on that may not be there yet: while a machine boots or a container joins its
-//! network, its own name does not resolve, or its address is not set.
+//! Binds listening sockets, and waits for addresses that are not available yet. While a machine
+//! boots or a container joins its network, the node's own name may not resolve, or its address may
+//! not be assigned.
 
 use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
@@ -7,13 +8,14 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use tokio::net::{TcpListener, lookup_host};
 
-/// How long a node waits for an address of its own.
-const THERE_WITHIN: Duration = Duration::from_secs(30);
-const TRY_EVERY: Duration = Duration::from_millis(250);
+/// How long a node waits for its address to become available.
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Listens on `host:port` for `whom`, once this machine has that address.
-pub async fn listen(address: &str, whom: &str) -> anyhow::Result<TcpListener> {
-    listen_within(address, whom, THERE_WITHIN).await
+/// Listens on `host:port` as soon as this machine has that address. `purpose` names the expected
+/// callers in messages.
+pub async fn listen(address: &str, purpose: &str) -> anyhow::Result<TcpListener> {
+    listen_within(address, purpose, ADDRESS_TIMEOUT).await
 }
 
 /// Listens for clients, with an accept backlog that holds all of them.
@@ -31,49 +33,54 @@ pub async fn listen_for_clients(
     Ok(listener)
 }
 
-async fn listen_within(address: &str, whom: &str, within: Duration) -> anyhow::Result<TcpListener> {
+async fn listen_within(
+    address: &str,
+    purpose: &str,
+    within: Duration,
+) -> anyhow::Result<TcpListener> {
     let deadline = Instant::now() + within;
-    let mut told = false;
+    let mut logged = false;
     loop {
         let error = match try_to_listen(address).await {
             Ok(listener) => return Ok(listener),
-            Err(Failure::NotThere(error)) if Instant::now() < deadline => error,
-            Err(Failure::NotThere(error)) => {
+            Err(Failure::Unavailable(error)) if Instant::now() < deadline => error,
+            Err(Failure::Unavailable(error)) => {
                 let within = humantime::format_duration(within);
                 return Err(error).with_context(|| {
                     format!(
-                        "cannot listen for {whom} on {address}, which is not there after {within}"
+                        "cannot listen for {purpose} on {address}, which is still unavailable after {within}"
                     )
                 });
             }
             Err(Failure::Other(error)) => {
                 return Err(error)
-                    .with_context(|| format!("cannot listen for {whom} on {address}"));
+                    .with_context(|| format!("cannot listen for {purpose} on {address}"));
             }
         };
-        if !told {
-            tracing::warn!(%error, "waits until it can listen for {whom} on {address}");
-            told = true;
+        if !logged {
+            tracing::warn!(%error, "address not available yet; waiting to listen for {purpose} on {address}");
+            logged = true;
         }
-        tokio::time::sleep(TRY_EVERY).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
 enum Failure {
-    /// The name has no address, or this machine does not have it: that may change.
-    NotThere(io::Error),
+    /// The name does not resolve, or this machine does not have the address. Both may change.
+    Unavailable(io::Error),
     Other(io::Error),
 }
 
 async fn try_to_listen(address: &str) -> Result<TcpListener, Failure> {
-    let mut failure = Failure::NotThere(io::Error::other("the name has no address"));
-    for resolved in lookup_host(address).await.map_err(Failure::NotThere)? {
+    let mut failure = Failure::Unavailable(io::Error::other("the name has no address"));
+    for resolved in lookup_host(address).await.map_err(Failure::Unavailable)? {
         match TcpListener::bind(resolved).await {
             Ok(listener) => return Ok(listener),
-            // Of several addresses one may never be there; what is wrong with the others says more.
+            // One of several addresses may never be available, so an error from another one is more
+            // informative.
             Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {
-                if let Failure::NotThere(_) = failure {
-                    failure = Failure::NotThere(error);
+                if let Failure::Unavailable(_) = failure {
+                    failure = Failure::Unavailable(error);
                 }
             }
             Err(error) => failure = Failure::Other(error),
@@ -89,21 +96,25 @@ mod tests {
     const SHORT: Duration = Duration::from_millis(1);
 
     #[tokio::test]
-    async fn an_address_that_never_comes_is_told_with_its_cause() {
-        // No machine has the first one (RFC 5737), and the second resolves nowhere (RFC 6761).
+    async fn an_address_that_stays_unavailable_is_reported_with_its_cause() {
+        // No machine has the first address (RFC 5737), and the second name never resolves (RFC
+        // 6761).
         for address in ["192.0.2.1:4000", "n1.invalid:4000"] {
-            let error = listen_within(address, "clients", SHORT).await.expect_err("nobody has it");
-            let start =
-                format!("cannot listen for clients on {address}, which is not there after 1ms: ");
+            let error = listen_within(address, "clients", SHORT)
+                .await
+                .expect_err("the address is unavailable");
+            let start = format!(
+                "cannot listen for clients on {address}, which is still unavailable after 1ms: "
+            );
             assert!(format!("{error:#}").starts_with(&start), "{error:#}");
         }
     }
 
     #[tokio::test]
-    async fn nobody_waits_for_a_port_that_is_taken() {
+    async fn a_port_in_use_fails_at_once() {
         let taken = listen("127.0.0.1:0", "clients").await.expect("a free port");
-        let address = taken.local_addr().expect("it has one").to_string();
-        let error = listen(&address, "clients").await.expect_err("it is taken");
+        let address = taken.local_addr().expect("a bound socket has an address").to_string();
+        let error = listen(&address, "clients").await.expect_err("the port is in use");
         assert!(
             format!("{error:#}").starts_with(&format!("cannot listen for clients on {address}: "))
         );

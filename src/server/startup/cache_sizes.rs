@@ -1,18 +1,19 @@
-//! How much memory a node's caches may take.
+//! Chooses the sizes of a node's caches.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::config::{EngineKind, NodeConfig};
 
-/// The row cache takes up to one part in so many of the memory that a node has.
-const ROWS_PART: u64 = 8;
-/// The engine's own cache, in bytes: the row cache serves what is read again, and draining is no faster with more.
+/// By default, the row cache gets the node's memory divided by this number.
+const ROW_CACHE_DIVISOR: u64 = 8;
+/// The default size of the engine's cache, in bytes. It is small, because the row cache serves
+/// repeated reads and a larger one does not speed up flushes.
 const ENGINE_BYTES: u64 = 8 << 20;
-/// Memory of a machine that does not say how much it has, in bytes.
+/// The memory that is assumed if the machine does not report any, in bytes.
 const UNKNOWN_BYTES: u64 = 1 << 30;
 
-/// Sizes of a node's caches.
+/// The sizes of a node's caches.
 #[derive(Debug, PartialEq, Eq)]
 pub struct CacheSizes {
     pub rows_bytes: u64,
@@ -20,26 +21,32 @@ pub struct CacheSizes {
 }
 
 impl CacheSizes {
-    /// As the config says, or as the machine has memory for so many nodes.
+    /// Returns the configured sizes, or else defaults based on this node's share of the machine's
+    /// memory.
     pub fn of(node: &NodeConfig, nodes_on_machine: usize) -> CacheSizes {
         let Some(rows_bytes) = node.cache_bytes else {
             let node_bytes = usable_bytes() / nodes_on_machine as u64;
-            return CacheSizes { rows_bytes: node_bytes / ROWS_PART, engine_bytes: ENGINE_BYTES };
+            return CacheSizes {
+                rows_bytes: node_bytes / ROW_CACHE_DIVISOR,
+                engine_bytes: ENGINE_BYTES,
+            };
         };
         let engine_bytes = match node.engine {
             EngineKind::Sled => rows_bytes,
-            // Of the blocks of its files: what scans read of them had better not take as much memory once more.
+            // fjall caches file blocks. The cap keeps scans from taking as much memory again as the
+            // row cache.
             EngineKind::Fjall => rows_bytes.min((rows_bytes / 4).max(64 << 20)),
         };
         CacheSizes { rows_bytes, engine_bytes }
     }
 }
 
-/// The memory that this process may use, in bytes: the machine's, or less if a control group says so.
+/// Returns the memory that this process may use, in bytes: the machine's memory or a lower cgroup
+/// limit.
 fn usable_bytes() -> u64 {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limits = limit_files(&groups).into_iter().filter_map(|file| {
-        // "max" is none.
+        // The value "max" means no limit, and fails to parse.
         fs::read_to_string(file).ok()?.trim().parse::<u64>().ok()
     });
     let meminfo = fs::read_to_string("/proc/meminfo").unwrap_or_default();
@@ -51,8 +58,8 @@ fn total_bytes(meminfo: &str) -> Option<u64> {
     Some(total.trim().strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
 }
 
-/// Where the limits of these groups may be, and those of the groups they are in. A container sees its own group
-/// as the root, whatever its path says.
+/// Returns the files that may hold the memory limits of these cgroups and their ancestors. The root
+/// is included, because a container sees its own cgroup there.
 fn limit_files(groups: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for line in groups.lines() {
@@ -82,7 +89,7 @@ mod tests {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, Path::new("d"));
         let mut node = config.nodes[0].clone();
         let (one, three) = (CacheSizes::of(&node, 1), CacheSizes::of(&node, 3));
-        assert_eq!(three.rows_bytes, usable_bytes() / 3 / ROWS_PART);
+        assert_eq!(three.rows_bytes, usable_bytes() / 3 / ROW_CACHE_DIVISOR);
         assert!(one.rows_bytes > 2 * three.rows_bytes);
         node.cache_bytes = Some(1 << 30);
         assert_eq!(
@@ -94,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_are_looked_for_in_all_groups_above() {
+    fn limits_are_read_from_all_ancestor_cgroups() {
         let files = |groups| -> Vec<String> {
             limit_files(groups).iter().map(|file| file.display().to_string()).collect()
         };
@@ -117,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_machine_says_how_much_it_has() {
+    fn total_memory_is_read_from_meminfo() {
         assert_eq!(
             total_bytes("MemTotal:       24682872 kB\nMemFree: 1 kB\n"),
             Some(24682872 << 10)

@@ -1,6 +1,6 @@
-//! Which cluster a node's directory belongs to: a small file in it, which is there before the node opens
-//! anything else. The state says the same (`keyspace::ClusterRecord`), and more surely: a lost
-//! file is written again.
+//! The file `cluster`, which records the cluster that a data directory belongs to. A node reads it
+//! before opening anything else. The authoritative copy is `keyspace::ClusterRecord` in the
+//! replicated state, from which a lost file is rewritten.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,18 +17,18 @@ const HEADING: &str =
     "# The cluster that this directory belongs to. Written by the node; not to be changed.\n";
 
 #[derive(Serialize, Deserialize)]
-struct Written {
+struct FileContents {
     identity: String,
-    /// By seat.
+    /// The members' names, ordered by member id.
     members: Vec<String>,
 }
 
-/// What the directory of a node says.
+/// The cluster that a data directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterIdentity {
-    /// Which cluster.
+    /// The cluster's random identity.
     pub identity: Identity,
-    /// The nodes' names, by seat.
+    /// The members' names, ordered by member id.
     pub members: Vec<String>,
 }
 
@@ -43,47 +43,52 @@ fn path(directory: &Path) -> PathBuf {
 }
 
 impl ClusterIdentity {
-    /// `None`: the directory belongs to no cluster yet, or to one of cluster version 0.
+    /// Reads the file. Returns `None` if it is damaged, or if the directory belongs to no cluster
+    /// yet or to one of cluster version 0.
     pub fn read(directory: &Path) -> anyhow::Result<Option<ClusterIdentity>> {
         let path = path(directory);
         let Some(bytes) = RealFile::new(&path).read()? else { return Ok(None) };
-        let written = std::str::from_utf8(&bytes).ok().and_then(|text| toml::from_str(text).ok());
-        let stored = written.and_then(|Written { identity, members }| {
+        let contents = std::str::from_utf8(&bytes).ok().and_then(|text| toml::from_str(text).ok());
+        let stored = contents.and_then(|FileContents { identity, members }| {
             let identity = Identity(u128::from_str_radix(&identity, 16).ok()?);
             Some(ClusterIdentity { identity, members })
         });
         if stored.is_none() {
-            tracing::warn!("{} is damaged; it is written again from the state", path.display());
+            tracing::warn!(
+                "{} is damaged; it will be rewritten from the replicated state",
+                path.display()
+            );
         }
         Ok(stored)
     }
 
-    /// Writes it down, durably.
+    /// Writes the file durably.
     pub fn write(&self, directory: &Path) -> std::io::Result<()> {
         RealFile::new(path(directory)).replace(&self.encode())
     }
 
-    /// The contents of the file.
+    /// Returns the contents of the file.
     pub fn encode(&self) -> Vec<u8> {
         let ClusterIdentity { identity, members } = self.clone();
-        let written = Written { identity: identity.to_string(), members };
-        let text = toml::to_string(&written).expect("strings are plain data");
+        let contents = FileContents { identity: identity.to_string(), members };
+        let text = toml::to_string(&contents).expect("strings are plain data");
         format!("{HEADING}{text}").into_bytes()
     }
 
-    /// The options with the nodes in the order of the cluster's seats, whatever their order in the config.
+    /// Returns the options with the members in the cluster's stored order, whatever their order in
+    /// the config.
     ///
     /// # Errors
-    /// The config names other nodes than belong to the cluster.
+    /// The config lists different nodes than the cluster has.
     pub fn arrange(&self, mut options: ServerOptions) -> anyhow::Result<ServerOptions> {
         let Some(membership) = options.membership.reordered(&self.members) else {
             let (mut listed, mut known) = (options.membership.names(), self.members.clone());
             listed.sort_unstable();
             known.sort_unstable();
             bail!(
-                "{} belongs to a cluster of the nodes {}, but the config lists {}; the nodes of a cluster \
-                 are not changed by its config: write the same ones in it (their addresses and order may \
-                 change), or choose another directory for a new cluster",
+                "{} belongs to a cluster of the nodes {}, but the config lists {}; the config cannot \
+                 change the members of a cluster: list the same nodes (their addresses and order may differ), or \
+                 use another directory for a new cluster",
                 options.node().dir.display(),
                 known.join(", "),
                 listed.join(", "),
@@ -112,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn seats_are_the_clusters_and_not_the_configs() {
+    fn the_stored_member_order_overrides_the_config() {
         let directory = tempfile::tempdir().expect("a directory");
         assert_eq!(ClusterIdentity::read(directory.path()).expect("readable"), None);
         let members = ["a", "b", "c"].map(String::from).to_vec();
@@ -127,8 +132,8 @@ mod tests {
         assert_eq!(arranged.node().client, "h:1", "each keeps its address");
 
         let error = stored.arrange(options(&["a", "b"], "a")).expect_err("c is missing");
-        let told = error.to_string();
-        assert!(told.contains("nodes a, b, c,") && told.contains("lists a, b;"), "{told}");
+        let message = error.to_string();
+        assert!(message.contains("nodes a, b, c,") && message.contains("lists a, b;"), "{message}");
 
         std::fs::write(path(directory.path()), "identity = 3").expect("written");
         assert_eq!(ClusterIdentity::read(directory.path()).expect("readable"), None, "damaged");

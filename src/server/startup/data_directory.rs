@@ -1,4 +1,4 @@
-//! The node's own directory.
+//! Creates and locks a node's data directory.
 
 use std::fs::File;
 use std::path::Path;
@@ -8,19 +8,20 @@ use rustix::fs::{FlockOperation, flock};
 
 use crate::disk::Disk;
 
-/// Makes the directory, unless it is there, and its name in the one above durable: or a power cut could
-/// take all of it away, with what was acknowledged.
+/// Creates the directory if it is missing, and syncs its entry in the parent directory. Without
+/// that sync, a power cut could lose the whole directory, including acknowledged writes.
 pub fn create(disk: &dyn Disk, directory: &Path) -> anyhow::Result<()> {
     let context = || format!("cannot create {}", directory.display());
-    // An empty path is where the process is.
+    // An empty path means the current directory.
     if !directory.is_dir() && !directory.as_os_str().is_empty() {
         return disk.create_directory(directory).with_context(context);
     }
-    // Who made it may not have synced it.
-    let above = directory.parent().filter(|above| !above.as_os_str().is_empty());
-    if let Err(error) = disk.sync_directory(above.unwrap_or(Path::new("."))) {
-        // Often another file system, or one that this process may not read: no reason not to start.
-        tracing::debug!(%error, "cannot sync the directory above {}", directory.display());
+    // The program that created the directory may not have synced it.
+    let parent = directory.parent().filter(|parent| !parent.as_os_str().is_empty());
+    if let Err(error) = disk.sync_directory(parent.unwrap_or(Path::new("."))) {
+        // The parent is often on another file system or unreadable for this process, which must not
+        // prevent a start.
+        tracing::debug!(%error, "cannot sync the parent directory of {}", directory.display());
     }
     Ok(())
 }
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
     use crate::disk::{DiskFile, Open, RealDisk};
 
-    /// The machine's disk, and which directories were synced.
+    /// A real disk that records which directories were synced.
     #[derive(Default)]
     struct Watched(Mutex<Vec<PathBuf>>);
 
@@ -86,11 +87,11 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_was_there_has_its_name_synced() {
-        let above = tempfile::tempdir().expect("a directory");
-        let (disk, directory) = (Watched::default(), above.path().join("a/b"));
-        create(&disk, &directory).expect("it is made");
-        create(&disk, &directory).expect("it is there");
-        assert_eq!(*disk.0.lock(), [above.path().join("a")]);
+    fn the_parent_of_an_existing_directory_is_synced() {
+        let parent = tempfile::tempdir().expect("a directory");
+        let (disk, directory) = (Watched::default(), parent.path().join("a/b"));
+        create(&disk, &directory).expect("the directory is created");
+        create(&disk, &directory).expect("the directory exists");
+        assert_eq!(*disk.0.lock(), [parent.path().join("a")]);
     }
 }

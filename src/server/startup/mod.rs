@@ -62,7 +62,11 @@ impl ServerOptions {
     pub fn for_node(config: Config, name: &str, file: &Path) -> anyhow::Result<ServerOptions> {
         let Some(membership) = config.membership(name).map(Arc::new) else {
             let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
-            bail!("--node {name}: {} has the nodes {}", file.display(), names.join(", "));
+            bail!(
+                "--node {name}: no such node in {}, which lists {}",
+                file.display(),
+                names.join(", ")
+            );
         };
         Ok(ServerOptions { config, membership, standalone: false, skip_failed_commands: false })
     }

@@ -1,4 +1,4 @@
-//! ACL LOG: who tried to log in as somebody that does not exist here.
+//! ACL LOG: the most recent failed authentication attempts.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,22 +7,22 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-/// Equal failures within this time are one entry.
+/// Identical failures within this time are grouped into one entry.
 const GROUPED_WITHIN_MS: u64 = 60_000;
-/// How many entries are looked at for an equal one.
-const LOOKED_AT_MAX: usize = 10;
-/// Bytes of a user's name that are kept.
+/// The number of recent entries that are searched for an identical failure.
+const SEARCHED_ENTRIES_MAX: usize = 10;
+/// A longer user name is truncated to this many bytes.
 const USER_BYTES_MAX: usize = 1024;
 
-/// One failure.
+/// One failed attempt.
 #[derive(Debug)]
 pub(in crate::server) struct Denied {
     /// `toplevel` or `multi`.
     pub context: &'static str,
-    /// As it was sent.
+    /// The command's name, as the client sent it.
     pub command: String,
     pub user: Vec<u8>,
-    /// The client's line of CLIENT LIST.
+    /// The client's line in CLIENT LIST.
     pub client: String,
 }
 
@@ -31,12 +31,12 @@ struct Entry {
     id: i64,
     count: i64,
     denied: Denied,
-    /// Both in ms since the epoch.
+    /// This and the next time are in ms since the epoch.
     created_ms: u64,
     updated_ms: u64,
 }
 
-/// The entries, the one that was added to last first.
+/// The entries, with the most recently updated one first.
 #[derive(Debug, Default)]
 pub(in crate::server) struct AclLog {
     entries: Mutex<VecDeque<Entry>>,
@@ -45,7 +45,7 @@ pub(in crate::server) struct AclLog {
 }
 
 impl AclLog {
-    /// At most `entries_max` entries stay.
+    /// Records a failure, and keeps at most `entries_max` entries.
     pub fn add(&self, mut denied: Denied, now_ms: u64, entries_max: usize) {
         self.denied.fetch_add(1, Ordering::Relaxed);
         denied.user.truncate(USER_BYTES_MAX);
@@ -55,7 +55,7 @@ impl AclLog {
                 == (denied.context, &denied.command, &denied.user)
                 && now_ms.abs_diff(entry.updated_ms) <= GROUPED_WITHIN_MS
         };
-        let equal = entries.iter().take(LOOKED_AT_MAX).position(is_equal);
+        let equal = entries.iter().take(SEARCHED_ENTRIES_MAX).position(is_equal);
         let entry = match equal.and_then(|at| entries.remove(at)) {
             Some(entry) => Entry { count: entry.count + 1, denied, updated_ms: now_ms, ..entry },
             None => {
@@ -67,22 +67,22 @@ impl AclLog {
         entries.truncate(entries_max);
     }
 
-    /// Forgets the entries; their numbers go on.
+    /// Removes all entries. Entry ids keep increasing.
     pub fn clear(&self) {
         self.entries.lock().clear();
     }
 
-    /// How many failures there were.
+    /// Returns the number of failures.
     pub fn denied(&self) -> u64 {
         self.denied.load(Ordering::Relaxed)
     }
 
-    /// Counts from 0 again.
+    /// Resets the number of failures.
     pub fn reset_count(&self) {
         self.denied.store(0, Ordering::Relaxed);
     }
 
-    /// The first `count` entries.
+    /// Returns the reply to ACL LOG with the first `count` entries.
     pub fn reply(&self, count: usize, now_ms: u64) -> Reply {
         let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
         let describe = |entry: &Entry| {

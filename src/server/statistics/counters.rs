@@ -1,8 +1,8 @@
-//! What commands were run, how often, for how long, and what they were refused with.
+//! Counts calls, durations and errors per command, for INFO.
 //!
-//! A command's numbers are atomics at its place in the command table, so that counting needs no
-//! lock; sessions add a run of equal commands at once. Errors are counted under a lock: they are
-//! rare, and told apart by their first word.
+//! A command's counters are atomics, indexed like the command table, so counting needs no lock. A
+//! session adds a run of identical commands at once. Errors are rare, so they are counted under a
+//! lock, by their first word.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -13,37 +13,37 @@ use parking_lot::Mutex;
 use crate::command::table;
 use crate::server::statistics::histogram::Histogram;
 
-/// Different first words of errors that are counted; the rest only in the total.
+/// The most distinct error prefixes that are counted. Further ones count only in the total.
 const ERROR_WORDS_MAX: usize = 128;
 
-/// The numbers of one command.
+/// The counters of one command.
 #[derive(Debug, Default)]
-struct Place {
+struct CommandCounters {
     calls: AtomicU64,
     us: AtomicU64,
     rejected: AtomicU64,
     failed: AtomicU64,
-    /// Made at the first call: most commands are never called.
+    /// Allocated at the first call, because most commands are never called.
     histogram: OnceLock<Box<Histogram>>,
 }
 
-/// The numbers of one command that was called or refused.
+/// The values of one command's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommandCount {
-    /// How often it was run.
+    /// The number of calls.
     pub calls: u64,
-    /// How long that took in total.
+    /// Their total duration in microseconds.
     pub us: u64,
-    /// How often it was refused before it was run.
+    /// The number of calls that were rejected before they ran.
     pub rejected: u64,
-    /// How often it answered an error.
+    /// The number of calls that ran and returned an error.
     pub failed: u64,
 }
 
-/// Numbers since the node began, or since CONFIG RESETSTAT.
+/// The counters since the node started, or since CONFIG RESETSTAT.
 #[derive(Debug)]
 pub struct Counters {
-    places: Box<[Place]>,
+    by_command: Box<[CommandCounters]>,
     errors: Mutex<BTreeMap<String, u64>>,
     errors_total: AtomicU64,
     hits: AtomicU64,
@@ -57,7 +57,7 @@ pub struct Counters {
 impl Default for Counters {
     fn default() -> Counters {
         Counters {
-            places: (0..table::index_count()).map(|_| Place::default()).collect(),
+            by_command: (0..table::index_count()).map(|_| CommandCounters::default()).collect(),
             errors: Mutex::default(),
             errors_total: AtomicU64::new(0),
             hits: AtomicU64::new(0),
@@ -79,10 +79,10 @@ fn get(from: &AtomicU64) -> u64 {
 }
 
 impl Counters {
-    /// `calls` of the command at a place were run, in `us` together. `timed`: each as long as the
-    /// others, to be shown as latency.
-    pub(in crate::server) fn ran(&self, place: usize, calls: u64, us: u64, timed: bool) {
-        let at = &self.places[place];
+    /// Records `calls` calls of a command that took `us` microseconds in total. If `timed`, their
+    /// mean is added to the latency histogram for each call.
+    pub(in crate::server) fn ran(&self, index: usize, calls: u64, us: u64, timed: bool) {
+        let at = &self.by_command[index];
         add(&at.calls, calls);
         add(&at.us, us);
         if timed && calls > 0 {
@@ -90,17 +90,17 @@ impl Counters {
         }
     }
 
-    /// A command was refused before it was run.
-    pub(in crate::server) fn rejected(&self, place: usize) {
-        add(&self.places[place].rejected, 1);
+    /// Records that a command was rejected before it ran.
+    pub(in crate::server) fn rejected(&self, index: usize) {
+        add(&self.by_command[index].rejected, 1);
     }
 
-    /// A command that was run answered an error.
-    pub(in crate::server) fn failed(&self, place: usize) {
-        add(&self.places[place].failed, 1);
+    /// Records that a command ran and returned an error.
+    pub(in crate::server) fn failed(&self, index: usize) {
+        add(&self.by_command[index].failed, 1);
     }
 
-    /// An error was answered.
+    /// Records an error reply.
     pub(in crate::server) fn error(&self, text: &str) {
         add(&self.errors_total, 1);
         let word = text.split(' ').next().unwrap_or_default();
@@ -112,7 +112,7 @@ impl Counters {
         }
     }
 
-    /// Reads found so many keys, and missed so many.
+    /// Records keyspace hits and misses.
     pub(in crate::server) fn looked_up(&self, hits: u64, misses: u64) {
         if hits > 0 {
             add(&self.hits, hits);
@@ -122,78 +122,78 @@ impl Counters {
         }
     }
 
-    /// Bytes came from a client.
+    /// Records a read from a client's socket.
     pub fn read(&self, bytes: usize) {
         add(&self.bytes_read, bytes as u64);
         add(&self.reads, 1);
     }
 
-    /// Bytes went to a client.
+    /// Records a write to a client's socket.
     pub fn wrote(&self, bytes: usize) {
         add(&self.bytes_written, bytes as u64);
         add(&self.writes, 1);
     }
 
-    /// Every command that was called or refused, by name.
+    /// Returns the counters of every command that was called or rejected, sorted by name.
     pub(in crate::server) fn commands(&self) -> Vec<(String, CommandCount)> {
-        let count = |place: &Place| CommandCount {
-            calls: get(&place.calls),
-            us: get(&place.us),
-            rejected: get(&place.rejected),
-            failed: get(&place.failed),
+        let count = |command: &CommandCounters| CommandCount {
+            calls: get(&command.calls),
+            us: get(&command.us),
+            rejected: get(&command.rejected),
+            failed: get(&command.failed),
         };
-        self.named(|place| {
-            let count = count(place);
+        self.named(|command| {
+            let count = count(command);
             (count != CommandCount::default()).then_some(count)
         })
     }
 
-    /// The histogram of every command that was called.
+    /// Returns the histogram of every command that was called, sorted by name.
     pub(in crate::server) fn histograms(&self) -> Vec<(String, &Histogram)> {
-        self.named(|place| place.histogram.get().map(|it| &**it).filter(|it| it.count() > 0))
+        self.named(|command| command.histogram.get().map(|it| &**it).filter(|it| it.count() > 0))
     }
 
-    fn named<'a, T>(&'a self, pick: impl Fn(&'a Place) -> Option<T>) -> Vec<(String, T)> {
-        let places = self.places.iter().enumerate();
-        let picked =
-            places.filter_map(|(at, place)| Some((table::at(at)?.name.to_owned(), pick(place)?)));
+    fn named<'a, T>(&'a self, pick: impl Fn(&'a CommandCounters) -> Option<T>) -> Vec<(String, T)> {
+        let by_command = self.by_command.iter().enumerate();
+        let picked = by_command
+            .filter_map(|(at, command)| Some((table::at(at)?.name.to_owned(), pick(command)?)));
         let mut picked: Vec<_> = picked.collect();
         picked.sort_by(|(one, _), (other, _)| one.cmp(other));
         picked
     }
 
-    /// How often each first word was answered.
+    /// Returns the number of error replies by first word.
     pub(in crate::server) fn errors(&self) -> BTreeMap<String, u64> {
         self.errors.lock().clone()
     }
 
-    /// All errors that were answered.
+    /// Returns the total number of error replies.
     pub fn errors_total(&self) -> u64 {
         get(&self.errors_total)
     }
 
-    /// Keys that reads found, and missed.
+    /// Returns the numbers of keyspace hits and misses.
     pub fn hits_and_misses(&self) -> (u64, u64) {
         (get(&self.hits), get(&self.misses))
     }
 
-    /// Bytes that came from clients, and went to them.
+    /// Returns the bytes received from and sent to clients.
     pub fn bytes(&self) -> (u64, u64) {
         (get(&self.bytes_read), get(&self.bytes_written))
     }
 
-    /// How often bytes came, and went.
+    /// Returns the numbers of socket reads and writes.
     pub fn reads_and_writes(&self) -> (u64, u64) {
         (get(&self.reads), get(&self.writes))
     }
 
-    /// Begins anew, as CONFIG RESETSTAT asks.
+    /// Resets all counters, for CONFIG RESETSTAT.
     pub(in crate::server) fn reset(&self) {
-        for place in &self.places {
-            for number in [&place.calls, &place.us, &place.rejected, &place.failed] {
+        for command in &self.by_command {
+            for number in [&command.calls, &command.us, &command.rejected, &command.failed] {
                 number.store(0, Ordering::Relaxed);
             }
-            if let Some(histogram) = place.histogram.get() {
+            if let Some(histogram) = command.histogram.get() {
                 histogram.reset();
             }
         }
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn made_up_first_words_are_bounded() {
+    fn the_number_of_error_prefixes_is_bounded() {
         let counters = Counters::default();
         for word in 0..1000 {
             counters.error(&format!("E{word} text"));

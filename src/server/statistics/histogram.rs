@@ -1,14 +1,14 @@
-//! How long calls of one command took: counts in buckets that many threads add to without a lock.
+//! A lock-free histogram of the durations of one command.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Buckets for each power of two: a value is known to an eighth of itself.
+/// The number of buckets per power of two, which gives a relative error of at most one eighth.
 const PARTS: u64 = 8;
-/// Values from here on, twelve days in microseconds, count as this.
+/// Larger values are clamped to this one, which is about twelve days in microseconds.
 const VALUE_MAX: u64 = (1 << 40) - 1;
 const BUCKETS: usize = bucket_of(VALUE_MAX) + 1;
 
-/// Counts of microseconds.
+/// A histogram of durations in microseconds.
 #[derive(Debug)]
 pub struct Histogram {
     buckets: [AtomicU64; BUCKETS],
@@ -29,7 +29,7 @@ const fn bucket_of(us: u64) -> usize {
     ((power as u64 - 2) * PARTS + part) as usize
 }
 
-/// The highest value that falls into a bucket.
+/// Returns the highest value in a bucket.
 fn top_of(bucket: usize) -> u64 {
     let bucket = bucket as u64;
     if bucket < PARTS {
@@ -40,7 +40,7 @@ fn top_of(bucket: usize) -> u64 {
 }
 
 impl Histogram {
-    /// `count` calls took `us` each.
+    /// Records `count` calls of `us` microseconds each.
     pub fn add(&self, us: u64, count: u64) {
         self.buckets[bucket_of(us.min(VALUE_MAX))].fetch_add(count, Ordering::Relaxed);
     }
@@ -49,12 +49,12 @@ impl Histogram {
         self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed))
     }
 
-    /// All calls.
+    /// Returns the number of recorded calls.
     pub fn count(&self) -> u64 {
         self.counts().sum()
     }
 
-    /// What so many of a hundred calls took at most, to an eighth.
+    /// Returns a percentile of the durations, rounded up to the end of its bucket.
     pub fn percentile(&self, percent: f64) -> u64 {
         let wanted = (self.count() as f64 * percent / 100.0).ceil().max(1.0) as u64;
         let mut seen = 0;
@@ -65,7 +65,8 @@ impl Histogram {
         reached.map_or(0, top_of)
     }
 
-    /// For each power of two where the count grows: how many calls took less.
+    /// Returns the cumulative distribution: for each power of two at which the count grows, the
+    /// number of faster calls.
     pub fn powers(&self) -> Vec<(u64, u64)> {
         let (mut powers, mut below, mut last) = (Vec::new(), 0, 0);
         for (bucket, count) in self.counts().enumerate() {
@@ -79,7 +80,7 @@ impl Histogram {
         powers
     }
 
-    /// Forgets all.
+    /// Removes all samples.
     pub fn reset(&self) {
         self.buckets.iter().for_each(|bucket| bucket.store(0, Ordering::Relaxed));
     }
@@ -101,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_and_powers_say_what_was_added() {
+    fn percentiles_and_powers_reflect_the_samples() {
         let histogram = Histogram::default();
         assert_eq!((histogram.percentile(99.0), histogram.powers()), (0, vec![]));
         histogram.add(3, 98);

@@ -1,4 +1,4 @@
-//! LATENCY: events that took longer than a threshold, the last 160 of each kind.
+//! LATENCY: the last 160 samples of each kind of event that exceeded the threshold.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write;
@@ -7,21 +7,22 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-/// Samples of an event that are kept.
+/// The most samples kept per event.
 const SAMPLES_MAX: usize = 160;
-/// Columns and rows of a graph.
+/// The maximum width of a graph. The next constant is its height.
 const GRAPH_COLUMNS: usize = 80;
 const GRAPH_ROWS: u64 = 4;
 
 #[derive(Debug, Default)]
 struct Event {
-    /// Seconds since the epoch and ms, oldest first; one for each second, the longest.
+    /// Pairs of a time in seconds since the epoch and the longest latency in that second in ms,
+    /// oldest first.
     samples: VecDeque<(u64, u64)>,
-    /// Of all times.
+    /// The longest latency ever recorded.
     longest_ms: u64,
 }
 
-/// All events of a node.
+/// The latency events of a node.
 #[derive(Debug, Default)]
 pub struct LatencyMonitor {
     events: Mutex<BTreeMap<String, Event>>,
@@ -41,7 +42,7 @@ impl LatencyMonitor {
         }
     }
 
-    /// Forgets these events, or all; how many there were.
+    /// Removes the named events, or all if there are no names. Returns how many were removed.
     pub(in crate::server) fn reset(&self, names: &[Bytes]) -> usize {
         let mut events = self.events.lock();
         if names.is_empty() {
@@ -51,7 +52,7 @@ impl LatencyMonitor {
         names.iter().filter(|name| events.remove(&text(name)).is_some()).count()
     }
 
-    /// Each event with its last sample and the longest.
+    /// Returns each event with its latest sample and its maximum.
     pub(in crate::server) fn latest(&self) -> Reply {
         let events = self.events.lock();
         let event = |(name, event): (&String, &Event)| {
@@ -62,7 +63,7 @@ impl LatencyMonitor {
         Reply::Array(events.iter().map(event).collect())
     }
 
-    /// The samples of one event.
+    /// Returns the samples of one event.
     pub(in crate::server) fn history(&self, name: &[u8]) -> Reply {
         let events = self.events.lock();
         let samples = std::str::from_utf8(name).ok().and_then(|name| events.get(name));
@@ -72,7 +73,7 @@ impl LatencyMonitor {
         Reply::Array(samples.iter().flat_map(|event| event.samples.iter().map(pair)).collect())
     }
 
-    /// The samples of one event as bars; under each how long ago it was.
+    /// Draws the samples of one event as bars, with the age of each sample below it.
     pub(in crate::server) fn graph(&self, name: &[u8], now_s: u64) -> Reply {
         let events = self.events.lock();
         let name = String::from_utf8_lossy(name);
@@ -82,12 +83,12 @@ impl LatencyMonitor {
         Reply::Verbatim(*b"txt", Bytes::from(event.graph(&name, now_s)))
     }
 
-    /// What there is to say about the events.
+    /// Returns the text of LATENCY DOCTOR.
     pub(in crate::server) fn report(&self, threshold_ms: i64) -> String {
         let events = self.events.lock();
         if events.is_empty() && threshold_ms == 0 {
             return "No latency is recorded: latency-monitor-threshold is 0. CONFIG SET \
-                    latency-monitor-threshold <milliseconds> begins it.\n"
+                    latency-monitor-threshold <milliseconds> enables it.\n"
                 .to_owned();
         }
         if events.is_empty() {
@@ -106,8 +107,8 @@ impl LatencyMonitor {
             );
         }
         text.push_str(
-            "Reads answer from memory or the node's own disk: see SLOWLOG GET for which were slow.\n\
-             Updates wait for the disks of a majority: see INFO arakoon on each node for one that \
+            "Reads are served from memory or the local disk. SLOWLOG GET lists the slow ones.\n\
+             Writes wait for the disks of a majority. INFO arakoon on each node shows which one \
              lags.\n",
         );
         text
@@ -127,7 +128,7 @@ impl Event {
         text.push('\n');
         for row in (0..GRAPH_ROWS).rev() {
             for (_, ms) in &shown {
-                // The lowest value has a bar of one row, the highest fills all.
+                // The lowest value gets a bar of one row, and the highest a bar of full height.
                 let height = (ms - low) * (GRAPH_ROWS - 1) / (high - low).max(1);
                 text.push(if height >= row { '#' } else { ' ' });
             }

@@ -1,4 +1,4 @@
-//! What a node counts and times, and how it shows that: INFO, SLOWLOG, LATENCY, MONITOR.
+//! The counters, timings and logs behind INFO, SLOWLOG, LATENCY, ACL LOG and MONITOR.
 
 pub(super) mod acl_log;
 mod collected;
@@ -10,4 +10,3 @@ pub(super) mod rates;
 pub mod slowlog;
 
 pub use self::collected::Statistics;
-pub(super) use super::status::{info as report, process};

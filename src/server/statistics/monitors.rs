@@ -1,8 +1,8 @@
-//! MONITOR: whoever asks is sent a line for each command that this node's clients run.
+//! MONITOR: streams one line for each command that this node's clients run.
 //!
-//! Lines wait in the monitor's own queue until its connection has a moment. The queue is bounded in
-//! bytes; a monitor that does not keep up is parted from, as commands wait for nobody. While there
-//! is no monitor, a command costs one look at a counter.
+//! Each monitor has a queue that its connection empties. The queue is bounded in bytes, and a slow
+//! monitor is disconnected, so commands never wait for it. Without monitors, the cost per command
+//! is one atomic load.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -13,23 +13,23 @@ use resp::Reply;
 
 use crate::server::registry::Client;
 
-/// Bytes of lines that may wait for one monitor. A longer line waits alone.
+/// The most bytes that may be queued for one monitor. An empty queue accepts a longer line.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// All monitors of a node.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Monitors {
-    /// How many there are.
+    /// The number of monitors, which can be read without the lock.
     count: AtomicUsize,
     lines: Mutex<Vec<Arc<Lines>>>,
 }
 
-/// One monitor, and what waits for it.
+/// The queue of one monitor.
 #[derive(Debug)]
 pub(in crate::server) struct Lines {
     waiting: Mutex<Waiting>,
-    /// It did not keep up.
-    lost: AtomicBool,
+    /// The queue overflowed, and the monitor gets no further lines.
+    overflowed: AtomicBool,
     connection: Option<Arc<Client>>,
 }
 
@@ -39,7 +39,7 @@ struct Waiting {
     bytes: usize,
 }
 
-/// A client is a monitor as long as it keeps this.
+/// A client's registration as a monitor, which ends when this is dropped.
 #[derive(Debug)]
 pub(in crate::server) struct Monitor {
     monitors: Arc<Monitors>,
@@ -47,15 +47,15 @@ pub(in crate::server) struct Monitor {
 }
 
 impl Monitors {
-    /// Whether anybody wants to know.
+    /// Returns whether there is any monitor.
     pub(in crate::server) fn any(&self) -> bool {
         self.count.load(Ordering::Relaxed) > 0
     }
 
-    /// One more; `connection`: its socket, if there is one.
+    /// Registers a monitor. `connection` is `None` for a session without a socket.
     pub(in crate::server) fn enter(self: &Arc<Self>, connection: Option<Arc<Client>>) -> Monitor {
         let waiting = Mutex::default();
-        let lines = Arc::new(Lines { waiting, lost: AtomicBool::new(false), connection });
+        let lines = Arc::new(Lines { waiting, overflowed: AtomicBool::new(false), connection });
         let mut all = self.lines.lock();
         all.push(lines.clone());
         self.count.store(all.len(), Ordering::Relaxed);
@@ -72,24 +72,26 @@ impl Monitors {
 
 impl Lines {
     fn push(&self, line: Bytes) {
-        if self.lost.load(Ordering::Relaxed) {
+        if self.overflowed.load(Ordering::Relaxed) {
             return;
         }
         let mut waiting = self.waiting.lock();
         if !waiting.lines.is_empty() && waiting.bytes + line.len() > WAITING_BYTES_MAX {
-            self.lost.store(true, Ordering::Relaxed);
+            self.overflowed.store(true, Ordering::Relaxed);
             *waiting = Waiting::default();
             drop(waiting);
             if let Some(connection) = &self.connection {
                 let (id, address) = (connection.id(), connection.address());
-                tracing::warn!("closed the connection of monitor {id} from {address}: too slow");
+                tracing::warn!(
+                    "disconnected MONITOR client {id} from {address} because it reads too slowly"
+                );
                 connection.kill();
             }
             return;
         }
         waiting.bytes += line.len();
         waiting.lines.push(line);
-        // The first one wakes the connection, which then takes all.
+        // Only the first line wakes the connection, which then takes all queued lines.
         if let ([_], Some(connection)) = (&waiting.lines[..], &self.connection) {
             connection.call();
         }
@@ -97,7 +99,7 @@ impl Lines {
 }
 
 impl Monitor {
-    /// What waits, oldest first.
+    /// Takes the queued lines, oldest first.
     pub(in crate::server) fn take(&self) -> impl Iterator<Item = Reply> + use<> {
         let waiting = std::mem::take(&mut *self.lines.waiting.lock());
         waiting
@@ -115,8 +117,8 @@ impl Drop for Monitor {
     }
 }
 
-/// The line of a command, as Redis writes it: when, which database, who, and the words in quotes.
-/// `hidden`: words that are nobody's business.
+/// Formats a command as Redis does: time, database, client address and quoted arguments. Arguments
+/// for whose index `hidden` returns true are redacted.
 pub(in crate::server) fn line(
     at_us: u64,
     db: u8,
@@ -126,9 +128,9 @@ pub(in crate::server) fn line(
 ) -> Bytes {
     let (s, us) = (at_us / 1_000_000, at_us % 1_000_000);
     let mut line = format!("{s}.{us:06} [{db} {address}]").into_bytes();
-    for (place, arg) in args.iter().enumerate() {
+    for (index, arg) in args.iter().enumerate() {
         line.extend_from_slice(b" \"");
-        match hidden(place) {
+        match hidden(index) {
             true => line.extend_from_slice(b"(redacted)"),
             false => escape(arg, &mut line),
         }
@@ -164,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_says_when_who_and_what() {
+    fn a_line_has_the_format_of_redis() {
         let args = words(&[b"set", b"a \"b\"\\", b"\n\r\t\x07\x08\x00\xff~"]);
         let line = line(1_339_518_083_107_412, 3, "127.0.0.1:60866", &args, |_| false);
         let expected =
@@ -173,14 +175,14 @@ mod tests {
     }
 
     #[test]
-    fn who_is_too_slow_gets_nothing_more() {
+    fn a_slow_monitor_gets_no_further_lines() {
         let monitors = Arc::new(Monitors::default());
         assert!(!monitors.any());
         let monitor = monitors.enter(None);
         assert!(monitors.any());
         let long = Bytes::from(vec![b'a'; WAITING_BYTES_MAX + 1]);
         monitors.tell(long.clone());
-        assert_eq!(monitor.take().count(), 1, "a long line waits alone");
+        assert_eq!(monitor.take().count(), 1, "an empty queue accepts a long line");
         monitors.tell(Bytes::from_static(b"short"));
         monitors.tell(long);
         assert_eq!(monitor.take().count(), 0);

@@ -1,13 +1,13 @@
-//! What happens in a second now: totals sampled at short intervals.
+//! Computes the per-second rates of INFO from totals that are sampled at short intervals.
 
 use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 
-/// Samples that are averaged.
+/// The number of samples over which a rate is averaged.
 const SAMPLES: usize = 16;
 
-/// Totals at one time.
+/// The totals at one moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::server) struct Totals {
     pub(in crate::server) commands: u64,
@@ -15,7 +15,7 @@ pub(in crate::server) struct Totals {
     pub(in crate::server) bytes_written: u64,
 }
 
-/// The last samples, oldest first.
+/// The most recent samples, oldest first.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Rates {
     samples: Mutex<VecDeque<(u64, Totals)>>,
@@ -30,7 +30,7 @@ impl Rates {
         }
     }
 
-    /// What there was in a second, over the samples kept.
+    /// Returns the rates per second, averaged over the samples.
     pub(in crate::server) fn each_second(&self) -> Totals {
         let samples = self.samples.lock();
         let (Some((from_us, from)), Some((to_us, to))) = (samples.front(), samples.back()) else {
@@ -38,7 +38,7 @@ impl Rates {
         };
         let us = to_us - from_us;
         let rate = |from: u64, to: u64| {
-            // CONFIG RESETSTAT may have come between.
+            // The total may have fallen because of CONFIG RESETSTAT.
             let more = u128::from(to.saturating_sub(from)) * 1_000_000;
             more.checked_div(u128::from(us)).unwrap_or(0) as u64
         };
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_is_of_the_samples_that_are_kept() {
+    fn a_rate_is_averaged_over_recent_samples() {
         let rates = Rates::default();
         assert_eq!(rates.each_second().commands, 0);
         for tick in 0..100 {

@@ -1,4 +1,4 @@
-//! SLOWLOG: the last commands that took longer than a threshold.
+//! SLOWLOG: the most recent commands that took longer than a threshold.
 
 use std::collections::VecDeque;
 
@@ -6,16 +6,16 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-/// Arguments of a command that are kept.
+/// The most arguments kept per command.
 const ARGUMENTS_MAX: usize = 32;
-/// Bytes of an argument that are kept.
+/// The most bytes kept per argument.
 const ARGUMENT_BYTES_MAX: usize = 128;
 
 /// One slow command.
 #[derive(Debug)]
 struct Entry {
     id: i64,
-    /// Since the epoch.
+    /// Seconds since the epoch.
     time_s: u64,
     us: u64,
     arguments: Vec<Bytes>,
@@ -23,14 +23,14 @@ struct Entry {
     name: String,
 }
 
-/// Newest first.
+/// The entries, newest first, and the id of the next entry.
 #[derive(Debug, Default)]
 pub struct Slowlog {
     entries: Mutex<(VecDeque<Entry>, i64)>,
 }
 
 impl Slowlog {
-    /// A command that took `us`; at most `keep` entries stay.
+    /// Records a command that took `us` microseconds, and keeps at most `keep` entries.
     pub(in crate::server) fn push(
         &self,
         time_s: u64,
@@ -47,27 +47,27 @@ impl Slowlog {
         entries.truncate(keep);
     }
 
-    /// At most `keep` entries stay.
+    /// Keeps at most `keep` entries.
     pub(in crate::server) fn truncate(&self, keep: usize) {
         self.entries.lock().0.truncate(keep);
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.entries.lock().0.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Forgets all; numbers go on.
+    /// Removes all entries. Entry ids keep increasing.
     pub(in crate::server) fn reset(&self) {
         self.entries.lock().0.clear();
     }
 
-    /// The newest ones.
+    /// Returns the reply to SLOWLOG GET with the newest `count` entries.
     pub(in crate::server) fn reply(&self, count: usize) -> Reply {
         let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
         let entry = |entry: &Entry| {
@@ -84,7 +84,8 @@ impl Slowlog {
     }
 }
 
-/// Copies, so that the request's whole buffer is not kept.
+/// Returns truncated copies of the arguments. Copying avoids keeping the request's whole buffer
+/// alive.
 fn shortened(args: &[Bytes]) -> Vec<Bytes> {
     let shorten = |argument: &Bytes| match argument.len() > ARGUMENT_BYTES_MAX {
         true => {

@@ -1,9 +1,9 @@
-//! Fields of Redis' INFO about what does not exist here, each with the value that Redis shows when it has
-//! none of it. Monitors take a missing field for a fault.
+//! The INFO fields for Redis features that do not exist here, each with the value that Redis shows
+//! when the feature is unused. Monitoring tools treat a missing field as a fault.
 
 type Field = (&'static str, &'static str);
 
-/// The fields of a section.
+/// Returns the constant fields of a section.
 pub(super) fn fields(section: &str) -> &'static [Field] {
     match section {
         "Server" => SERVER,
@@ -72,7 +72,7 @@ const MEMORY: &[Field] = &[
     ("lazyfreed_objects", "0"),
 ];
 
-/// Nobody measures how long a head takes; -1 is Redis' word for that.
+/// The duration of a snapshot is not measured. Redis uses -1 for an unknown duration.
 const PERSISTENCE: &[Field] = &[
     ("async_loading", "0"),
     ("current_cow_peak", "0"),

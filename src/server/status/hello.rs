@@ -1,21 +1,21 @@
-//! HELLO, and what INFO and others tell: the rest of INFO is in `report`, ROLE and INFO's
-//! replication in `replication`.
+//! The reply to HELLO, and how the server presents its version and addresses to Redis clients.
 
 use resp::{Protocol, Reply};
 
 use crate::server::{NodeInfo, NodeRole};
 
-/// The version of Redis whose commands and replies these are; clients look at it to know what they
-/// may send.
+/// The Redis version whose commands and replies this server implements. Clients use it to decide
+/// what they may send.
 pub const REDIS_VERSION: &str = "7.2.6";
 
-/// Host and port of an address as the configuration writes it.
+/// Splits an address from the config into host and port, and removes the brackets of an IPv6
+/// address.
 pub fn host_and_port(address: &str) -> (&str, &str) {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
     (host.trim_start_matches('[').trim_end_matches(']'), port)
 }
 
-/// HELLO's reply.
+/// Returns the reply to HELLO.
 pub(in crate::server) fn hello(node: &NodeInfo, client: u64, protocol: Protocol) -> Reply {
     let protocol = if protocol == Protocol::Resp3 { 3 } else { 2 };
     let role = if node.role == NodeRole::Master { "master" } else { "replica" };

@@ -1,5 +1,6 @@
-//! INFO: a node's numbers as text, under the names that exporters and dashboards read. Every field of
-//! Redis is there; those of what does not exist here are in `absent`.
+//! INFO: formats a node's status and statistics under the field names that Redis exporters and
+//! dashboards read. Every field of Redis is present. Those for features that do not exist here are
+//! in `absent_fields`.
 
 use std::fmt::Display;
 
@@ -10,18 +11,19 @@ use crate::command::parse::is;
 use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
-use crate::server::{NodeInfo, Shared, info};
+use crate::server::status::hello;
+use crate::server::{NodeInfo, Shared};
 use crate::store::{Rows, StoreError};
 
-/// What a section is made of.
+/// The sources from which the sections are built.
 struct Facts<'a> {
     node: &'a NodeInfo,
     shared: &'a Shared,
-    /// The keyspace, if the node has one.
+    /// The keyspace statistics. `None` while the node is loading.
     databases: Option<&'a Databases>,
 }
 
-/// The keyspace in numbers.
+/// Statistics of the keyspace.
 pub(in crate::server) struct Databases {
     meta: Meta,
     mean_lifetimes_ms: [u64; DATABASES],
@@ -29,7 +31,8 @@ pub(in crate::server) struct Databases {
 }
 
 impl Databases {
-    /// At that time. Lifetimes are looked up only where the section is asked for.
+    /// Reads the statistics. The mean TTLs at `now_ms` are computed only if the section `keyspace`
+    /// is requested.
     pub(in crate::server) fn read(
         rows: &dyn Rows,
         now_ms: u64,
@@ -46,10 +49,10 @@ impl Databases {
     }
 }
 
-/// Takes a name and a value.
+/// Appends a field with this name and value.
 type Add<'a> = &'a mut dyn FnMut(&str, &dyn Display);
 
-/// When a section is shown though its name was not given.
+/// The groups of sections that include a section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shown {
     /// `default`, `all` and `everything`.
@@ -81,7 +84,7 @@ const SECTIONS: [Section; 14] = [
     ("Arakoon", Shown::Default, arakoon),
 ];
 
-/// Whether a section is among those that were asked for.
+/// Returns whether a section is among the requested ones.
 fn is_shown(title: &str, shown: Shown, asked: &[Bytes]) -> bool {
     let names = |name: &str| asked.iter().any(|asked| is(asked, name));
     let implied = match shown {
@@ -94,7 +97,8 @@ fn is_shown(title: &str, shown: Shown, asked: &[Bytes]) -> bool {
     implied || names(title)
 }
 
-/// INFO's text. `asked`: the sections' names; none: the default.
+/// Returns the text of INFO. `asked` holds the names of the requested sections, and is empty for
+/// the default ones.
 pub(in crate::server) fn text(
     asked: &[Bytes],
     node: &NodeInfo,
@@ -120,14 +124,14 @@ pub(in crate::server) fn text(
 }
 
 fn line(text: &mut String, line: &str) {
-    // A line break inside would let one value pass for another line.
+    // A line break inside a value could forge another field.
     text.extend(line.chars().filter(|character| !matches!(character, '\r' | '\n')));
     text.push_str("\r\n");
 }
 
 fn server(facts: &Facts, add: Add) {
     let Facts { node, shared, .. } = facts;
-    add("redis_version", &info::REDIS_VERSION);
+    add("redis_version", &hello::REDIS_VERSION);
     add("redis_mode", &"standalone");
     add("arakoon_version", &env!("CARGO_PKG_VERSION"));
     let system = rustix::system::uname();
@@ -139,7 +143,7 @@ fn server(facts: &Facts, add: Add) {
     add("multiplexing_api", &"epoll");
     add("process_id", &std::process::id());
     add("run_id", &run_id(node));
-    let (host, port) = info::host_and_port(&node.address);
+    let (host, port) = hello::host_and_port(&node.address);
     add("tcp_port", &port);
     add("listener0", &format!("name=tcp,bind={host},port={port}"));
     add("server_time_usec", &shared.clock.wall_us());
@@ -147,14 +151,14 @@ fn server(facts: &Facts, add: Add) {
     add("uptime_in_days", &(node.uptime_ms / 86_400_000));
     add("hz", &shared.parameters.hz());
     add("configured_hz", &shared.parameters.hz());
-    // Seconds, as far as 24 bits go.
+    // Redis' LRU clock is the time in seconds, truncated to 24 bits.
     add("lru_clock", &(shared.clock.wall_s() & 0xff_ffff));
     let executable = std::env::current_exe();
     add("executable", &executable.map_or(String::new(), |path| path.display().to_string()));
 }
 
-/// Forty hexadecimal digits that change with every start, as Redis has them: made of what a node's
-/// name and life are.
+/// Returns 40 hexadecimal digits, like Redis' run id. They are a hash of the node's name and
+/// incarnation.
 fn run_id(node: &NodeInfo) -> String {
     let NodeInfo { cluster_id, name, incarnation, .. } = node;
     let hash = blake3::hash(format!("{cluster_id} {name} {incarnation}").as_bytes());
@@ -174,7 +178,7 @@ fn clients(facts: &Facts, add: Add) {
     add("total_blocking_keys_on_nokey", &of_groups);
 }
 
-/// Bytes with one of B, K, M and so on.
+/// Formats bytes with a unit such as B, K or M.
 fn human(bytes: u64) -> String {
     if bytes < 1024 {
         return format!("{bytes}B");
@@ -188,7 +192,7 @@ fn percent(part: u64, whole: u64) -> String {
     format!("{:.2}%", part as f64 * 100.0 / whole.max(1) as f64)
 }
 
-/// The process as a whole: nobody counts what each part of it takes.
+/// Reports the memory of the whole process, because its components are not measured separately.
 fn memory(facts: &Facts, add: Add) {
     let NodeInfo { memory_bytes, memory_peak_bytes, memory_total_bytes, layers_bytes, .. } =
         facts.node;
@@ -212,7 +216,7 @@ fn memory(facts: &Facts, add: Add) {
     add("total_system_memory_human", &human(*memory_total_bytes));
 }
 
-/// Heads stand for snapshots, the log for the file that every update is appended to.
+/// Snapshots are reported as Redis' RDB files, and the transaction log as its append-only file.
 fn persistence(facts: &Facts, add: Add) {
     let node = facts.node;
     let status = if node.head_failed { "err" } else { "ok" };
@@ -224,9 +228,10 @@ fn persistence(facts: &Facts, add: Add) {
     add("aof_enabled", &1);
     add("aof_rewrite_in_progress", &u8::from(node.head_in_progress));
     add("aof_last_bgrewrite_status", &status);
-    // A log that cannot be written ends the node.
+    // A failed write to the log ends the process, so this is never an error.
     add("aof_last_write_status", &"ok");
-    // The log is cut by itself: it has never grown since it was rewritten.
+    // The log is compacted automatically, so it is reported as not having grown since its last
+    // rewrite.
     add("aof_current_size", &node.disk_used_bytes);
     add("aof_base_size", &node.disk_used_bytes);
     if node.loading {
@@ -235,7 +240,7 @@ fn persistence(facts: &Facts, add: Add) {
             add(name, &0);
         }
         add("loading_loaded_perc", &"0.00");
-        // Not known; clients wait for so long before they ask again.
+        // The real time is unknown. Clients wait this long before they retry.
         add("loading_eta_seconds", &1);
     }
 }
@@ -295,7 +300,7 @@ fn commandstats(facts: &Facts, add: Add) {
 
 fn errorstats(facts: &Facts, add: Add) {
     for (word, count) in facts.shared.stats.counters().errors() {
-        // Redis shows these as other characters too: they would end the name.
+        // These characters would end the field's name. Redis replaces them, too.
         let word = word.replace([':', ','], "_");
         add(&format!("errorstat_{word}"), &format!("count={count}"));
     }
@@ -346,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_cannot_pass_for_another_line() {
+    fn a_value_cannot_forge_another_line() {
         let mut text = String::new();
         line(&mut text, "node:a\r\nrole:master");
         assert_eq!(text, "node:arole:master\r\n");

@@ -1,11 +1,12 @@
-//! What this process takes of its machine.
+//! Reads the memory and CPU usage of this process from `/proc`.
 
 use super::NodeInfo;
 
-/// With what the kernel says; what it does not say is 0.
+/// Adds the process's usage to a status. Values that the kernel does not report are 0.
 pub(in crate::server) fn with_process(node: NodeInfo) -> NodeInfo {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // After the name in parentheses: state is field 3, utime 14, stime 15, rss 24.
+    // The fields after the name in parentheses start at number 3. utime is field 14, stime 15 and
+    // rss 24.
     let fields: Vec<u64> = stat
         .rsplit_once(')')
         .map_or("", |(_, rest)| rest)
@@ -24,7 +25,7 @@ pub(in crate::server) fn with_process(node: NodeInfo) -> NodeInfo {
     }
 }
 
-/// The number behind a name in one of the kernel's tables, in KiB.
+/// Returns the value after `name` in a file of `/proc`, in KiB.
 fn kib_in(file: &str, name: &str) -> u64 {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     let line = text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();

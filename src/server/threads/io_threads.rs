@@ -1,8 +1,8 @@
-//! The I/O threads. Each runs a Tokio runtime of its own, and a connection is a task on one of them for
-//! life.
+//! The I/O threads. Each runs its own Tokio runtime, and a connection stays on one of them until it
+//! closes.
 //!
-//! The driver and the connections to the other nodes have a thread of their own, on any number of processors. So
-//! the operating system schedules heartbeats beside whatever clients ask for, not behind it.
+//! The driver and the peer connections always have a dedicated thread, however few processors there
+//! are. Heartbeats are therefore scheduled alongside client work instead of queueing behind it.
 
 use std::io;
 use std::sync::Arc;
@@ -13,69 +13,71 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
 
-/// Threads for the long steps of one I/O thread's connections. Further steps wait in a queue: many runnable threads
-/// would leave the driver too small a share of the processor.
+/// The most blocking threads per I/O thread, for long-running steps of its connections. Further
+/// steps are queued, because many runnable threads would starve the driver.
 pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
-/// The most threads unless more are asked for. Not measured: with more than two processors nothing was.
+/// The upper bound of the default thread count. It has not been benchmarked on more than two
+/// processors.
 const THREADS_MAX: usize = 8;
-/// How long reads that are still under way at the end may take.
-const READS_END: Duration = Duration::from_millis(500);
+/// How long reads that are still running at shutdown may take.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How many threads there are, the driver's included, unless the config file says so.
+/// Returns the default number of threads, including the driver's.
 pub fn default_count() -> usize {
-    // One processor is left for the threads that work for the disk.
+    // One processor is left for the threads that write to disk.
     (thread::available_parallelism().map_or(1, usize::from) - 1).min(THREADS_MAX)
 }
 
-/// All of them. They end, with all that runs there, soon after this is dropped.
+/// The driver's thread and the clients' threads. Dropping this ends them and all their tasks
+/// shortly afterwards.
 pub struct IoThreads {
     driver: Handle,
     clients: Vec<Handle>,
-    /// Clients are given to one after the other.
+    /// The counter for assigning clients to threads round-robin.
     next: AtomicUsize,
-    may_end: Vec<Arc<Notify>>,
+    stop: Vec<Arc<Notify>>,
 }
 
 impl IoThreads {
-    /// Starts so many: the driver's, and at least one for clients.
+    /// Starts `count` threads: one for the driver and at least one for clients.
     ///
     /// # Errors
-    /// The operating system has no thread for us.
+    /// The operating system cannot create a thread.
     pub fn start(count: usize) -> io::Result<IoThreads> {
-        let (driver, may_end) = spawn("driver".to_owned(), &mut Builder::new_current_thread())?;
-        let (next, may_end) = (AtomicUsize::new(0), vec![may_end]);
-        let mut threads = IoThreads { driver, clients: Vec::new(), next, may_end };
+        let (driver, stop) = spawn("driver".to_owned(), &mut Builder::new_current_thread())?;
+        let (next, stop) = (AtomicUsize::new(0), vec![stop]);
+        let mut threads = IoThreads { driver, clients: Vec::new(), next, stop };
         for number in 0..count.max(2) - 1 {
             let mut builder = Builder::new_current_thread();
             builder.max_blocking_threads(LONG_STEP_THREADS_MAX);
-            let (runtime, may_end) = spawn(format!("io {number}"), &mut builder)?;
+            let (runtime, stop) = spawn(format!("io {number}"), &mut builder)?;
             threads.clients.push(runtime);
-            threads.may_end.push(may_end);
+            threads.stop.push(stop);
         }
         Ok(threads)
     }
 
-    /// The caller's runtime is the only one. For tests.
+    /// Uses the caller's runtime for everything. It is meant for tests.
     pub fn here() -> IoThreads {
         IoThreads {
             driver: Handle::current(),
             clients: vec![Handle::current()],
             next: AtomicUsize::new(0),
-            may_end: Vec::new(),
+            stop: Vec::new(),
         }
     }
 
-    /// The thread of the driver and the connections to the other nodes.
+    /// Returns the runtime of the driver and the peer connections.
     pub fn driver(&self) -> &Handle {
         &self.driver
     }
 
-    /// The threads of clients, in the order of their numbers.
+    /// Returns the clients' runtimes, indexed by thread number.
     pub fn clients(&self) -> &[Handle] {
         &self.clients
     }
 
-    /// The thread of the next client, by its number.
+    /// Returns the number of the thread for the next client.
     pub fn next_for_client(&self) -> usize {
         self.next.fetch_add(1, Ordering::Relaxed) % self.clients.len()
     }
@@ -84,20 +86,21 @@ impl IoThreads {
 /// Starts a thread with a runtime, which ends when it is notified.
 fn spawn(name: String, builder: &mut Builder) -> io::Result<(Handle, Arc<Notify>)> {
     let runtime = builder.enable_all().build()?;
-    let (handle, may_end) = (runtime.handle().clone(), Arc::<Notify>::default());
-    let ended = may_end.clone();
+    let (handle, stop) = (runtime.handle().clone(), Arc::<Notify>::default());
+    let ended = stop.clone();
     thread::Builder::new().name(name).spawn(move || {
         runtime.block_on(ended.notified());
-        // Not a drop: that would wait for reads that take minutes, of clients who are gone.
-        runtime.shutdown_timeout(READS_END);
+        // Dropping the runtime would wait for long reads, which can take minutes although their
+        // clients are gone.
+        runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     })?;
-    Ok((handle, may_end))
+    Ok((handle, stop))
 }
 
 impl Drop for IoThreads {
     fn drop(&mut self) {
-        // Nobody waits for them: one may be in a read from a disk that does not answer.
-        self.may_end.iter().for_each(|may_end| may_end.notify_one());
+        // The threads are not joined, because one may be stuck reading from an unresponsive disk.
+        self.stop.iter().for_each(|stop| stop.notify_one());
     }
 }
 
@@ -117,13 +120,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_runs_there_ends_with_them() {
+    async fn tasks_end_when_the_threads_are_dropped() {
         let threads = IoThreads::start(2).expect("threads start");
         let name =
             threads.clients()[0].spawn(async { thread::current().name().map(str::to_owned) });
-        assert_eq!(name.await.expect("it runs").as_deref(), Some("io 0"));
+        assert_eq!(name.await.expect("the task runs").as_deref(), Some("io 0"));
         let forever = threads.driver().spawn(std::future::pending::<()>());
         drop(threads);
-        assert!(forever.await.expect_err("it was ended").is_cancelled());
+        assert!(forever.await.expect_err("the task is cancelled").is_cancelled());
     }
 }

@@ -1,7 +1,8 @@
-//! A thread that does for clients what the driver's thread has caused.
+//! A thread that runs client-related jobs on behalf of the driver's thread.
 //!
-//! Waking waiters and delivering messages take locks that client work can hold for long, and take time in proportion
-//! to the number of clients. The driver's thread only queues such jobs here. They run in the order of the calls.
+//! Waking sessions and delivering messages need locks that client work can hold for long, and take
+//! time in proportion to the number of clients. The driver's thread therefore only queues such jobs
+//! here. They run in the order in which they were queued.
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,14 +13,15 @@ use std::thread;
 use crate::server::Shared;
 use crate::server::blocking::queues::Respond;
 
-/// The most bytes of messages from other nodes that wait here.
+/// The most bytes of pub/sub messages from other nodes that may be queued.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
-/// What a queued message takes beside its bytes.
+/// The memory that a queued message takes in addition to its payload.
 const MESSAGE_OVERHEAD_BYTES: usize = 128;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// The queue of that thread. Until it is started, as in the simulator, jobs run on the caller's thread.
+/// The queue of the relay thread. If the thread is not started, as in the simulator, jobs run on
+/// the caller's thread.
 #[derive(Default)]
 pub struct Relay {
     jobs: OnceLock<Sender<Job>>,
@@ -30,7 +32,7 @@ impl Relay {
     /// Starts the thread, which ends when this is dropped.
     ///
     /// # Errors
-    /// The operating system has no thread for us.
+    /// The operating system cannot create a thread.
     pub fn start(&self) -> io::Result<()> {
         let (jobs, queued) = channel::<Job>();
         let run = move || queued.into_iter().for_each(|job| job());
@@ -39,7 +41,7 @@ impl Relay {
         Ok(())
     }
 
-    /// Queues a job. Never waits.
+    /// Queues a job without blocking.
     pub fn run(&self, job: impl FnOnce() + Send + 'static) {
         match self.jobs.get() {
             // The thread outlives the sender, since a panic ends the process.
@@ -48,7 +50,8 @@ impl Relay {
         }
     }
 
-    /// Queues the delivery of a message of so many bytes. Drops it if too much is queued: delivery is at most once.
+    /// Queues the delivery of a message of this size. It is dropped if the queue is full, since
+    /// delivery is at most once.
     pub fn run_for_message(&self, bytes: usize, job: impl FnOnce() + Send + 'static) {
         if self.message_bytes.load(Ordering::Relaxed) >= MESSAGE_BYTES_MAX {
             return;
@@ -75,17 +78,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stalled_job_holds_up_no_caller_and_messages_behind_it_are_bounded() {
+    fn a_stalled_job_blocks_no_caller_and_queued_messages_are_bounded() {
         let relay = Relay::default();
         relay.start().expect("a thread starts");
-        let ((go_on, stalled), (done, order)) = (channel(), channel());
-        relay.run(move || stalled.recv().expect("the test goes on"));
+        let ((resume, stalled), (done, order)) = (channel(), channel());
+        relay.run(move || stalled.recv().expect("the test resumes the job"));
         for number in 0..3 {
             let done = done.clone();
-            relay.run_for_message(MESSAGE_BYTES_MAX / 2, move || done.send(number).expect("heard"));
+            relay.run_for_message(MESSAGE_BYTES_MAX / 2, move || {
+                done.send(number).expect("the test receives it")
+            });
         }
-        relay.run(move || done.send(9).expect("heard"));
-        go_on.send(()).expect("the job waits");
+        relay.run(move || done.send(9).expect("the test receives it"));
+        resume.send(()).expect("the job waits");
         assert_eq!(order.iter().collect::<Vec<_>>(), [0, 1, 9]);
     }
 }

@@ -1,7 +1,5 @@
-//! What a node does for its clients now and then, whether they ask or not: tells them of nodes that went
-//! or came back, samples rates for INFO,
-//! takes back room from clients that have said nothing for a moment, and parts from those that have
-//! said nothing for long.
+//! Periodic work for clients: it publishes Sentinel events, samples the rates for INFO, shrinks the
+//! buffers of idle clients, and disconnects clients that exceed the `timeout` setting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,25 +7,25 @@ use std::time::Duration;
 use crate::server::registry::ClientRegistry;
 use crate::server::shared::Shared;
 
-/// How often clients are looked at that keep room which they do not use.
-const LOOKED_AT_EVERY_US: u64 = 1_000_000;
-/// After how much silence they are to give it back.
-const RESTS_AFTER: Duration = Duration::from_secs(2);
+/// The interval at which clients are checked for unused input buffers.
+const SHRINK_INTERVAL_US: u64 = 1_000_000;
+/// The idle time after which a client releases its unused buffer.
+const SHRINK_AFTER_IDLE: Duration = Duration::from_secs(2);
 
-/// Runs for ever, as often as the setting `hz` says.
-pub async fn run(shared: Arc<Shared>, tell_events: impl Fn() + Send + 'static) {
-    let mut looked_at_us = 0;
+/// Runs forever, at the frequency of the setting `hz`.
+pub async fn run(shared: Arc<Shared>, publish_events: impl Fn() + Send + 'static) {
+    let mut last_shrink_us = 0;
     loop {
         let pause_us = 1_000_000 / shared.parameters.hz().max(1);
         tokio::time::sleep(Duration::from_micros(pause_us)).await;
-        tell_events();
+        publish_events();
         shared.stats.sample_rates(shared.clock.now_us());
         let now_us = shared.clock.now_us();
-        if now_us >= looked_at_us + LOOKED_AT_EVERY_US
+        if now_us >= last_shrink_us + SHRINK_INTERVAL_US
             && let Some(registry) = shared.clients.registry()
         {
-            looked_at_us = now_us;
-            let_rest(registry);
+            last_shrink_us = now_us;
+            shrink_idle_buffers(registry);
         }
         let timeout_s = shared.parameters.timeout_s();
         if timeout_s > 0 {
@@ -36,9 +34,9 @@ pub async fn run(shared: Arc<Shared>, tell_events: impl Fn() + Send + 'static) {
     }
 }
 
-fn let_rest(registry: &ClientRegistry) {
+fn shrink_idle_buffers(registry: &ClientRegistry) {
     for client in registry.list() {
-        if client.input_bytes().1 > 0 && client.idle() >= RESTS_AFTER {
+        if client.input_bytes().1 > 0 && client.idle() >= SHRINK_AFTER_IDLE {
             client.rest();
         }
     }

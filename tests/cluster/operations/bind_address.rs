@@ -55,7 +55,7 @@ fn a_node_whose_name_does_not_resolve_waits_and_can_be_stopped() {
     let mut command = Command::new(program());
     let command = command.args(["serve", "--node", "n1", "--config"]).arg(&file);
     let node = Node::start(dir, command);
-    node.wait_for_log("waits until it can listen for the other nodes on n1.invalid:4500");
+    node.wait_for_log("waiting to listen for the other nodes on n1.invalid:4500");
     node.stop_gracefully();
 }
 
@@ -73,7 +73,7 @@ fn a_node_starts_once_its_address_exists() {
     command.args(["--net", "sh", "-c", "ip link set lo up && exec \"$@\"", "sh"]);
     command.arg(program()).args(["serve", "--bind", "10.0.0.1", "--dir"]).arg(data);
     let node = Node::start(dir, &mut command);
-    node.wait_for_log("waits until it can listen for clients on 10.0.0.1:4000");
+    node.wait_for_log("waiting to listen for clients on 10.0.0.1:4000");
     let process = node.process.id().to_string();
     let add = ["ip", "address", "add", "10.0.0.1/32", "dev", "lo"];
     let added = run(Command::new("nsenter").args(["--net", "--target", &process]).args(add));

@@ -202,11 +202,11 @@ fn the_last_surviving_node_seeds_a_new_cluster() {
     std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
     let (done, output) = recover_n3(&cluster, &[]);
     assert!(
-        !done && output.contains("Lost is") && output.contains("Nothing was changed"),
+        !done && output.contains("Recovery loses") && output.contains("Nothing was changed"),
         "{output}"
     );
     let (done, output) = recover_n3(&cluster, &["--yes"]);
-    assert!(done && output.contains("start of a new cluster of n1, n2, n3"), "{output}");
+    assert!(done && output.contains("first node of a new cluster of n1, n2, n3"), "{output}");
     cluster.start_all();
     cluster.wait_until_healthy();
     let master = cluster.master();

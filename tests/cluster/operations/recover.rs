@@ -67,7 +67,7 @@ fn a_deposed_master_with_the_longer_log_is_refused() {
     let (done, output) = recover(&cluster, deposed, &["--yes"]);
     assert!(!done && output.contains(&advice), "by its directory: {output}");
     let (_, output) = recover(&cluster, deposed, &["--without", &format!("n{}", best + 1)]);
-    assert!(output.contains("With --yes"), "{output}");
+    assert!(output.contains("Add --yes"), "{output}");
 
     cluster.start_node(best);
     eventually("the node has loaded its data", || {

@@ -11,7 +11,7 @@ fn a_node_survives_sighup_sigusr_and_sigpipe() {
         [(Signal::HUP, "SIGHUP"), (Signal::USR1, "SIGUSR1"), (Signal::USR2, "SIGUSR2")]
     {
         cluster.signal(0, signal);
-        let line = format!("{name}: goes on");
+        let line = format!("{name} ignored");
         eventually("the node logs the signal", || cluster.log(0).contains(&line).then_some(()));
     }
     cluster.signal(0, Signal::PIPE);

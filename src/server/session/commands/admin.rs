@@ -9,7 +9,8 @@ use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::server::session::context::Context;
 use crate::server::statistics::counters::Counters;
 use crate::server::statistics::slowlog::Slowlog;
-use crate::server::{Backend, Shared, info};
+use crate::server::status::hello;
+use crate::server::{Backend, Shared};
 
 pub fn config(shared: &Shared, backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
     let (subcommand, rest) = (&args[1], &args[2..]);
@@ -140,7 +141,7 @@ pub fn lolwut(args: &[Bytes]) -> Result<Reply, Reply> {
     text.push_str(&format!(
         "\nArakoon {}, as Redis ver. {}\n",
         env!("CARGO_PKG_VERSION"),
-        info::REDIS_VERSION
+        hello::REDIS_VERSION
     ));
     Ok(Reply::Verbatim(*b"txt", Bytes::from(text)))
 }

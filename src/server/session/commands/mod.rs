@@ -24,8 +24,9 @@ use crate::command::parse::{integer, is, parse_db, wrong_arity};
 use crate::keyspace::CLUSTER_VERSION;
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
-use crate::server::statistics::report::{self, Databases};
-use crate::server::{ClientRefusal, NodeInfo, info};
+use crate::server::status::hello;
+use crate::server::status::info::{self, Databases};
+use crate::server::{ClientRefusal, NodeInfo};
 
 /// Runs a session command that has one reply and does not wait. EXEC also calls it, so a command
 /// that normally waits or replies several times behaves here as it does inside a transaction.
@@ -171,7 +172,7 @@ fn hello(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     if let Some(name) = name {
         cx.client.labels().name = name;
     }
-    Ok(info::hello(&cx.backend.info(), cx.client.id(), protocol))
+    Ok(hello::hello(&cx.backend.info(), cx.client.id(), protocol))
 }
 
 fn info(cx: Context, sections: &[Bytes]) -> Reply {
@@ -185,6 +186,6 @@ fn info(cx: Context, sections: &[Bytes]) -> Reply {
     let loading =
         matches!(cx.check_serves_reads(), Err(ClientRefusal::Loading)) || databases.is_none();
     let node = NodeInfo { loading, ..cx.backend.info_with_process() };
-    let text = report::text(sections, &node, cx.shared, databases.as_ref());
+    let text = info::text(sections, &node, cx.shared, databases.as_ref());
     Reply::Verbatim(*b"txt", Bytes::from(text))
 }
