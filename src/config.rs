@@ -23,7 +23,7 @@ mod tests;
 mod text;
 
 pub use output_limits::{OutputLimit, OutputLimits};
-pub use text::path_without_shell;
+pub use text::refuse_shell_expansion;
 
 /// The default for [`ClusterConfig::lease`].
 pub const LEASE_DEFAULT: Duration = Duration::from_millis(500);
@@ -37,8 +37,8 @@ pub const UPGRADE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 pub const NODES_MAX: usize = 7;
 
 const MIB: u64 = 1024 * 1024;
-/// The default for [`ClusterConfig::head_every_bytes`].
-pub const HEAD_EVERY_BYTES_DEFAULT: u64 = 256 * MIB;
+/// The default for [`ClusterConfig::snapshot_every_bytes`].
+pub const SNAPSHOT_EVERY_BYTES_DEFAULT: u64 = 256 * MIB;
 /// The default for [`ClusterConfig::log_segment_bytes`].
 pub const LOG_SEGMENT_BYTES_DEFAULT: u64 = 64 * MIB;
 /// The default for [`ClusterConfig::log_keep_bytes`].
@@ -65,7 +65,7 @@ pub struct ClusterConfig {
     /// master fails.
     pub lease: Duration,
     /// How many bytes the log grows between snapshots (`snapshot_every`).
-    pub head_every_bytes: u64,
+    pub snapshot_every_bytes: u64,
     /// The size of one preallocated log file.
     pub log_segment_bytes: u64,
     /// How many bytes of log are kept for lagging nodes although they could be compacted. A node
@@ -200,7 +200,7 @@ impl Config {
                 id: "single".to_string(),
                 lease: LEASE_DEFAULT,
                 upgrade_after: Some(UPGRADE_AFTER_DEFAULT),
-                head_every_bytes: HEAD_EVERY_BYTES_DEFAULT,
+                snapshot_every_bytes: SNAPSHOT_EVERY_BYTES_DEFAULT,
                 log_segment_bytes: LOG_SEGMENT_BYTES_DEFAULT,
                 log_keep_bytes: LOG_KEEP_BYTES_DEFAULT,
                 disk_reserve_bytes: DISK_RESERVE_BYTES_DEFAULT,
@@ -236,8 +236,9 @@ impl Config {
         self.nodes.iter().filter(|node| host(node) == own).count()
     }
 
-    /// Returns the membership as seen by the node `name`, or `None` if the config has no such node. The members are
-    /// numbered in the order of the file; [`Membership::reordered`] applies the order that a cluster has stored.
+    /// Returns the membership as seen by the node `name`, or `None` if the config has no such node.
+    /// The members are numbered in the order of the file; [`Membership::reordered`] applies the
+    /// order that a cluster has stored.
     pub fn membership(&self, name: &str) -> Option<Membership> {
         let own_id = NodeId(self.nodes.iter().position(|node| node.name == name)? as u8);
         let member = |node: &NodeConfig| Member {

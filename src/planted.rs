@@ -17,13 +17,13 @@ pub enum Bug {
     /// A restarted node promises immediately, although it may have granted a lease.
     NoWaitAfterRestart,
     /// The leader measures its lease from the heartbeat's reply instead of from the heartbeat.
-    LeaseFromAnswer,
+    LeaseFromReply,
     /// The master serves clients before its own first entry is applied.
-    AnswersBeforeEstablished,
+    ServesBeforeEstablished,
     /// A delayed log synchronization truncates entries that were acknowledged after it.
     LateSyncTruncates,
     /// The transaction log treats corruption in its middle as a torn tail.
-    DamageTakenForTornEnd,
+    CorruptionTreatedAsTornTail,
     /// A promise is sent before it is durable.
     PromiseBeforeDisk,
     /// A follower's vote is sent before the entries are durable.
@@ -43,23 +43,23 @@ pub enum Bug {
     /// serve.
     NominatesWhileServing,
     /// Writes that a handover paused are refused, but still proposed when this node leads again.
-    HeldUpdatesProposedLater,
+    RefusedWritesProposedLater,
     /// A leader is elected with one promise less than a majority.
     MinorityElects,
     /// An entry is chosen although a zone does not have it.
     ZoneIgnored,
     /// A node that lost its disk reuses its previous incarnation.
-    LifeReused,
+    IncarnationReused,
     /// Entries are applied before they are chosen.
     AppliesBeforeChosen,
     /// A deposed master reports proposed writes as refused instead of UNCERTAIN.
-    RefusesWhatWasProposed,
+    ProposedWriteReportedRefused,
     /// A master serves reads after its lease has expired, until it learns that it was deposed.
     LeaseEndIgnored,
     /// A blocked command is proposed again while it is already in flight.
     ServedTwice,
     /// A disconnected client stays in the queue of blocked clients, and is served.
-    GoneWaiterServed,
+    DisconnectedWaiterServed,
     /// A consumer that needs the log only to register causes an older, idle one to be proposed
     /// repeatedly.
     IdleWaiterProposed,
@@ -68,31 +68,31 @@ pub enum Bug {
     /// A pop that follows a push takes the element that a blocked client was waiting for.
     WaiterOvertaken,
     /// The last of several stream entries delivered to a consumer is not added to its pending list.
-    GivenNotPending,
+    DeliveredEntryNotPending,
     /// A stream entry that another consumer claims also stays pending for its previous owner.
-    TakenOverStays,
+    ClaimedEntryKeepsOldOwner,
     /// A consumer group that reads some entries of a stream counts as having read all.
     GroupSkipsEntries,
     /// Tracking clients get an invalidation only for the first key that an entry changes.
-    FirstChangeTold,
+    OnlyFirstKeyInvalidated,
     /// The reads of a transaction that also writes are not tracked.
-    ReadsOfLogUntracked,
+    TransactionReadsUntracked,
     /// A deleted field is still counted.
     RemovedStillCounted,
     /// When two tree nodes of a collection are merged, one is lost.
-    JoinedNodeLost,
+    MergedTreeNodeLost,
     /// A sorted set member's new score is written to only one of the set's two trees.
     ScoreInOneTree,
     /// The tree nodes of a large collection remain after it is deleted.
-    DeadCollectionStays,
+    DeletedCollectionLeaks,
     /// A read is served from a view that was taken before the current leadership.
     ViewOfEarlierMastership,
     /// A new master sets the log clock to its wall clock, although its voters are synchronized.
-    NewMasterTakesItsWallTime,
+    NewMasterJumpsToWallClock,
     /// The log clock jumps to the master's wall clock instead of slewing by 10%.
     ClockSlewsAtOnce,
     /// A read decides expiry by the local clock instead of the log clock.
-    ExpiryByReadersClock,
+    ExpiryUsesLocalClock,
     /// EXEC compares watched versions before it is proposed, not when it is applied.
     WatchComparedEarly,
     /// A reply that belongs to no request is sent.
@@ -106,24 +106,24 @@ pub enum Bug {
     /// The store's applied index is one behind its rows, so that an entry is applied twice.
     IndexBehindRows,
     /// A snapshot's index is one entry ahead of its rows.
-    HeadAheadOfItsRows,
+    SnapshotAheadOfItsRows,
     /// A snapshot's index is two entries behind its rows, so a node that installs it applies them
     /// twice.
-    HeadBehindItsRows,
+    SnapshotBehindItsRows,
     /// Unacknowledged messages are not retransmitted.
     UnansweredNotResent,
     /// The leader sends a follower everything at once, ignoring the flow control window.
     WindowIgnored,
     /// A lease release is accepted from any node.
-    ReleaseFromAnybody,
+    ReleaseFromAnyNode,
     /// A snapshot found at startup counts as durable, although its rename may not be.
-    HeadNameNotSynced,
+    SnapshotRenameNotSynced,
     /// A failed sync is retried, and the retry's success is trusted.
     FailedSyncRetried,
     /// SCAN continues from another node's cursor.
     CursorOfAnotherNode,
     /// SCAN returns keys that were created after it started.
-    ScanMeetsNewKeys,
+    ScanReturnsNewKeys,
     /// An overwritten key gets a new creation index, so SCAN misses it.
     OverwrittenKeyIsNew,
     /// The deletion of a large range also hides keys that were set in it afterwards.
@@ -132,7 +132,7 @@ pub enum Bug {
     RemovalSkipsRows,
     /// A candidate adopts the chosen index of a promise, although its own log has different entries
     /// there.
-    BelievesEveryChosen,
+    ChosenIndexAdoptedUnchecked,
     /// A node that lost its disk stops waiting at the release of a ballot, although its earlier
     /// incarnation may have granted a lease to another one.
     ReleaseEndsInheritedWait,
@@ -140,7 +140,7 @@ pub enum Bug {
     /// acknowledged.
     StuckLeaderStays,
     /// Leases are measured by a clock whose rate a time daemon adjusts.
-    LeasesBySteeredClock,
+    LeasesUseSlewedClock,
     /// A recovered node adopts the members of the old cluster from a node that still knows them.
     RecoveredNodeJoinsOldCluster,
     /// `recover` ranks survivors by the length of their logs.
@@ -148,11 +148,11 @@ pub enum Bug {
     /// `recover` leaves out the entries that the survivor does not know to be chosen.
     RecoveryDropsTail,
     /// TIME in a script returns the node's time instead of the entry's.
-    ScriptTimeOfNode,
+    ScriptUsesLocalTime,
     /// The order of `pairs` in a script depends on the node.
-    ScriptOrderOfNode,
+    ScriptUsesLocalOrder,
     /// `math.random` is seeded by the node, not by the entry.
-    ScriptSeedOfNode,
+    ScriptUsesLocalSeed,
     /// A transaction that hits a limit is refused, but its earlier writes stay.
     LimitKeepsWrites,
     /// A deferred command is reported as refused, and proposed again all the same.
@@ -160,15 +160,15 @@ pub enum Bug {
     /// A node that skipped a command after a panic continues without asking the others.
     SkipNotConfirmed,
     /// The last bit of a power in a script depends on the node.
-    ScriptRoundingOfNode,
+    ScriptUsesLocalRounding,
     /// The cluster version is raised although a learner does not support it.
     GateIgnoresLearner,
     /// A node's version still counts after its connections have closed.
     GateTrustsClosedLink,
     /// A script can call a command that is newer than the cluster version.
-    ScriptPassesGate,
+    ScriptBypassesVersionGate,
     /// A node is admitted, and loads a snapshot, although it does not support the cluster version.
-    OldNodeTakesNewHead,
+    OldNodeLoadsNewSnapshot,
 }
 
 #[cfg(feature = "planted-bugs")]
@@ -191,8 +191,8 @@ pub fn plant_panics(panics: bool) {
     PANICS.set(panics);
 }
 
-/// Panics after a command has run, as a bug in it would: if `plant_panics` asks for it, or if an argument equals
-/// the environment variable `ARAKOON_PLANTED_PANIC`. Does nothing in a release.
+/// Panics after a command has run, as a bug in it would: if `plant_panics` asks for it, or if an
+/// argument equals the environment variable `ARAKOON_PLANTED_PANIC`. Does nothing in a release.
 #[inline]
 pub fn panic_if_planted(args: &[bytes::Bytes]) {
     #[cfg(feature = "planted-bugs")]

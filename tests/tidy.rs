@@ -10,7 +10,7 @@ const LINES_MAX: usize = 900;
 /// The modules of this crate that each module may import.
 const IMPORTS: [(&str, &[&str]); 15] = [
     ("paxos", &[]),
-    ("head", &[]),
+    ("snapshot", &[]),
     ("store", &[]),
     ("disk", &[]),
     ("net", &[]),
@@ -23,7 +23,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
     ("transaction_log", &["paxos", "disk"]),
     (
         "node",
-        &["command", "peers", "transaction_log", "head", "keyspace", "store", "paxos", "disk"],
+        &["command", "peers", "transaction_log", "snapshot", "keyspace", "store", "paxos", "disk"],
     ),
     (
         "server",
@@ -49,7 +49,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
             "command",
             "peers",
             "transaction_log",
-            "head",
+            "snapshot",
             "keyspace",
             "store",
             "paxos",
@@ -219,7 +219,7 @@ fn the_checks_detect_violations() {
         ("paxos", "let x = fastrand::u64(..);", "draws from the global generator"),
         ("paxos", "let x = rand::random();", "names rand::"),
         ("paxos", "use crate::disk::Disk;", "paxos imports disk"),
-        ("head", "use crate::paxos::Index;", "head imports paxos"),
+        ("snapshot", "use crate::paxos::Index;", "head imports paxos"),
         ("store", "fn f(x: crate::node::Driver) {}", "store imports node"),
         ("node", "use crate::{store::Store, server::Node};", "node imports server"),
         ("command", "use crate::{store::{Row, Rows}, paxos::Index};", "command imports paxos"),

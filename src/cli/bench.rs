@@ -28,7 +28,7 @@ use load::{Plan, Shared, Totals};
 use mix::Mix;
 
 /// The timeout of the initial INFO request.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Arguments of `arakoon bench`.
 #[derive(Args, Debug, Clone)]
@@ -118,7 +118,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
 /// Returns the addresses to connect to, with the master first. For a server other than Arakoon this
 /// is only `connect`.
 fn find_addresses(connect: &str) -> anyhow::Result<Vec<String>> {
-    let Report { status, .. } = Report::fetch(connect, ANSWER_WITHIN)
+    let Report { status, .. } = Report::fetch(connect, REPLY_TIMEOUT)
         .with_context(|| format!("cannot reach {connect}; check that the server is running"))?;
     let master = status.master_address.clone().filter(|_| !status.is_master());
     let mut addresses: Vec<String> = master.into_iter().chain([connect.to_owned()]).collect();

@@ -12,7 +12,7 @@ use anyhow::Context;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 
-use crate::config::path_without_shell;
+use crate::config::refuse_shell_expansion;
 
 mod allocator;
 mod background_writer;
@@ -112,8 +112,8 @@ pub struct ServeArgs {
     /// file.
     #[arg(long)]
     pub no_redis_cluster: bool,
-    /// Let the cluster continue without commands that panic on a majority of its nodes, even though they may have
-    /// been acknowledged. Use it on one node, and only when the log asks for it.
+    /// Let the cluster continue without commands that panic on a majority of its nodes, even though
+    /// they may have been acknowledged. Use it on one node, and only when the log asks for it.
     #[arg(long)]
     pub skip_failed_commands: bool,
     /// Exit when this parent process exits. `dev` uses it so that no node is left running.
@@ -226,7 +226,7 @@ fn one_line(error: &anyhow::Error) -> String {
 
 /// Parses a path, and rejects one that the shell did not expand, as in `--dir=~/data`.
 fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| match path.to_str().map(path_without_shell) {
+    PathBufValueParser::new().try_map(|path| match path.to_str().map(refuse_shell_expansion) {
         Some(Err(why)) => Err(why),
         _ => Ok(path),
     })

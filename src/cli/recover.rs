@@ -1,7 +1,7 @@
 //! `arakoon recover`: starts a new cluster from one survivor after a majority is permanently lost.
 //!
-//! This file reports to the operator, `survivors.rs` compares the nodes, and `node::disaster_recovery`
-//! rewrites the directory.
+//! This file reports to the operator, `survivors.rs` compares the nodes, and
+//! `node::disaster_recovery` rewrites the directory.
 
 mod survivors;
 
@@ -70,7 +70,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         "Next, start {name}, and start the other nodes with empty directories. They copy the data from {name}, \
          and the cluster serves clients once all of them are running.\n"
     );
-    if own.seats == 0 && stored.as_ref().is_some_and(|it| it.members == members) {
+    if own.member_count == 0 && stored.as_ref().is_some_and(|it| it.members == members) {
         print(&format!("{name} is already the first node of a new cluster of {names}.\n{next}"))?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -127,7 +127,7 @@ fn new_cluster(
         identity,
         cluster_file: ClusterIdentity { identity, members: members.clone() }.encode(),
         members,
-        seat: options.membership.own_id(),
+        member_id: options.membership.own_id(),
         skips_failed_commands,
         incarnation: open::new_incarnation(),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),

@@ -1,4 +1,5 @@
-//! `arakoon serve`: runs a [`Server`] in this process, and handles signals, panics and the exit code.
+//! `arakoon serve`: runs a [`Server`] in this process, and handles signals, panics and the exit
+//! code.
 
 mod restart;
 mod signals;
@@ -16,7 +17,7 @@ use crate::node::{EarlyStop, Ended, clock};
 use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::{Host, LoadOutcome, Server, ServerOptions, open};
-use crate::store::{distrust_engines_of_this_thread, engine_panic_is_caught};
+use crate::store::{engine_panic_is_caught, record_engine_thread_panic};
 
 /// The exit code of a node whose disk failed.
 const EXIT_STORAGE_FAILED: i32 = 3;
@@ -46,7 +47,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         .context("cannot start Tokio")?;
     match runtime.block_on(serve(&options, &host))? {
         Ended::Stopped => Ok(ExitCode::SUCCESS),
-        Ended::Outlived(above) => {
+        Ended::Superseded(above) => {
             open::prepare_restart(&options, above)?;
             Err(restart::exec_self()).context("cannot restart the process")
         }
@@ -60,7 +61,7 @@ async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
     let loaded = match Server::load(options, host).await? {
         LoadOutcome::Ready(loaded) => *loaded,
         LoadOutcome::Stopped => signals::exit_while_loading(),
-        LoadOutcome::MemberOrderChanged => return Ok(Ended::Outlived(Incarnation(0))),
+        LoadOutcome::MemberOrderChanged => return Ok(Ended::Superseded(Incarnation(0))),
     };
     drop(exit_guard);
     let server = Server::start(loaded, host).await?;
@@ -93,7 +94,8 @@ fn host() -> Host {
     }
 }
 
-/// Makes a panic on any thread abort the process, so that a broken invariant cannot leave part of a node running.
+/// Makes a panic on any thread abort the process, so that a broken invariant cannot leave part of a
+/// node running.
 fn abort_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         if engine_panic_is_caught() {
@@ -103,7 +105,7 @@ fn abort_on_panic() {
             return logging::log_panic(panic);
         }
         // This comes first, because logging may block on a slow reader.
-        distrust_engines_of_this_thread();
+        record_engine_thread_panic();
         logging::log_panic(panic);
         std::process::abort();
     }));
@@ -111,8 +113,9 @@ fn abort_on_panic() {
 
 /// Asks the kernel to kill this process when the parent's thread that started it ends.
 ///
-/// The signal is SIGKILL, because the nodes of a killed `dev` must exit at once, and a node survives a kill at any
-/// time. The parent may have died before the request, which shows as a different parent pid.
+/// The signal is SIGKILL, because the nodes of a killed `dev` must exit at once, and a node
+/// survives a kill at any time. The parent may have died before the request, which shows as a
+/// different parent pid.
 fn exit_with_parent(parent: i32) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))
         .context("cannot set the parent death signal")?;

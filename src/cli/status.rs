@@ -1,7 +1,7 @@
 //! `arakoon status`: queries every node and prints the results as a table or as JSON.
 //!
-//! Each row shows what that node reports about itself. Only the lag uses another node's data: it is measured against
-//! the master's chosen index.
+//! Each row shows what that node reports about itself. Only the lag uses another node's data: it is
+//! measured against the master's chosen index.
 
 pub(super) mod query;
 mod versions;
@@ -44,7 +44,8 @@ struct ClusterStatus {
     nodes: Vec<QueriedNode>,
 }
 
-/// Prints the status. It succeeds only if there is a master with a quorum and no node's data differs.
+/// Prints the status. It succeeds only if there is a master with a quorum and no node's data
+/// differs.
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let members = match (&args.target.config, &args.target.connect) {
         (Some(file), _) => query::config_members(&Config::load(file)?),
@@ -100,7 +101,8 @@ impl ClusterStatus {
         self.has_quorum() && self.inconsistent().is_empty()
     }
 
-    /// Returns the number of chosen entries that a node has not applied, if there is a master to compare with.
+    /// Returns the number of chosen entries that a node has not applied, if there is a master to
+    /// compare with.
     fn lag(&self, status: &NodeInfo) -> Option<u64> {
         let (_, master) = self.master().filter(|_| status.has_opened_log())?;
         Some(master.chosen_index.saturating_sub(status.applied_index))
@@ -184,11 +186,12 @@ fn info_json(report: &Report) -> Map<String, Value> {
     fields.map(|(name, text)| (name.clone(), value(text))).collect()
 }
 
-/// Returns what an operator should know about a node: its problems, or else the meaning of an unusual role.
+/// Returns what an operator should know about a node: its problems, or else the meaning of an
+/// unusual role.
 fn note(status: &NodeInfo) -> String {
     let health = &status.health;
     let mut notes = Vec::new();
-    if let Some(mismatch) = &health.head_mismatch {
+    if let Some(mismatch) = &health.snapshot_mismatch {
         notes.push(format!("SNAPSHOT MISMATCH {mismatch}"));
     }
     if let Some(transfer) = status.catch_up {

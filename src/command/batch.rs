@@ -37,7 +37,7 @@ const HEADER_BYTES: usize = 1 + 8 + 8 + 4;
 const COMMAND: u8 = 1;
 const TRANSACTION: u8 = 2;
 const CLOCK: u8 = 3;
-const HEAD: u8 = 4;
+const SNAPSHOT: u8 = 4;
 const LEVEL: u8 = 5;
 const SHORT_CLOCK: u8 = 6;
 const CLUSTER: u8 = 7;
@@ -51,9 +51,9 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 /// The highest item level that this release can apply. Level 2 adds SET with IFEQ, IFNE, IFDEQ or
 /// IFDNE. Level 3 is [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
-/// From this level on, results are bounded (`apply/version_1.rs`), large range removals run in steps,
-/// each command of a transaction writes its own key version, and any error of an assertion rolls back
-/// its transaction.
+/// From this level on, results are bounded (`apply/version_1.rs`), large range removals run in
+/// steps, each command of a transaction writes its own key version, and any error of an assertion
+/// rolls back its transaction.
 pub const LEVEL_BOUNDED: u8 = 3;
 
 /// A key and the version it must still have when the transaction is applied.
@@ -94,7 +94,7 @@ pub enum Item {
         expired_keys_max: u16,
     },
     /// Requests a snapshot of the state after this entry.
-    Head,
+    Snapshot,
     /// Sets the cluster's identity, members and version.
     Cluster(ClusterRecord),
     /// Records the offset between the log clock and real time.
@@ -191,8 +191,8 @@ pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
 }
 
 /// Appends a snapshot request.
-pub fn encode_head(out: &mut BytesMut) {
-    out.put_u8(HEAD);
+pub fn encode_snapshot(out: &mut BytesMut) {
+    out.put_u8(SNAPSHOT);
 }
 
 /// Appends a cluster record.
@@ -345,7 +345,7 @@ impl Items {
                 let limit = u16::from_be_bytes([self.u8()?, self.u8()?]);
                 Item::Clock { expired_keys_max: limit.min(EXPIRED_PER_CLOCK_MAX) }
             }
-            HEAD => Item::Head,
+            SNAPSHOT => Item::Snapshot,
             CLUSTER => {
                 let record = ClusterRecord::decode(&self.string()?)
                     .ok_or(BatchError::Damaged("invalid cluster record"))?;
@@ -476,7 +476,7 @@ mod tests {
                     encode_transaction(&mut out, watches, calls);
                 }
                 Item::Clock { expired_keys_max } => encode_clock(&mut out, *expired_keys_max),
-                Item::Head => encode_head(&mut out),
+                Item::Snapshot => encode_snapshot(&mut out),
                 Item::Cluster(record) => encode_cluster(&mut out, record),
                 Item::RealTime { ahead_ms } => encode_real_time(&mut out, *ahead_ms),
                 Item::ConfirmSkips { digest } => encode_confirm_skips(&mut out, *digest),
@@ -503,7 +503,7 @@ mod tests {
                 .prop_map(|(watches, calls)| Item::Transaction { watches, calls }),
             Just(Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX }),
             (0..EXPIRED_PER_CLOCK_MAX).prop_map(|max| Item::Clock { expired_keys_max: max }),
-            Just(Item::Head),
+            Just(Item::Snapshot),
             any::<u64>().prop_map(|digest| Item::ConfirmSkips { digest }),
             any::<i64>().prop_map(|ahead_ms| Item::RealTime { ahead_ms }),
             (0..=CLUSTER_VERSION, any::<u128>(), vec(any::<String>(), 0..7)).prop_map(

@@ -13,8 +13,8 @@ use crate::keyspace::{Exceeded, Limit, ROW_BYTES_MAX};
 /// An entry starts no further item once its items hold this many bytes. All nodes must use the same
 /// value.
 pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
-/// An entry starts no further item after this many steps, which are a few seconds of work. All nodes
-/// must use the same value.
+/// An entry starts no further item after this many steps, which are a few seconds of work. All
+/// nodes must use the same value.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
 /// The prefixes of the limit errors. Scripts can store these texts, so they cannot change within a
@@ -35,8 +35,8 @@ pub fn is_limit_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if PREFIXES.iter().any(|it| text.starts_with(it)))
 }
 
-/// Returns whether a reply may be a limit error, including those of scripts. A script can also return
-/// the same text deliberately.
+/// Returns whether a reply may be a limit error, including those of scripts. A script can also
+/// return the same text deliberately.
 pub fn may_be_limit_error(reply: &Reply) -> bool {
     let of_script =
         ["ERR the script took more than ", "ERR the script's commands wrote more than "];
@@ -44,13 +44,14 @@ pub fn may_be_limit_error(reply: &Reply) -> bool {
         || matches!(reply, Reply::Error(text) if of_script.iter().any(|it| text.starts_with(it)))
 }
 
-/// Returns the error for the commands that were not proposed because the replies before them in the same submission
-/// take too much memory.
+/// Returns the error for the commands that were not proposed because the replies before them in the
+/// same submission take too much memory.
 pub fn held_replies_too_large() -> Reply {
     limit_error("the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)")
 }
 
-/// Replaces the command's position, counted from 0, in an error from [`rolled_back`]. Other replies stay as they are.
+/// Replaces the command's position, counted from 0, in an error from [`rolled_back`]. Other replies
+/// stay as they are.
 pub fn reposition(reply: Reply, position_of: impl FnOnce(usize) -> Option<usize>) -> Reply {
     const BEFORE: &str = " the transaction was rolled back at its command ";
     let changed = |text: &str| {
@@ -113,7 +114,8 @@ pub fn in_version_1(reply: Reply) -> Reply {
     }
 }
 
-/// Returns the reply to EXEC when the transaction's command at `position`, counted from 0, failed with `error`.
+/// Returns the reply to EXEC when the transaction's command at `position`, counted from 0, failed
+/// with `error`.
 pub fn rolled_back(position: usize, name: &str, error: &Reply) -> Reply {
     let Reply::Error(text) = error else { return error.clone() };
     let (code, cause) = text.split_once(' ').unwrap_or(("ERR", text));

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::limits::read_exceeded;
-use crate::keyspace::{Allowance, Exceeded, Keyspace, ReadError, View};
+use crate::keyspace::{Exceeded, Keyspace, ReadError, ReadQuota, View};
 use crate::store::StoreError;
 
 /// Runs a read.
@@ -56,8 +56,8 @@ impl From<ReadError> for Failure {
 /// The first word of a failed assertion's error.
 pub const ASSERT_FAILED: &str = "ASSERTFAILED";
 
-/// The reply to a PUBLISH that runs from the log. Subscriptions are not replicated, so the receivers
-/// cannot be counted there.
+/// The reply to a PUBLISH that runs from the log. Subscriptions are not replicated, so the
+/// receivers cannot be counted there.
 pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
 
 /// The error for a command that panicked, or that failed after it had changed something.
@@ -81,12 +81,12 @@ pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
 /// Runs a read, and counts its reply against the view's budget.
 pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreError> {
     let before = view.left();
-    within_allowance(read(view, args)?, view, before)
+    within_quota(read(view, args)?, view, before)
 }
 
 /// Counts a reply against `before`, the view's budget before the read. Returns the reply, or a
 /// limit error if it is too large.
-pub fn within_allowance(reply: Reply, view: &View, before: Allowance) -> Result<Reply, StoreError> {
+pub fn within_quota(reply: Reply, view: &View, before: ReadQuota) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
         Err(ReadError::Exceeded(what)) => Ok(read_exceeded(what)),
         Err(ReadError::Store(error)) => Err(error),

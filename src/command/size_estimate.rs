@@ -2,7 +2,7 @@
 //!
 //! A request of a few bytes can produce a value of 16 MiB. The master estimates each result from
 //! the command's [`super::spec::Cost`], and closes an entry when the estimates add up to
-//! [`ENTRY_CHARGE_MAX`]. An estimate may be wrong: from cluster version 2 on, the budgets in
+//! [`ENTRY_ESTIMATE_MAX`]. An estimate may be wrong: from cluster version 2 on, the budgets in
 //! `apply` decide. Older versions enforce limits on the estimates themselves
 //! (`apply/version_1.rs`).
 
@@ -13,7 +13,7 @@ use super::spec::{Spec, Values};
 use crate::keyspace::{ReadError, View};
 
 /// A submission or entry takes no further commands once their estimates reach this many bytes.
-pub const ENTRY_CHARGE_MAX: usize = 64 << 20;
+pub const ENTRY_ESTIMATE_MAX: usize = 64 << 20;
 
 /// Returns whether stored values can make the result large.
 pub fn depends_on_values(spec: &Spec, args: &[Bytes]) -> bool {
@@ -57,13 +57,13 @@ pub fn worst(spec: &Spec, args: &[Bytes]) -> usize {
 
 /// Returns the estimate for a read of many keys or a range that runs from the log, and 0 for other
 /// commands.
-pub fn of_many(spec: &Spec, args: &[Bytes]) -> usize {
-    if (spec.cost.values)(args) == Values::Many { ENTRY_CHARGE_MAX } else { 0 }
+pub fn of_multi_key_read(spec: &Spec, args: &[Bytes]) -> usize {
+    if (spec.cost.values)(args) == Values::Many { ENTRY_ESTIMATE_MAX } else { 0 }
 }
 
 /// Returns whether the command duplicates a stored value, which an earlier command of the same
 /// transaction may have made large.
-pub fn multiplies(spec: &Spec, args: &[Bytes]) -> bool {
+pub fn duplicates_value(spec: &Spec, args: &[Bytes]) -> bool {
     use Values::{Copied, FirstTwice, LongestFrom};
     matches!((spec.cost.values)(args), Copied | FirstTwice | LongestFrom(_))
 }

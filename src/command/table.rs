@@ -90,7 +90,7 @@ static LOOKUP: OnceLock<Lookup> = OnceLock::new();
 
 /// Finds a command by name, ignoring case.
 pub fn find(name: &[u8]) -> Option<&'static Spec> {
-    find_place(name).map(|(_, spec)| spec)
+    find_with_index(name).map(|(_, spec)| spec)
 }
 
 /// Returns the spec that applies to a call, which may be that of a subcommand.
@@ -107,7 +107,7 @@ pub fn find_full(name: &[u8]) -> Option<&'static Spec> {
 }
 
 /// Works like [`find`], and also returns the command's index.
-pub fn find_place(name: &[u8]) -> Option<(usize, &'static Spec)> {
+pub fn find_with_index(name: &[u8]) -> Option<(usize, &'static Spec)> {
     let slots = &LOOKUP.get_or_init(build_lookup).slots;
     if name.len() > NAME_BYTES_MAX {
         return None;
@@ -128,7 +128,7 @@ pub fn find_place(name: &[u8]) -> Option<(usize, &'static Spec)> {
 
 /// Returns the index of a call's subcommand, or `index` if it has none. `index` and `spec` may be
 /// those of the container or already those of the subcommand.
-pub fn place_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
+pub fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     let asked = spec.of_call(args);
     if std::ptr::eq(asked, spec) {
         return index;
@@ -205,15 +205,15 @@ mod tests {
         let mut seen = BTreeSet::new();
         for container in all() {
             let (index, _) =
-                find_place(container.name.as_bytes()).expect("the command is in the table");
+                find_with_index(container.name.as_bytes()).expect("the command is in the table");
             assert!(seen.insert(index));
             for spec in container.more.subcommands {
                 assert_eq!(spec.name, format!("{}|{}", container.name, spec.short_name()));
                 let args = call(&spec.name.replace('|', " "));
-                let index = place_of_call(index, container, &args);
+                let index = index_of_call(index, container, &args);
                 assert!(index < index_count() && seen.insert(index), "{}", spec.name);
                 assert_eq!(at(index).map(|it| it.name), Some(spec.name));
-                assert_eq!(place_of_call(index, spec, &args), index);
+                assert_eq!(index_of_call(index, spec, &args), index);
             }
         }
         assert!(at(index_count()).is_none());

@@ -12,11 +12,11 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::OutputLimits;
-use super::text::{Lookalike, path_without_shell};
+use super::text::{Lookalike, refuse_shell_expansion};
 use super::{
     Allowed, ClusterConfig, Config, ConfigError, DISK_RESERVE_BYTES_DEFAULT, EngineKind,
-    HEAD_EVERY_BYTES_DEFAULT, LEASE_DEFAULT, LEASE_MAX, LEASE_MIN, LOG_KEEP_BYTES_DEFAULT,
-    LOG_SEGMENT_BYTES_DEFAULT, NODES_MAX, NodeConfig, UPGRADE_AFTER_DEFAULT,
+    LEASE_DEFAULT, LEASE_MAX, LEASE_MIN, LOG_KEEP_BYTES_DEFAULT, LOG_SEGMENT_BYTES_DEFAULT,
+    NODES_MAX, NodeConfig, SNAPSHOT_EVERY_BYTES_DEFAULT, UPGRADE_AFTER_DEFAULT,
 };
 use crate::keyspace::EventClasses;
 
@@ -129,10 +129,10 @@ impl<'a> Reader<'a> {
         Ok(ClusterConfig {
             id,
             lease: self.lease(table)?,
-            head_every_bytes: self.bytes(
+            snapshot_every_bytes: self.bytes(
                 table,
                 self.name_in_use(table, "snapshot_every")?,
-                HEAD_EVERY_BYTES_DEFAULT,
+                SNAPSHOT_EVERY_BYTES_DEFAULT,
                 64 * KIB..=TIB,
             )?,
             log_segment_bytes: self.bytes(
@@ -222,7 +222,7 @@ impl<'a> Reader<'a> {
         if dir.is_empty() {
             return Err(self.error(span, "dir is empty; write for example \"data/n1\"".into()));
         }
-        if let Err(why) = path_without_shell(dir) {
+        if let Err(why) = refuse_shell_expansion(dir) {
             return Err(self.error(span, format!("dir \"{dir}\" {why}")));
         }
         self.require_unique(seen, "dir", dir, span)?;
@@ -510,8 +510,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the name under which `table` sets `key`: its older name if that is present, otherwise `key`. It is an
-    /// error to use both.
+    /// Returns the name under which `table` sets `key`: its older name if that is present,
+    /// otherwise `key`. It is an error to use both.
     fn name_in_use(&self, table: &Table<'a>, key: &'static str) -> Checked<&'static str> {
         let alias = ALIASES.iter().find(|(preferred, _)| *preferred == key);
         let Some(&(_, older)) = alias else { return Ok(key) };

@@ -36,7 +36,7 @@ fn the_documented_file_is_read() {
     let config = parse(DEMO).expect("the demo is valid");
     assert_eq!(config.cluster.id, "demo");
     assert_eq!(config.cluster.lease, Duration::from_millis(500));
-    assert_eq!(config.cluster.head_every_bytes, HEAD_EVERY_BYTES_DEFAULT);
+    assert_eq!(config.cluster.snapshot_every_bytes, SNAPSHOT_EVERY_BYTES_DEFAULT);
     assert_eq!(config.nodes[0].dir, Path::new("etc/data/n1"), "relative to the file");
     assert_eq!(config.nodes[1].dir, Path::new("/var/n2"));
     let membership = config.membership("n2").expect("n2 is listed");
@@ -59,7 +59,7 @@ fn optional_keys_are_read() {
         );
     let config = parse(&text).expect("all keys are known");
     assert_eq!(config.cluster.lease, LEASE_DEFAULT);
-    assert_eq!(config.cluster.head_every_bytes, 1 << 20);
+    assert_eq!(config.cluster.snapshot_every_bytes, 1 << 20);
     assert_eq!(config.cluster.log_segment_bytes, 2 << 20);
     assert_eq!(config.nodes[0].zone.as_deref(), Some("dc1"));
     assert_eq!(config.nodes[0].cache_bytes, Some(1 << 30));
@@ -393,7 +393,7 @@ fn upgrade_after_is_a_duration_or_never() {
 fn snapshot_every_and_head_every_are_one_setting() {
     for key in ["snapshot_every", "head_every"] {
         let text = DEMO.replace("id = ", &format!("{key} = \"3MiB\"\nid = "));
-        assert_eq!(parse(&text).expect("the key is known").cluster.head_every_bytes, 3 << 20);
+        assert_eq!(parse(&text).expect("the key is known").cluster.snapshot_every_bytes, 3 << 20);
         let error = parse(&text.replace("3MiB", "3")).expect_err("the unit is missing");
         assert!(error.message.starts_with(key), "{error}");
         let in_node = DEMO.replace("dir =", &format!("{key} = \"3MiB\"\ndir ="));

@@ -117,7 +117,7 @@ impl std::fmt::Display for Lookalike {
 
 /// Refuses a path that starts with `~` or `$`. Only a shell expands these, so the directory would
 /// get that literal name.
-pub fn path_without_shell(path: &str) -> Result<(), String> {
+pub fn refuse_shell_expansion(path: &str) -> Result<(), String> {
     let Some(first) = path.chars().next().filter(|first| matches!(first, '~' | '$')) else {
         return Ok(());
     };

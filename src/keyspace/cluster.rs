@@ -12,8 +12,8 @@ use crate::store::{Rows, RowsMut, StoreError};
 const ROW: [u8; 5] = [0, 0, 0, 0, b'C'];
 const FORMAT: u8 = 1;
 
-/// Cluster version 1: collections, streams and scripts exist, keys record when they were created, and RESTORE
-/// requires a checksum.
+/// Cluster version 1: collections, streams and scripts exist, keys record when they were created,
+/// and RESTORE requires a checksum.
 pub const V1: u16 = 1;
 /// Cluster version 2: every command runs under a budget and is rolled back when it exceeds a limit.
 /// `docs/formats.md` lists the commands whose results differ from version 1.
@@ -21,9 +21,9 @@ pub const V2: u16 = 2;
 
 /// The highest cluster version that this program supports.
 ///
-/// A change needs a new version if it gives an existing log entry another effect: other rows, another reply inside a
-/// script, or another count of steps. The cluster row says from which entry on the new behaviour applies, so an old
-/// entry always replays as it first ran.
+/// A change needs a new version if it gives an existing log entry another effect: other rows,
+/// another reply inside a script, or another count of steps. The cluster row says from which entry
+/// on the new behaviour applies, so an old entry always replays as it first ran.
 pub const CLUSTER_VERSION: u16 = V2;
 
 /// Data of a cluster version that this program does not support.

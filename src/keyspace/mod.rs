@@ -68,18 +68,18 @@ pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
 pub use collections::layouts::score_of;
 pub use collections::reading::Elements;
-pub use effects::key_accesses::{Changed, Touched};
+pub use effects::key_accesses::{Changed, KeyAccess};
 pub use effects::key_events::Published;
 pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
 pub use effects::messages::ChannelMessage;
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
-pub use keys::mean_ttl::mean_lifetime_ms;
+pub use keys::mean_ttl::mean_ttl_ms;
 pub use keys::meta::{DATABASES, Database, LogClock, Meta};
 pub use keys::range::{KeyRange, after_prefix, next_key};
 pub use keys::range_removal::Removed;
 pub use keys::removal_record::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};
 pub use limits::budget::{Budget, ITEM_BYTES_MAX, ITEM_STEPS_MAX, Limit, ROW_BYTES_MAX};
-pub use limits::read_quota::{Allowance, Exceeded, ReadError};
+pub use limits::read_quota::{Exceeded, ReadError, ReadQuota};
 pub use limits::slices::part_of;
 pub use random::Random;
 pub use scripting::libraries::Function;
@@ -92,7 +92,7 @@ pub use streams::{
 };
 pub use verify::verify;
 pub use view::View;
-pub use writer::{Filled, Keyspace};
+pub use writer::{Keyspace, ReadyKey};
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,9 @@
 //! The random numbers of commands.
 //!
-//! SPOP, and any random read in a script, decide what every node stores. The number stream is therefore part of the
-//! log's format, and must not come from a library that may change it. The generator is Wang Yi's wyrand (constants of
-//! wyhash 4.2), and ranges use Lemire's multiply-and-reject method.
+//! SPOP, and any random read in a script, decide what every node stores. The number stream is
+//! therefore part of the log's format, and must not come from a library that may change it. The
+//! generator is Wang Yi's wyrand (constants of wyhash 4.2), and ranges use Lemire's
+//! multiply-and-reject method.
 
 /// A seeded generator whose output never changes.
 pub struct Random {

@@ -19,7 +19,8 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
 /// Identifies the unconfirmed skips of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skipped {
-    /// The entry of the first skipped command. It is 0 if the cluster has confirmed other skips than this node's.
+    /// The entry of the first skipped command. It is 0 if the cluster has confirmed other skips
+    /// than this node's.
     pub first_index: u64,
     /// A digest that is equal on nodes that skipped the same commands.
     pub digest: u64,

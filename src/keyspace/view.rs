@@ -14,7 +14,7 @@ use super::keys::meta::{Database, LogClock, Meta};
 use super::keys::range::KeyRange;
 use super::keys::removal_record::{Removal, hiding_removal};
 use super::limits::budget::Budget;
-use super::limits::read_quota::{Allowance, Exceeded, ReadError, STEP_BYTES, steps_of};
+use super::limits::read_quota::{Exceeded, ReadError, ReadQuota, STEP_BYTES, steps_of};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix, with_key_row};
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, StoreError};
@@ -27,8 +27,8 @@ type VisitRow<'a> = dyn FnMut(&[u8], Option<(&Header, &Bytes)>) -> bool + 'a;
 ///
 /// The log clock can lag behind `now_ms`, the timestamp that the next entry would get. A key whose
 /// expiry time is between the two is *due*: it may or may not have expired. The view treats a due
-/// key as existing and records that it met one ([`View::met_due`]). The caller must then discard
-/// the result, have the log clock advanced, and read again.
+/// key as existing and records that it met one ([`View::saw_due_key`]). The caller must then
+/// discard the result, have the log clock advanced, and read again.
 pub struct View<'a> {
     pub(super) rows: &'a dyn Rows,
     pub(super) database: Database,
@@ -46,7 +46,7 @@ pub struct View<'a> {
     /// The unfinished range removals of this database.
     removals: Vec<Removal>,
     due: Cell<bool>,
-    left: Cell<Allowance>,
+    left: Cell<ReadQuota>,
     /// Within an entry, the budget that reads are charged to.
     budget: Option<&'a Budget>,
     /// Reads fail once this flag is true.
@@ -68,7 +68,7 @@ pub(super) struct ScriptState {
     pub command: Cell<u64>,
     pub killed: RefCell<Option<Arc<AtomicBool>>>,
     /// See [`View::note_write`].
-    pub met_write: Cell<bool>,
+    pub saw_write: Cell<bool>,
 }
 
 impl<'a> View<'a> {
@@ -98,7 +98,7 @@ impl<'a> View<'a> {
         let (now_ms, due) = (now_ms.max(clock_ms), Cell::new(false));
         let here = |removal: &&Removal| removal.space == database.space && removal.finished_ms == 0;
         let removals = removals.iter().filter(here).cloned().collect();
-        let (left, exceeded) = (Cell::new(Allowance::UNLIMITED), Cell::new(None));
+        let (left, exceeded) = (Cell::new(ReadQuota::UNLIMITED), Cell::new(None));
         let (hits, misses) = (Cell::new(0), Cell::new(0));
         let (stop, latest) = (None, None);
         View {
@@ -156,7 +156,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns the view with this quota.
-    pub fn allowing(self, quota: Allowance) -> View<'a> {
+    pub fn with_quota(self, quota: ReadQuota) -> View<'a> {
         self.allow(quota);
         self
     }
@@ -168,12 +168,12 @@ impl<'a> View<'a> {
     }
 
     /// Replaces the remaining quota.
-    pub fn allow(&self, quota: Allowance) {
+    pub fn allow(&self, quota: ReadQuota) {
         self.left.set(quota);
     }
 
     /// Returns the remaining quota.
-    pub fn left(&self) -> Allowance {
+    pub fn left(&self) -> ReadQuota {
         self.left.get()
     }
 
@@ -195,7 +195,7 @@ impl<'a> View<'a> {
         let Some(steps_left) = left.steps.checked_sub(steps).filter(|_| !stopped) else {
             return Err(self.exceed(Exceeded::Steps));
         };
-        self.left.set(Allowance { steps: steps_left, ..left });
+        self.left.set(ReadQuota { steps: steps_left, ..left });
         if let Some(budget) = self.budget {
             budget.spend(steps);
             budget.check()?;
@@ -208,8 +208,8 @@ impl<'a> View<'a> {
         if self.is_at_least(V2) { self.spend(steps) } else { Ok(()) }
     }
 
-    /// Returns the budget of the log item that reads this view, from cluster version 2 on. Such a read decides whether
-    /// its item is rolled back, so it must cost the same on every node.
+    /// Returns the budget of the log item that reads this view, from cluster version 2 on. Such a
+    /// read decides whether its item is rolled back, so it must cost the same on every node.
     pub fn item_budget(&self) -> Option<&'a Budget> {
         self.budget.filter(|_| self.is_at_least(V2))
     }
@@ -222,14 +222,14 @@ impl<'a> View<'a> {
         let Some(reply_bytes) = left.reply_bytes.checked_sub(bytes as u64 + PART_BYTES) else {
             return Err(self.exceed(Exceeded::ReplyBytes));
         };
-        self.left.set(Allowance { reply_bytes, ..left });
+        self.left.set(ReadQuota { reply_bytes, ..left });
         Ok(())
     }
 
     /// Resets the remaining reply quota to `reply_bytes`, and then charges a reply of `bytes`. This
     /// replaces the charges for the reply's parts with its actual size.
     pub fn settle(&self, reply_bytes: u64, bytes: usize) -> Result<(), ReadError> {
-        self.left.set(Allowance { reply_bytes, ..self.left.get() });
+        self.left.set(ReadQuota { reply_bytes, ..self.left.get() });
         self.answer(bytes)
     }
 
@@ -262,9 +262,10 @@ impl<'a> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
 
-    /// Returns the view with its steps charged to the budget, and its results limited to what the budget can hold.
+    /// Returns the view with its steps charged to the budget, and its results limited to what the
+    /// budget can hold.
     pub(super) fn with_budget(self, budget: &'a Budget) -> View<'a> {
-        self.allow(Allowance { reply_bytes: budget.bytes_left(), ..self.left() });
+        self.allow(ReadQuota { reply_bytes: budget.bytes_left(), ..self.left() });
         View { budget: Some(budget), ..self }
     }
 
@@ -274,7 +275,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns an upper bound on the versions in this view. Keys created later have a higher
-    /// [`Header::born`]. Returns `None` under cluster version 0, which does not record creation
+    /// [`Header::created`]. Returns `None` under cluster version 0, which does not record creation
     /// versions.
     pub fn latest(&self) -> Result<Option<Version>, StoreError> {
         if let Some(latest) = self.latest {
@@ -304,7 +305,7 @@ impl<'a> View<'a> {
 
     /// Returns whether a read met a key or field that has expired at [`View::now_ms`] but not yet
     /// on the log clock.
-    pub fn met_due(&self) -> bool {
+    pub fn saw_due_key(&self) -> bool {
         self.due.get()
     }
 
@@ -443,7 +444,7 @@ impl<'a> View<'a> {
             return true;
         }
         if is_past(deadline_ms, self.now_ms) {
-            if plants(Bug::ExpiryByReadersClock) {
+            if plants(Bug::ExpiryUsesLocalClock) {
                 return true;
             }
             self.note_due();
@@ -451,7 +452,7 @@ impl<'a> View<'a> {
         false
     }
 
-    /// Records that a read met a due key or field. See [`View::met_due`].
+    /// Records that a read met a due key or field. See [`View::saw_due_key`].
     pub(super) fn note_due(&self) {
         self.due.set(true);
     }

@@ -51,8 +51,8 @@ pub struct Keyspace<'a> {
     pub(super) collections: u32,
     /// The garbage queue as it was before the entry.
     garbage_before: GarbageQueue,
-    /// See [`Keyspace::take_filled`].
-    ready_keys: Vec<Filled>,
+    /// See [`Keyspace::take_ready_keys`].
+    ready_keys: Vec<ReadyKey>,
     swapped: bool,
     /// See [`Keyspace::publish`].
     pub(super) published: Vec<Published>,
@@ -77,7 +77,7 @@ struct Savepoint {
 /// A key that blocked clients should check again: a list, sorted set or stream that has grown, or a
 /// stream whose groups have changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Filled {
+pub struct ReadyKey {
     /// The logical database.
     pub db: u8,
     /// The key.
@@ -145,7 +145,7 @@ impl<'a> Keyspace<'a> {
 
     /// Returns the keys that blocked clients should check, in order, and whether a database was
     /// swapped or flushed. Call this at the end of the entry.
-    pub fn take_filled(&mut self) -> (Vec<Filled>, bool) {
+    pub fn take_ready_keys(&mut self) -> (Vec<ReadyKey>, bool) {
         (std::mem::take(&mut self.ready_keys), self.swapped)
     }
 
@@ -171,7 +171,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Sets the cluster version that was in effect before the entry. The default is 0.
-    pub fn know_cluster(&mut self, version: u16) {
+    pub fn set_cluster_version(&mut self, version: u16) {
         self.cluster_version = version;
     }
 
@@ -186,8 +186,8 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Opens a savepoint. Savepoints can be nested.
-    pub fn begin_part(&mut self) {
-        self.rows.begin_part();
+    pub fn begin_savepoint(&mut self) {
+        self.rows.begin_savepoint();
         self.parts.push(Savepoint {
             meta: self.meta,
             removals: self.removals.clone(),
@@ -199,14 +199,14 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Releases the innermost savepoint and keeps the changes made since.
-    pub fn keep_part(&mut self) {
-        self.rows.keep_part();
+    pub fn release_savepoint(&mut self) {
+        self.rows.release_savepoint();
         self.parts.pop();
     }
 
     /// Rolls back to the innermost savepoint and releases it.
-    pub fn undo_part(&mut self) {
-        self.rows.undo_part();
+    pub fn rollback_savepoint(&mut self) {
+        self.rows.rollback_savepoint();
         let before = self.parts.pop().expect("the store has checked that a savepoint is open");
         (self.meta, self.removals, self.changes) = (before.meta, before.removals, before.changes);
         self.ready_keys.truncate(before.ready_keys);
@@ -243,7 +243,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Adds a key's row to a list for [`Keyspace::expect`], using the database's current space.
-    pub fn add_expected(&self, rows: &mut RowList, database: u8, key: &[u8]) {
+    pub fn add_to_prefetch(&self, rows: &mut RowList, database: u8, key: &[u8]) {
         let space = self.meta.databases[usize::from(database)].space;
         rows.add(&[&prefix(space, TAG_KEY), key]);
     }
@@ -266,7 +266,7 @@ impl<'a> Keyspace<'a> {
             if next.len() > 1 {
                 rows.clear();
                 next.iter().for_each(|item| {
-                    self.add_expected(&mut rows, self.database as u8, key_of(item));
+                    self.add_to_prefetch(&mut rows, self.database as u8, key_of(item));
                 });
                 self.rows.expect(&rows);
             }
@@ -301,10 +301,11 @@ impl<'a> Keyspace<'a> {
     /// Starts a client's command or transaction, with its own savepoint and budget.
     pub fn begin_item(&mut self) {
         self.rows.budget.begin_item();
-        self.begin_part();
+        self.begin_savepoint();
     }
 
-    /// Marks the running item as a transaction. `scans` says whether one of its commands scans keys.
+    /// Marks the running item as a transaction. `scans` says whether one of its commands scans
+    /// keys.
     pub fn begin_transaction(&mut self, scans: bool) {
         self.rows.budget.begin_transaction(scans);
     }
@@ -313,9 +314,9 @@ impl<'a> Keyspace<'a> {
     /// item held.
     pub fn end_item(&mut self, keep: bool) -> u64 {
         if keep {
-            self.keep_part();
+            self.release_savepoint();
         } else {
-            self.undo_part();
+            self.rollback_savepoint();
             self.replies_later = None;
         }
         self.rows.budget.end_item()
@@ -364,7 +365,7 @@ impl<'a> Keyspace<'a> {
         let size = value.len() as u64;
         let (kind, version) = (Type::String, self.version);
         let fields = FieldDeadlines::default();
-        let header = Header { kind, version, born: version, deadline_ms, size, fields };
+        let header = Header { kind, version, created: version, deadline_ms, size, fields };
         self.put(key, header, value, old)
     }
 
@@ -451,13 +452,13 @@ impl<'a> Keyspace<'a> {
 
     /// Deletes an existing key, and emits the `del` event.
     pub fn delete(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
-        self.delete_quietly(key, header)?;
+        self.delete_without_event(key, header)?;
         self.notify(EventClass::Generic, "del", key);
         Ok(())
     }
 
     /// Deletes an existing key without emitting an event.
-    pub fn delete_quietly(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
+    pub fn delete_without_event(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
         self.changes += 1;
         self.remove(self.database, key, header)
     }
@@ -479,7 +480,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Writes a key and frees the tree nodes of its `old` value. If there is no old value, the key
-    /// is created at this version, regardless of `header.born`.
+    /// is created at this version, regardless of `header.created`.
     pub(super) fn put(
         &mut self,
         key: &[u8],
@@ -509,9 +510,9 @@ impl<'a> Keyspace<'a> {
     ) {
         self.changes += 1;
         self.note_changed(key);
-        header.born = old
+        header.created = old
             .filter(|_| self.is_at_least(V1) && !plants(Bug::OverwrittenKeyIsNew))
-            .map_or(header.version, |old| old.born);
+            .map_or(header.version, |old| old.created);
         if header.gone_at(self.meta.clock_ms) {
             match old {
                 Some(old) => self.remove_row(self.database, key, old),
@@ -558,7 +559,7 @@ impl<'a> Keyspace<'a> {
     /// Records that clients blocked on this key should check it again.
     pub(super) fn signal_ready(&mut self, key: &[u8], kind: Type, elements: u64) {
         let (db, key) = (self.database as u8, Bytes::copy_from_slice(key));
-        self.ready_keys.push(Filled { db, key, kind: Some(kind), elements });
+        self.ready_keys.push(ReadyKey { db, key, kind: Some(kind), elements });
     }
 
     /// Deletes the row of an expired or hidden key.
@@ -593,7 +594,12 @@ impl<'a> Keyspace<'a> {
         self.note_changed(key);
         if header.kind == Type::Stream {
             let (db, key) = (database as u8, Bytes::copy_from_slice(key));
-            self.ready_keys.push(Filled { db, key, kind: Some(Type::Stream), elements: u64::MAX });
+            self.ready_keys.push(ReadyKey {
+                db,
+                key,
+                kind: Some(Type::Stream),
+                elements: u64::MAX,
+            });
         }
         self.unindex(database, header.deadline_ms, key);
         self.unindex_fields(database, header.fields.first_ms, key);

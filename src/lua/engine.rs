@@ -22,7 +22,7 @@ pub(super) const COMPILED_MAX: usize = 1000;
 /// the memory.
 const COMPILING: Limits = Limits::new(200_000_000, usize::MAX);
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
-/// The prelude that [`Bug::ScriptOrderOfNode`] prepends to a script.
+/// The prelude that [`Bug::ScriptUsesLocalOrder`] prepends to a script.
 const PAIRS_BACKWARDS: &[u8] = b"local function pairs(t) \
     local keys = {} for key in next, t do keys[#keys + 1] = key end \
     return function() local key = table.remove(keys) return key, t[key] end end ";
@@ -179,7 +179,7 @@ impl Engine {
     ) -> Result<Reply, Stop> {
         self.instructions_used = 0;
         let compiled = match program {
-            Program::Script { text, .. } if noise(Bug::ScriptOrderOfNode) % 2 == 1 => {
+            Program::Script { text, .. } if noise(Bug::ScriptUsesLocalOrder) % 2 == 1 => {
                 self.compile(Source::Script, &[PAIRS_BACKWARDS, text].concat(), limits)
             }
             Program::Script { text, .. } => self.compile(Source::Script, text, limits),
@@ -189,7 +189,7 @@ impl Engine {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(reply),
         };
-        self.settings.reset(host.seed() ^ noise(Bug::ScriptSeedOfNode));
+        self.settings.reset(host.seed() ^ noise(Bug::ScriptUsesLocalSeed));
         let (result, usage) = self
             .run_compiled(program, &compiled, (keys, arguments), limits, host)
             .expect("KEYS and ARGV can be allocated");

@@ -29,7 +29,7 @@ impl Limits {
 
     /// Returns conservative limits for a reused state. The script either ends exactly as it would
     /// in a new state, or stops with [`Stop::Memory`] and must be run again in a new state.
-    pub const fn cautious(self) -> Limits {
+    pub const fn conservative(self) -> Limits {
         Limits { is_conservative: true, ..self }
     }
 

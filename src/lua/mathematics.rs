@@ -87,7 +87,7 @@ pub fn replace(lua: &Lua, table: &Table, random: &Random) -> Result<()> {
 }
 
 fn power(base: f64, exponent: f64) -> f64 {
-    f64::from_bits(libm::pow(base, exponent).to_bits() ^ (noise(Bug::ScriptRoundingOfNode) % 2))
+    f64::from_bits(libm::pow(base, exponent).to_bits() ^ (noise(Bug::ScriptUsesLocalRounding) % 2))
 }
 
 fn random_function(lua: &Lua, random: Random) -> Result<Function> {

@@ -21,8 +21,8 @@ impl Stream {
         Stream::over(TcpStream::connect(address).await?)
     }
 
-    /// Wraps a socket that a listener has accepted. Call this on the task that serves the connection, not in the
-    /// accept loop, which a handshake must never block.
+    /// Wraps a socket that a listener has accepted. Call this on the task that serves the
+    /// connection, not in the accept loop, which a handshake must never block.
     pub fn accept(socket: TcpStream) -> io::Result<Stream> {
         Stream::over(socket)
     }
@@ -38,8 +38,9 @@ impl Stream {
         self.flush().await
     }
 
-    /// Writes as much of `bytes` as is possible without waiting, and returns the count. The written bytes need no
-    /// flush. An error counts as 0 bytes; the next read or write detects the broken connection.
+    /// Writes as much of `bytes` as is possible without waiting, and returns the count. The written
+    /// bytes need no flush. An error counts as 0 bytes; the next read or write detects the broken
+    /// connection.
     pub fn try_send(&mut self, bytes: &[u8]) -> usize {
         self.socket.try_write(bytes).unwrap_or(0)
     }
@@ -95,8 +96,8 @@ impl AsyncRead for ReadHalf {
     }
 }
 
-/// The writing half of a [`Stream`]. Clones share the connection and may be used from any thread. Callers must
-/// ensure that only one of them writes at a time.
+/// The writing half of a [`Stream`]. Clones share the connection and may be used from any thread.
+/// Callers must ensure that only one of them writes at a time.
 #[derive(Clone, Debug)]
 pub struct WriteHalf {
     socket: Arc<OwnedWriteHalf>,
@@ -117,8 +118,8 @@ impl WriteHalf {
         Ok(())
     }
 
-    /// Like [`Stream::try_send`], but only an optimization: a transport may always return 0 here. The caller must
-    /// pass the remaining bytes to [`WriteHalf::send`].
+    /// Like [`Stream::try_send`], but only an optimization: a transport may always return 0 here.
+    /// The caller must pass the remaining bytes to [`WriteHalf::send`].
     pub fn try_send(&self, bytes: &[u8]) -> usize {
         self.socket.try_write(bytes).unwrap_or(0)
     }

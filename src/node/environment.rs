@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use super::message::{HeadChunk, HeadName, NodeMessage};
-use super::snapshot::{HeadInfo, HeadSize};
+use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
+use super::snapshot::{SnapshotInfo, SnapshotSize};
 use super::status::Status;
 use super::submission::{Submission, Waiter};
 use crate::keyspace::{Identity, Skipped};
@@ -45,27 +45,27 @@ impl ReadPurpose {
 
 /// A job on snapshot files.
 #[derive(Clone, Debug)]
-pub enum HeadJob {
+pub enum SnapshotJob {
     /// Sends a chunk of `partial`, or the first chunk of the newest snapshot if `partial` is not
     /// available.
     Serve {
         /// The recipient.
         to: NodeId,
         /// The snapshot that the recipient has started to fetch.
-        partial: Option<HeadName>,
+        partial: Option<SnapshotId>,
         /// The offset of the requested chunk in that snapshot.
         offset_bytes: u64,
     },
     /// Closes the snapshot that was held open for this node, whose transfer has ended.
     Release(NodeId),
     /// Writes a snapshot on this node only, once the entry at this position is applied. The result
-    /// is [`Input::HeadWritten`] or [`Input::HeadFailed`].
+    /// is [`Input::SnapshotWritten`] or [`Input::SnapshotFailed`].
     Write(Position),
-    /// Stores a received chunk. The result is [`Input::HeadChunkKept`].
-    Keep(HeadChunk),
+    /// Stores a received chunk. The result is [`Input::SnapshotChunkStored`].
+    Keep(SnapshotChunk),
     /// Verifies a fetched snapshot and loads it into the store. The result is
-    /// [`Input::HeadInstalled`].
-    Install(HeadName),
+    /// [`Input::SnapshotInstalled`].
+    Install(SnapshotId),
 }
 
 /// An input to the driver: a message, a request, or the result of a job.
@@ -91,40 +91,41 @@ pub enum Input {
     /// The applier has made progress.
     Applied(Applied),
     /// This node has written and verified a snapshot.
-    HeadWritten {
+    SnapshotWritten {
         /// The snapshot's id.
-        name: HeadName,
+        name: SnapshotId,
         /// The snapshot's size.
-        size: HeadSize,
+        size: SnapshotSize,
     },
     /// The snapshot at this index was not written, because the disk was full, or because its state
     /// was replaced or is unconfirmed.
-    HeadFailed(Index),
+    SnapshotFailed(Index),
     /// This snapshot was found damaged while it was served, and has been removed.
-    HeadDamaged(HeadName),
+    SnapshotDamaged(SnapshotId),
     /// A received snapshot chunk has been written to disk.
-    HeadChunkKept {
+    SnapshotChunkStored {
         /// The snapshot's id.
-        name: HeadName,
+        name: SnapshotId,
         /// The length of the file's prefix that has been stored; 0 if the partial file is gone.
         kept_bytes: u64,
         /// The size of the complete file.
         size_bytes: u64,
     },
     /// The store now holds this snapshot. `None`: the snapshot was damaged or no longer needed.
-    HeadInstalled(Option<HeadInfo>),
+    SnapshotInstalled(Option<SnapshotInfo>),
     /// The log was compacted, and now starts after this index.
-    Collapsed(Index),
+    Compacted(Index),
     /// The disk became nearly full (`true`), or has enough free space again (`false`).
     DiskNearlyFull(bool),
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
-    /// The operator allows this node to confirm the skipping of commands that may have been acknowledged.
+    /// The operator allows this node to confirm the skipping of commands that may have been
+    /// acknowledged.
     SkipFailedCommands,
     /// Requests a graceful stop: hand over leadership, then end the driver.
     Stop,
     /// Requests that this master hands over leadership and continues as a replica.
-    HandOver(HandOverOrder),
+    HandOver(HandOverRequest),
     /// Cancels a handover that is not complete yet.
     AbortHandOver,
     /// Requests that this node becomes the master, by asking the current master to hand over.
@@ -134,7 +135,7 @@ pub enum Input {
     },
     /// Requests a snapshot on all nodes. It is ignored unless this node leads and has no earlier
     /// request outstanding.
-    WriteHead,
+    WriteSnapshot,
     /// Requests an immediate raise to this cluster version. It takes effect only if this node leads
     /// and all members support the version.
     RaiseVersion(u16),
@@ -177,10 +178,10 @@ pub trait Environment {
     /// Applies entries to the store. The result is [`Input::Applied`].
     fn apply(&mut self, job: ApplyJob);
     /// Starts a job on snapshot files.
-    fn head(&mut self, job: HeadJob);
+    fn snapshot(&mut self, job: SnapshotJob);
     /// Compacts the log below an index, keeping what the store has not synced yet. The result is
-    /// [`Input::Collapsed`], if anything was dropped.
-    fn collapse_log(&mut self, below: Index);
+    /// [`Input::Compacted`], if anything was dropped.
+    fn compact_log(&mut self, below: Index);
     /// Publishes the status to client sessions. It must take effect before this method returns,
     /// because a driver that has stopped serving may release its lease in the next call.
     fn publish(&mut self, status: &Arc<Status>);
@@ -188,18 +189,18 @@ pub trait Environment {
     fn close_clients(&mut self);
     /// Returns whether the store's memtables are full. No entries are dispatched while they are.
     /// Must not wait for the store.
-    fn over_bound(&self) -> bool;
+    fn is_memory_full(&self) -> bool;
     /// Returns whether another entry with client writes may be proposed now. It may not while the
     /// memtables are full, or during the delay that a write stall puts between entries. Must not
     /// wait for the store.
-    fn admits_updates(&self) -> bool;
+    fn admits_writes(&self) -> bool;
     /// Returns whether the store is known to be reducing its backlog, so that writes that wait for
     /// it should not time out.
     fn store_makes_progress(&mut self) -> bool {
         false
     }
     /// Records that an entry with client writes was proposed, which starts the write stall's delay.
-    fn updates_proposed(&self);
+    fn note_writes_proposed(&self);
     /// Returns the highest cluster version that another node supports, or `None` while it is not
     /// connected.
     fn peer_version(&self, node: NodeId) -> Option<u16>;
@@ -208,12 +209,12 @@ pub trait Environment {
     /// Returns the wall clock in milliseconds since the epoch.
     fn wall_ms(&self) -> u64;
     /// Returns whether the machine and its clocks seem to have been paused since the last call.
-    fn stood_still(&mut self) -> bool;
+    fn was_paused(&mut self) -> bool;
 }
 
 /// The parameters of a planned handover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct HandOverOrder {
+pub struct HandOverRequest {
     /// The successor. `None` selects the follower with the longest matching log.
     pub target: Option<NodeId>,
     /// Hands over at the timeout even if the successor is behind. It then fetches the missing

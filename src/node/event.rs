@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use super::tracking::Keepers;
+use super::tracking::TrackingClients;
 use crate::command::scripting::LuaCall;
-use crate::keyspace::{Changed, Filled, Published};
+use crate::keyspace::{Changed, Published, ReadyKey};
 
 /// An event that sessions may be waiting for.
-pub enum News {
+pub enum NodeEvent {
     /// More of the log is durable, on this node or on a follower.
     Synced,
     /// This node has a new snapshot, or failed to write one.
-    HeadEnded,
+    SnapshotFinished,
     /// A large range deletion has finished, so its count is known.
     RemovalEnded,
     /// These keys gained elements that blocked clients may want. The callback sends the entry's
     /// replies, and must be called after the blocked clients have been served.
-    Filled(Vec<Filled>, Then),
+    ReadyKey(Vec<ReadyKey>, Callback),
     /// Databases were swapped, or a snapshot replaced them.
     Swapped,
     /// An entry produced these keyspace notifications and pub/sub messages, in order. Only the node
@@ -24,13 +24,13 @@ pub enum News {
     Published(Vec<Published>),
     /// These keys were changed by an entry with these tracking clients. The entry's replies are
     /// sent after the listener returns.
-    Changed(Changed, Keepers),
+    Changed(Changed, TrackingClients),
     /// A script in the log starts to run (`Some`), or has finished (`None`).
     Script(Option<LuaCall>),
 }
 
 /// A callback that must be called exactly once.
-pub type Then = Box<dyn FnOnce() + Send>;
+pub type Callback = Box<dyn FnOnce() + Send>;
 
 /// Receives each event on the thread that produces it. It must not block.
-pub type EventListener = Arc<dyn Fn(News) + Send + Sync>;
+pub type EventListener = Arc<dyn Fn(NodeEvent) + Send + Sync>;

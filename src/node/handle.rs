@@ -8,7 +8,7 @@ use parking_lot::RwLock;
 
 use super::apply::AppliedCounts;
 use super::clock::StampFloor;
-use super::environment::{HandOverOrder, Input};
+use super::environment::{HandOverRequest, Input};
 use super::inbox::Inbox;
 use super::refusal::Refusal;
 use super::status::Status;
@@ -128,7 +128,7 @@ impl Handle {
     /// Checks that this node currently accepts writes. A submission may still fail.
     pub fn may_write(&self) -> Result<(), Refusal> {
         self.serves(u64::MAX)?;
-        match self.status().and_then(|status| status.updates_refused.clone()) {
+        match self.status().and_then(|status| status.write_refusal.clone()) {
             Some(refusal) => Err(refusal),
             None => Ok(()),
         }
@@ -163,9 +163,9 @@ impl Handle {
         self.inbox.wake();
     }
 
-    /// Requests a snapshot; see [`Input::WriteHead`].
-    pub fn write_head(&self) {
-        self.inbox.push(Input::WriteHead);
+    /// Requests a snapshot; see [`Input::WriteSnapshot`].
+    pub fn write_snapshot(&self) {
+        self.inbox.push(Input::WriteSnapshot);
     }
 
     /// Asks the master to raise the cluster version to this one now.
@@ -179,7 +179,7 @@ impl Handle {
     }
 
     /// Requests a planned handover of leadership.
-    pub fn hand_over(&self, order: HandOverOrder) {
+    pub fn hand_over(&self, order: HandOverRequest) {
         self.inbox.push(Input::HandOver(order));
     }
 

@@ -25,9 +25,10 @@ pub fn change_members(
     rows: &mut dyn RowsMut,
     change: impl FnOnce(&mut Vec<u64>),
 ) -> Result<(), StoreError> {
-    let mut lives = members(rows)?;
-    change(&mut lives);
-    let value: Vec<u8> = lives.iter().flat_map(|life| life.to_be_bytes()).collect();
+    let mut incarnations = members(rows)?;
+    change(&mut incarnations);
+    let value: Vec<u8> =
+        incarnations.iter().flat_map(|incarnation| incarnation.to_be_bytes()).collect();
     rows.put(&MEMBERS_ROW, value.into());
     Ok(())
 }

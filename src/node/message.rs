@@ -24,16 +24,16 @@ pub enum NodeMessage {
         updates_lack: Option<Vec<paxos::NodeId>>,
     },
     /// The sender has written this snapshot. The receiver compares the hash with its own.
-    HeadDigest(HeadName),
+    SnapshotDigest(SnapshotId),
     /// Requests a chunk of `partial`, or the first chunk of the receiver's newest snapshot.
-    HeadRequest {
+    SnapshotRequest {
         /// The snapshot that the sender has started to fetch.
-        partial: Option<HeadName>,
+        partial: Option<SnapshotId>,
         /// The offset of the requested chunk in that snapshot.
         offset_bytes: u64,
     },
     /// The reply to a snapshot request.
-    HeadChunk(HeadChunk),
+    SnapshotChunk(SnapshotChunk),
     /// Asks the leader to hand over to the sender. Nodes of older versions ignore this message.
     AskForMastership {
         /// The ballot of the leader that is asked.
@@ -73,20 +73,20 @@ pub enum NodeMessage {
     /// From the leader: the receiver's state is wrong, and must be replaced by a snapshot.
     SkipsRejected {
         /// The leader's newest snapshot, if it is ahead of the receiver.
-        snapshot: Option<HeadName>,
+        snapshot: Option<SnapshotId>,
     },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeadName {
+pub struct SnapshotId {
     /// The last entry that the snapshot includes.
     pub index: paxos::Index,
     /// The hash of its rows.
     pub hash: [u8; 32],
 }
 
-impl HeadName {
+impl SnapshotId {
     /// Returns the first eight bytes of the hash in hexadecimal, as `status` prints them.
     pub fn short_hash(&self) -> String {
         self.hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
@@ -96,9 +96,9 @@ impl HeadName {
 /// A chunk of a snapshot file. The files of one snapshot may differ between nodes in their blocks
 /// and footer, so a transfer that changes its source restarts unless the file sizes are equal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeadChunk {
+pub struct SnapshotChunk {
     /// The snapshot's id.
-    pub name: HeadName,
+    pub name: SnapshotId,
     /// The size of the complete file.
     pub size_bytes: u64,
     /// The offset of `bytes` in the file.

@@ -1,7 +1,7 @@
 //! The status that the driver publishes for sessions, `INFO`, `ROLE` and `arakoon status`.
 
 use super::clock::StampFloor;
-use super::message::HeadName;
+use super::message::SnapshotId;
 use super::refusal::Refusal;
 use super::version_gate::MemberVersions;
 use crate::keyspace::Identity;
@@ -81,7 +81,7 @@ pub struct Status {
     /// The error for requests that arrive while the node does not serve.
     pub refusal: Refusal,
     /// The error for writes, if they are refused although reads are served.
-    pub updates_refused: Option<Refusal>,
+    pub write_refusal: Option<Refusal>,
     /// The log clock that clients see until the next step.
     pub stamp_floor: StampFloor,
     /// The master, if one is known: a node that has reported within the last lease that it serves.
@@ -115,9 +115,9 @@ pub struct Status {
     /// The number of queued submissions plus the number of proposed entries in flight.
     pub queued: usize,
     /// This node's newest snapshot.
-    pub head: Option<HeadName>,
+    pub snapshot: Option<SnapshotId>,
     /// An index at which two nodes' snapshots differ, and one of these nodes.
-    pub head_mismatch: Option<(Index, NodeId)>,
+    pub snapshot_mismatch: Option<(Index, NodeId)>,
     /// The leader's log contradicts what this node knows to be chosen at this index.
     pub conflict: Option<Index>,
     /// The progress of a snapshot transfer to this node, if there is one.
@@ -127,7 +127,7 @@ pub struct Status {
     /// The cluster versions that the members support.
     pub versions: MemberVersions,
     /// While the node waits for bootstrap: the members that it has not heard from.
-    pub founding_lacks: Vec<NodeId>,
+    pub bootstrap_missing: Vec<NodeId>,
     /// The unresponsive nodes that keep writes from being acknowledged, according to the master.
     pub updates_lack: Vec<NodeId>,
     /// The boot clock time at which this node last led or knew a leader; 0 if it has not since it

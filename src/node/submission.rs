@@ -7,22 +7,22 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::refusal::Refusal;
-use super::tracking::Keepers;
-use crate::command::apply::CountedLater;
+use super::tracking::TrackingClients;
+use crate::command::apply::PendingCount;
 
 /// The result of a submission that was applied.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Answers {
+pub struct SubmissionReplies {
     /// One reply per item.
     pub replies: Vec<Reply>,
     /// The replies whose count is not known yet, identified by their index in the submission.
-    pub counted_later: Vec<CountedLater>,
+    pub pending_counts: Vec<PendingCount>,
     /// The real time at which the entry ran, in ms since the epoch.
     pub time_ms: u64,
 }
 
 /// The replies to a submission, or the reason why there are none.
-pub type Outcome = Result<Answers, Refusal>;
+pub type Outcome = Result<SubmissionReplies, Refusal>;
 
 /// Called exactly once with a submission's outcome.
 pub type Respond = Box<dyn FnOnce(Outcome) + Send>;
@@ -40,7 +40,7 @@ pub struct Submission {
     /// Present if these items are a piece of a submission that was deferred.
     pub remainder: Option<Box<Remainder>>,
     /// The tracking clients that issued the items.
-    pub keepers: Keepers,
+    pub tracking_clients: TrackingClients,
     /// Receives the outcome.
     pub respond: Respond,
 }
@@ -57,9 +57,9 @@ pub struct Remainder {
     /// The items without a reply, starting with those of that piece.
     pub(super) items: Bytes,
     pub(super) count: u32,
-    pub(super) keepers: Keepers,
+    pub(super) tracking_clients: TrackingClients,
     /// The replies so far. The submission's callback adds the last outcome to them.
-    pub(super) answers: Arc<Mutex<Answers>>,
+    pub(super) answers: Arc<Mutex<SubmissionReplies>>,
     pub(super) held_bytes: usize,
 }
 
@@ -72,7 +72,7 @@ pub struct Waiter {
     /// The encoded items, in case some of them are deferred.
     pub items: Bytes,
     /// The tracking clients that issued the items.
-    pub keepers: Keepers,
+    pub tracking_clients: TrackingClients,
     /// Receives the outcome. `None` once an outcome has been delivered.
     pub respond: Option<Respond>,
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// A client with CLIENT TRACKING enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Keeper {
+pub struct TrackingClient {
     /// The client id.
     pub client: u64,
     /// The keys that its transactions and scripts read are tracked.
@@ -16,40 +16,43 @@ pub struct Keeper {
 
 /// Maps ascending ranges of items to tracking clients. Most items have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Keepers(Vec<(Range<u32>, Keeper)>);
+pub struct TrackingClients(Vec<(Range<u32>, TrackingClient)>);
 
-impl Keepers {
+impl TrackingClients {
     /// Assigns `count` items, starting at index `before`, to a client.
-    pub fn push(&mut self, before: u32, count: u32, keeper: Keeper) {
-        self.0.push((before..before + count, keeper));
+    pub fn push(&mut self, before: u32, count: u32, tracking_client: TrackingClient) {
+        self.0.push((before..before + count, tracking_client));
     }
 
     /// Appends the ranges of `others`, shifted by `before` items.
-    pub fn append(&mut self, before: u32, others: &Keepers) {
-        let moved = |(items, keeper): &(Range<u32>, Keeper)| {
-            (before + items.start..before + items.end, *keeper)
+    pub fn append(&mut self, before: u32, others: &TrackingClients) {
+        let moved = |(items, tracking_client): &(Range<u32>, TrackingClient)| {
+            (before + items.start..before + items.end, *tracking_client)
         };
         self.0.extend(others.0.iter().map(moved));
     }
 
     /// Returns the mapping for the items in `range`, renumbered from 0.
-    pub fn slice(&self, range: Range<u32>) -> Keepers {
-        let clipped = |(items, keeper): &(Range<u32>, Keeper)| {
+    pub fn slice(&self, range: Range<u32>) -> TrackingClients {
+        let clipped = |(items, tracking_client): &(Range<u32>, TrackingClient)| {
             let (start, end) = (items.start.max(range.start), items.end.min(range.end));
-            (start < end).then(|| (start - range.start..end - range.start, *keeper))
+            (start < end).then(|| (start - range.start..end - range.start, *tracking_client))
         };
-        Keepers(self.0.iter().filter_map(clipped).collect())
+        TrackingClients(self.0.iter().filter_map(clipped).collect())
     }
 
     /// Returns the tracking client that issued an item, if any.
-    pub fn of(&self, item: u32) -> Option<Keeper> {
+    pub fn of(&self, item: u32) -> Option<TrackingClient> {
         let at = self.0.partition_point(|(items, _)| items.end <= item);
-        self.0.get(at).filter(|(items, _)| items.contains(&item)).map(|(_, keeper)| *keeper)
+        self.0
+            .get(at)
+            .filter(|(items, _)| items.contains(&item))
+            .map(|(_, tracking_client)| *tracking_client)
     }
 
     /// Returns whether the reads of any item are tracked.
-    pub fn keep_reads(&self) -> bool {
-        self.0.iter().any(|(_, keeper)| keeper.reads)
+    pub fn tracks_any_reads(&self) -> bool {
+        self.0.iter().any(|(_, tracking_client)| tracking_client.reads)
     }
 }
 
@@ -59,15 +62,17 @@ mod tests {
 
     #[test]
     fn items_are_found_in_their_entry() {
-        let keeper = |client| Keeper { client, reads: client == 2, no_loop: true };
+        let tracking_client = |client| TrackingClient { client, reads: client == 2, no_loop: true };
         let (mut one, mut two, mut entry) = Default::default();
-        Keepers::push(&mut one, 0, 3, keeper(1));
-        Keepers::push(&mut two, 1, 1, keeper(2));
-        Keepers::append(&mut entry, 2, &one);
-        assert!(!entry.keep_reads());
+        TrackingClients::push(&mut one, 0, 3, tracking_client(1));
+        TrackingClients::push(&mut two, 1, 1, tracking_client(2));
+        TrackingClients::append(&mut entry, 2, &one);
+        assert!(!entry.tracks_any_reads());
         entry.append(5, &two);
-        assert!(entry.keep_reads());
-        let found: Vec<_> = (0..8).map(|item| entry.of(item).map(|keeper| keeper.client)).collect();
+        assert!(entry.tracks_any_reads());
+        let found: Vec<_> = (0..8)
+            .map(|item| entry.of(item).map(|tracking_client| tracking_client.client))
+            .collect();
         assert_eq!(found, [None, None, Some(1), Some(1), Some(1), None, Some(2), None]);
     }
 }

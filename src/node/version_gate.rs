@@ -1,9 +1,10 @@
 //! Decides when the master raises the cluster version.
 //!
-//! A raise ends the possibility to roll back, so it needs every member, learners included, to be connected and to
-//! support the new version. Then a new cluster takes the version at once, and so does a cluster in which a client asks
-//! for it. Any other cluster waits until the members have agreed for the configured time. Version 1 never waits,
-//! because a cluster has no identity before it.
+//! A raise ends the possibility to roll back, so it needs every member, learners included, to be
+//! connected and to support the new version. Then a new cluster takes the version at once, and so
+//! does a cluster in which a client asks for it. Any other cluster waits until the members have
+//! agreed for the configured time. Version 1 never waits, because a cluster has no identity before
+//! it.
 
 use crate::keyspace::V1;
 

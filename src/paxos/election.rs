@@ -99,7 +99,7 @@ impl Replica {
         let has_cluster = !self.state.members.is_empty();
         if self.now_us >= self.election_at_us && has_cluster && !self.catching_up && self.willing()
         {
-            self.canvass();
+            self.pre_vote();
         }
     }
 
@@ -115,7 +115,7 @@ impl Replica {
             && (self.now_us >= self.following.granted_until_us || plants(Bug::PromisesDuringLease))
     }
 
-    pub(super) fn canvass(&mut self) {
+    pub(super) fn pre_vote(&mut self) {
         self.attempts += 1;
         let willing = NodeSet::from_iter([self.settings.node]);
         self.role = Role::Candidate(Campaign::PreVote { willing });
@@ -128,14 +128,14 @@ impl Replica {
         self.prepare_if_quorum_is_willing();
     }
 
-    pub(super) fn on_canvass(&mut self, from: NodeId, attempt: u64) {
+    pub(super) fn on_pre_vote(&mut self, from: NodeId, attempt: u64) {
         if self.may_vote() {
             let (willing, round) = (self.willing(), self.round_seen);
             self.send(from, Message::PreVoteReply { attempt, willing, round });
         }
     }
 
-    pub(super) fn on_canvass_reply(
+    pub(super) fn on_pre_vote_reply(
         &mut self,
         from: NodeId,
         attempt: u64,
@@ -388,7 +388,7 @@ impl Replica {
                 None if self.log.holds(promise.last) == Holds::Yes => true,
                 None => continue,
             };
-            if !adopted && !plants(Bug::BelievesEveryChosen) {
+            if !adopted && !plants(Bug::ChosenIndexAdoptedUnchecked) {
                 return None;
             }
             chosen = chosen.max(promise.chosen);

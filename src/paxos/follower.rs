@@ -24,7 +24,7 @@ pub(super) struct FollowerState {
     granted_to: Ballot,
     /// The leader is considered alive until this time.
     heard_until_us: u64,
-    head_asked_until_us: u64,
+    snapshot_asked_until_us: u64,
     /// A ballot whose leader has released its lease. Late messages under it are ignored.
     released: Ballot,
     /// See [`Replica::conflict`].
@@ -266,16 +266,16 @@ impl Replica {
             return;
         }
         self.following.adopted = Some(adopted);
-        if self.now_us >= self.following.head_asked_until_us {
-            self.following.head_asked_until_us = self.now_us + self.settings.lease_us;
-            self.event(Event::HeadNeeded { from });
+        if self.now_us >= self.following.snapshot_asked_until_us {
+            self.following.snapshot_asked_until_us = self.now_us + self.settings.lease_us;
+            self.event(Event::SnapshotNeeded { from });
         }
     }
 
     /// Reports that a snapshot at `position` is on disk; `members` are the incarnations it lists.
     /// Returns whether the replica adopted the snapshot. It does not if, for example, the position
     /// is already known to be chosen.
-    pub fn head_installed(
+    pub fn snapshot_installed(
         &mut self,
         now_us: u64,
         position: Position,

@@ -51,14 +51,14 @@ impl Replica {
         self.end_grant(ballot);
         self.nominated_until_us = self.now_us + self.settings.lease_us / 4;
         if self.willing() {
-            self.canvass();
+            self.pre_vote();
         }
     }
 
     /// Campaigns immediately, unless this node follows a live leader or may not promise yet.
     pub fn campaign(&mut self) {
         if self.leader().is_none() && self.willing() && !self.state.members.is_empty() {
-            self.canvass();
+            self.pre_vote();
         }
     }
 }

@@ -322,7 +322,7 @@ impl Replica {
         let HeartbeatGrant { sent_at_us, granted, disk_is_healthy } = grant;
         let last = self.log.last().index;
         let member = self.is_member(from, incarnation);
-        let from_reply = plants(Bug::LeaseFromAnswer);
+        let from_reply = plants(Bug::LeaseFromReply);
         let now_us = self.now_us;
         if !self.leads(ballot) || sent_at_us > now_us || index > self.log.last().index {
             return;

@@ -108,7 +108,7 @@ impl Log {
 
     /// Removes the entries up to and including `index`. Does nothing if `index` is below the base
     /// or past the end.
-    pub fn collapse(&mut self, index: Index) {
+    pub fn compact(&mut self, index: Index) {
         let Some(base) = self.position_at(index) else { return };
         let keep = self.runs.partition_point(|(first, _)| *first <= index.next());
         let mut runs = self.runs.split_off(keep.saturating_sub(1).min(self.runs.len()));
@@ -191,14 +191,14 @@ mod tests {
     fn ballot_runs_follow_truncation_and_compaction() {
         let mut log = log(&[1, 1, 2, 2, 2, 5]);
         assert_eq!(rounds(&log), [1, 1, 2, 2, 2, 5]);
-        for (collapse, rest) in [(1, vec![1, 2, 2, 2, 5]), (2, vec![2, 2, 2, 5]), (4, vec![2, 5])] {
-            log.collapse(Index(collapse));
-            assert_eq!(rounds(&log), rest, "after {collapse}");
-            assert_eq!(log.base.index, Index(collapse));
+        for (compact, rest) in [(1, vec![1, 2, 2, 2, 5]), (2, vec![2, 2, 2, 5]), (4, vec![2, 5])] {
+            log.compact(Index(compact));
+            assert_eq!(rounds(&log), rest, "after {compact}");
+            assert_eq!(log.base.index, Index(compact));
         }
         log.truncate(Index(6));
         assert_eq!(rounds(&log), [2]);
-        log.collapse(Index(5));
+        log.compact(Index(5));
         assert_eq!(log.last(), Position { index: Index(5), ballot: ballot(2) });
         log.append(Entry { index: Index(6), ballot: ballot(2), value: establish() });
         assert_eq!(rounds(&log), [2]);

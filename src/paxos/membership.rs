@@ -11,14 +11,16 @@ pub struct Member {
     pub zone: Option<String>,
     /// The `host:port` that is advertised to clients, for example in MOVED replies.
     pub client_address: String,
-    /// The `host:port` that other nodes connect to. It is empty for a node that runs without a config file.
+    /// The `host:port` that other nodes connect to. It is empty for a node that runs without a
+    /// config file.
     pub peer_address: String,
 }
 
 /// The cluster's name and members, as seen by one node.
 ///
-/// A member's id is its index in the list. Ballots and votes refer to these ids, so all nodes must use the same
-/// order. The cluster stores the order at bootstrap; until then, the order of the config file applies.
+/// A member's id is its index in the list. Ballots and votes refer to these ids, so all nodes must
+/// use the same order. The cluster stores the order at bootstrap; until then, the order of the
+/// config file applies.
 ///
 /// A node builds its membership once at startup and shares it between all components.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,8 +41,8 @@ impl Membership {
         Membership { cluster_name, members, own_id }
     }
 
-    /// Returns the same members, numbered in the order of `names`. Returns `None` unless `names` lists exactly the
-    /// names of these members.
+    /// Returns the same members, numbered in the order of `names`. Returns `None` unless `names`
+    /// lists exactly the names of these members.
     pub fn reordered(&self, names: &[String]) -> Option<Membership> {
         let position = |member: &Member| names.iter().position(|name| *name == member.name);
         if names.len() != self.count() || self.members.iter().any(|it| position(it).is_none()) {
@@ -103,8 +105,8 @@ impl Membership {
         self.ids().filter(move |id| *id != own_id)
     }
 
-    /// Returns a hash of the members' names and zones, in order. Nodes of cluster version 0 compare this value in
-    /// the handshake, so the algorithm must not change.
+    /// Returns a hash of the members' names and zones, in order. Nodes of cluster version 0 compare
+    /// this value in the handshake, so the algorithm must not change.
     pub fn fingerprint(&self) -> u64 {
         let mut hasher = blake3::Hasher::new();
         for member in &self.members {

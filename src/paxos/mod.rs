@@ -37,7 +37,7 @@
 //! leader can serve reads without contacting other nodes. This relies on a bound on clock rates,
 //! not on synchronized clocks. A leader can release its lease early and nominate a successor.
 //!
-//! # Bootstrap and lost disks (`founding.rs`)
+//! # Bootstrap and lost disks (`bootstrap.rs`)
 //!
 //! The first member bootstraps the cluster once all members have reported that they are empty. A
 //! node that loses its disk has forgotten its promises, so it returns as a higher [`Incarnation`]
@@ -49,9 +49,9 @@
 //! The [`Membership`] is fixed: members cannot be added or removed. Nodes are assumed to be honest.
 //! A malformed message cannot cause a panic, but a lying node can cause entries to be lost.
 
+mod bootstrap;
 mod election;
 mod follower;
-mod founding;
 mod handover;
 mod leader;
 mod log;

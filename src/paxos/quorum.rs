@@ -58,17 +58,17 @@ pub struct Quorums {
 impl Quorums {
     /// The most members that a cluster may have. Checking all pairs of quorums takes time
     /// exponential in this number.
-    pub const SEATS_MAX: usize = 7;
+    pub const MEMBERS_MAX: usize = 7;
 
     /// Creates the quorum rules. `zones` names the zone of each member, or is empty. With zones, an
     /// accept quorum includes a member of each zone, so a chosen entry is on disk in all of them.
     ///
     /// # Panics
-    /// If there are no members or more than [`Quorums::SEATS_MAX`], or if two quorums that must
+    /// If there are no members or more than [`Quorums::MEMBERS_MAX`], or if two quorums that must
     /// intersect do not.
     pub fn new(member_count: usize, zones: &[String]) -> Quorums {
         assert!(
-            (1..=Self::SEATS_MAX).contains(&member_count),
+            (1..=Self::MEMBERS_MAX).contains(&member_count),
             "{member_count} members, expected 1 to 7"
         );
         assert!(
@@ -162,7 +162,7 @@ mod tests {
     fn quorums_agree_with_a_plain_count() {
         let mut random = fastrand::Rng::with_seed(7);
         for _ in 0..200 {
-            let member_count = random.usize(1..=Quorums::SEATS_MAX);
+            let member_count = random.usize(1..=Quorums::MEMBERS_MAX);
             let zoned = random.bool();
             let zones: Vec<String> = (0..if zoned { member_count } else { 0 })
                 .map(|_| random.u8(0..3).to_string())

@@ -13,9 +13,9 @@
 
 use std::collections::VecDeque;
 
+use super::bootstrap::Bootstrap;
 use super::election::{Campaign, ReceivedPromise};
 use super::follower::FollowerState;
-use super::founding::Founding;
 use super::leader::{HeartbeatGrant, LeaderState};
 use super::log::Log;
 use super::message::Message;
@@ -64,13 +64,13 @@ pub enum Event {
         reason: &'static str,
     },
     /// This node must fetch a snapshot, because the entries it needs have been compacted.
-    HeadNeeded {
+    SnapshotNeeded {
         /// The node to fetch it from.
         from: NodeId,
     },
     /// The cluster knows a later incarnation of this member. The node must restart with a higher
     /// one.
-    Outlived {
+    Superseded {
         /// The incarnation that the new one must exceed.
         above: Incarnation,
     },
@@ -137,7 +137,7 @@ pub(super) enum Deferred {
     /// Counts the candidate's own promise. Other nodes may see the ballot from then on.
     OwnPromise(Ballot),
     /// Completes bootstrapping or joining the cluster.
-    Founded {
+    Bootstrapped {
         announce: bool,
     },
     Admitted,
@@ -175,7 +175,7 @@ pub struct Replica {
 
     pub(super) role: Role,
     pub(super) following: FollowerState,
-    pub(super) founding: Founding,
+    pub(super) bootstrap: Bootstrap,
     /// The highest round in any ballot or message seen so far.
     pub(super) round_seen: u64,
     /// The log clock, as set by [`Replica::set_time`].
@@ -227,7 +227,7 @@ impl Replica {
             log,
             role: Role::Follower,
             following: FollowerState::default(),
-            founding: Founding::default(),
+            bootstrap: Bootstrap::default(),
             round_seen,
             time_ms: 0,
             catching_up: false,
@@ -259,7 +259,7 @@ impl Replica {
                 replica.admit(node, incarnation);
             }
         }
-        replica.begin_founding();
+        replica.begin_bootstrap();
         replica.check_invariants();
         replica
     }
@@ -267,7 +267,7 @@ impl Replica {
     /// Advances the time and runs the timers that are due.
     pub fn tick(&mut self, now_us: u64) {
         self.advance(now_us);
-        self.tick_founding();
+        self.tick_bootstrap();
         match self.role {
             Role::Leader(_) => self.tick_leader(),
             _ => self.tick_election(),
@@ -306,9 +306,9 @@ impl Replica {
             Message::Bootstrap { members } => self.join_cluster(members),
             // A node without a cluster ignores all other messages.
             _ if self.state.members.is_empty() => {}
-            Message::PreVote { attempt } => self.on_canvass(from, attempt),
+            Message::PreVote { attempt } => self.on_pre_vote(from, attempt),
             Message::PreVoteReply { attempt, willing, round } => {
-                self.on_canvass_reply(from, attempt, willing, round);
+                self.on_pre_vote_reply(from, attempt, willing, round);
             }
             Message::Prepare { ballot } => self.on_prepare(from, ballot),
             Message::Promise { ballot, accepted, last, base, chosen, time_ms, chosen_ballot } => {
@@ -355,7 +355,7 @@ impl Replica {
             Message::Behind { ballot, adopted } => self.on_behind(from, ballot, adopted),
             // Only a ballot's owner can end it.
             Message::Release { ballot }
-                if ballot.node == from || plants(Bug::ReleaseFromAnybody) =>
+                if ballot.node == from || plants(Bug::ReleaseFromAnyNode) =>
             {
                 self.on_release(ballot);
             }
@@ -480,10 +480,10 @@ impl Replica {
     }
 
     /// Reports that the transaction log was compacted and now starts after `index`.
-    pub fn collapse(&mut self, index: Index) {
+    pub fn compact(&mut self, index: Index) {
         assert!(index <= self.chosen, "compaction to {index} above chosen {}", self.chosen);
         if index > self.log.base().index {
-            self.log.collapse(index);
+            self.log.compact(index);
         }
     }
 
@@ -497,7 +497,7 @@ impl Replica {
             Deferred::Send(to, message) => self.ready.messages.push((to, message)),
             Deferred::OwnVote(ballot, index) => self.on_own_vote(ballot, index),
             Deferred::OwnPromise(ballot) => self.on_own_promise(ballot),
-            Deferred::Founded { announce } => self.on_cluster_saved(announce),
+            Deferred::Bootstrapped { announce } => self.on_cluster_saved(announce),
             Deferred::Admitted => {
                 self.event(Event::Admitted);
                 self.resend_accepted();

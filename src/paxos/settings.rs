@@ -55,8 +55,8 @@ impl Settings {
         }
     }
 
-    /// Returns the default settings for the node that `membership` belongs to. The incarnation is 0; the caller
-    /// replaces it with the one in the transaction log.
+    /// Returns the default settings for the node that `membership` belongs to. The incarnation is
+    /// 0; the caller replaces it with the one in the transaction log.
     pub fn for_membership(membership: &Membership, lease_us: u64) -> Settings {
         Settings {
             zones: membership.iter().filter_map(|(_, member)| member.zone.clone()).collect(),

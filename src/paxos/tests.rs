@@ -159,7 +159,7 @@ fn an_incarnation_below_an_unadmitted_one_must_restart() {
         Replica::new(Settings { incarnation: own_incarnation, ..settings(2) }, recovered, 1, 0);
     learner.receive(1_000, NodeId(0), Incarnation(2), standing);
     let events = learner.take_ready().events;
-    assert_eq!(events, [Event::Outlived { above: Incarnation(9) }]);
+    assert_eq!(events, [Event::Superseded { above: Incarnation(9) }]);
 }
 
 /// If a node with thousands of entries to apply were elected, no node would serve until it had
@@ -300,7 +300,7 @@ fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
     let reject = Message::Reject { ballot: refused, promised: ballot(refused.round + 1, 1) };
     replica.receive(now_us, NodeId(1), Incarnation(2), reject);
     let position = Position { index: Index(9), ballot: ballot(3, 1) };
-    assert!(replica.head_installed(now_us, position, &[Incarnation(2); MEMBER_COUNT]));
+    assert!(replica.snapshot_installed(now_us, position, &[Incarnation(2); MEMBER_COUNT]));
     let messages = settle(&mut replica, now_us);
     assert!(messages.iter().all(|(to, _)| *to != NodeId(0)), "{messages:?}");
     assert_eq!(replica.chosen(), Index(9));
@@ -462,7 +462,7 @@ enum Step {
     Elapse(u64),
     Sync,
     Propose,
-    Head(Position, Vec<Incarnation>),
+    Snapshot(Position, Vec<Incarnation>),
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
@@ -473,7 +473,7 @@ fn any_step() -> impl Strategy<Value = Step> {
         3 => Just(Step::Sync),
         1 => Just(Step::Propose),
         1 => (any_position(), prop::collection::vec(any_incarnation(), 2..4))
-            .prop_map(|(position, members)| Step::Head(position, members)),
+            .prop_map(|(position, members)| Step::Snapshot(position, members)),
     ]
 }
 
@@ -517,8 +517,8 @@ fn play(replica: &mut Replica, steps: Vec<Step>) {
                 replica.tick(now_us);
             }
             Step::Propose => drop(replica.propose(Value::Batch(bytes::Bytes::from_static(b"y")))),
-            Step::Head(position, members) => {
-                replica.head_installed(now_us, position, &members);
+            Step::Snapshot(position, members) => {
+                replica.snapshot_installed(now_us, position, &members);
             }
             Step::Sync => {
                 for (_, message) in settle(replica, now_us) {

@@ -368,8 +368,8 @@ async fn nodes_with_different_cluster_identities_refuse_each_other() {
 async fn an_empty_node_learns_the_member_order() {
     let (listeners, config) = listeners(2).await;
     let mut listeners = listeners.into_iter();
-    let founded = PeersConfig { identity: Some(5), ..config.clone() };
-    let _node = start(&founded, 0, listeners.next().expect("two listeners"));
+    let bootstrapped = PeersConfig { identity: Some(5), ..config.clone() };
+    let _node = start(&bootstrapped, 0, listeners.next().expect("two listeners"));
     let reversed = config_of(&config, 1).membership.reordered(&["n2".into(), "n1".into()]);
     let membership = Arc::new(reversed.expect("the same members"));
     let reversed_config = PeersConfig { membership, ..config };

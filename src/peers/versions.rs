@@ -46,7 +46,7 @@ impl PeerVersions {
     /// newer snapshot and then apply entries by the old rules.
     pub fn reason_to_refuse(&self, name: &str, version: u16) -> Option<String> {
         let cluster = *self.cluster.borrow();
-        (version < cluster && !plants(Bug::OldNodeTakesNewHead)).then(|| {
+        (version < cluster && !plants(Bug::OldNodeLoadsNewSnapshot)).then(|| {
             format!(
                 "the cluster is at version {cluster}, but {name} supports only version {version}; \
                  upgrade {name}"

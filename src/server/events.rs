@@ -6,16 +6,16 @@ use super::Shared;
 use super::blocking::waiters::Awaited;
 use super::discovery::sentinel_events::Event;
 use crate::command::scripting::trace;
-use crate::node::News;
+use crate::node::NodeEvent;
 
 /// Passes an event of the node to the part that handles it. The node must call it for every event.
-pub fn route(shared: &Arc<Shared>, event: News) {
+pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
     match event {
-        News::Synced => wake_on_relay(shared, Awaited::Synced),
-        News::HeadEnded => wake_on_relay(shared, Awaited::HeadEnded),
-        News::RemovalEnded => shared.waiters.wake(Awaited::RemovalEnded),
-        News::Filled(filled, callback) => shared.blocked.filled(&filled, callback),
-        News::Script(call) => {
+        NodeEvent::Synced => wake_on_relay(shared, Awaited::Synced),
+        NodeEvent::SnapshotFinished => wake_on_relay(shared, Awaited::SnapshotFinished),
+        NodeEvent::RemovalEnded => shared.waiters.wake(Awaited::RemovalEnded),
+        NodeEvent::ReadyKey(filled, callback) => shared.blocked.filled(&filled, callback),
+        NodeEvent::Script(call) => {
             // The trace is thread-local, and this runs on the thread that applies the script.
             match call.is_some() && shared.stats.monitors().any() {
                 true => trace::begin(),
@@ -23,9 +23,11 @@ pub fn route(shared: &Arc<Shared>, event: News) {
             }
             shared.scripts.running.set_in_log(call, shared.clock.now_us());
         }
-        News::Swapped => shared.blocked.swapped(),
-        News::Published(published) => shared.pubsub.publish_applied(&published),
-        News::Changed(changed, keepers) => shared.tracking.changed(&changed, &keepers),
+        NodeEvent::Swapped => shared.blocked.swapped(),
+        NodeEvent::Published(published) => shared.pubsub.publish_applied(&published),
+        NodeEvent::Changed(changed, tracking_clients) => {
+            shared.tracking.changed(&changed, &tracking_clients)
+        }
     }
 }
 

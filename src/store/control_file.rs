@@ -27,7 +27,7 @@ const VERSION: u8 = 1;
 
 /// The reason why the engine cannot be reused and must be rebuilt.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Distrust {
+pub enum RebuildReason {
     /// The engine lost data that it had synced.
     #[error("the engine is at index {applied}, but had synced index {synced_index}")]
     LostSyncedData {
@@ -199,16 +199,16 @@ impl ControlState {
         engine: &str,
         boot_id: &str,
         boot_clock_ms: u64,
-    ) -> Option<Distrust> {
+    ) -> Option<RebuildReason> {
         if !self.mark.is_empty() {
-            return Some(Distrust::Marked(self.mark.clone()));
+            return Some(RebuildReason::Marked(self.mark.clone()));
         }
         if self.engine != engine {
-            return Some(Distrust::OtherEngine { before: self.engine.clone() });
+            return Some(RebuildReason::OtherEngine { before: self.engine.clone() });
         }
         let has_rebooted = self.boot_id != boot_id || self.boot_clock_ms > boot_clock_ms;
         if has_rebooted && !self.clean_stop {
-            return Some(Distrust::BootChanged);
+            return Some(RebuildReason::BootChanged);
         }
         None
     }

@@ -14,7 +14,7 @@ use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
 use super::memtable::entry_changes::{EntryChanges, Written};
 use super::memtable::inline_key::InlineKey;
-use super::memtable::{LayerRef, Layers};
+use super::memtable::{MemtableRef, Memtables};
 use super::merge::scan_merged;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
@@ -101,20 +101,20 @@ impl EntryRows {
     pub fn commit(mut self, index: u64) {
         assert!(self.savepoints.is_empty(), "entry {index} was committed with an open savepoint");
         let changes = std::mem::take(&mut self.changes);
-        let mut layers = self.shared.layers.write();
-        assert!(layers.ready, "entry {index} was applied during a rebuild");
-        layers.commit(index, changes.into_rows());
-        layers.empty.extend(std::mem::take(&mut self.empty));
-        self.retired.iter().for_each(|space| layers.empty.forget(space.to_be_bytes()));
-        if layers.active_bytes() >= self.shared.options.layer_bytes {
-            layers.freeze();
+        let mut memtables = self.shared.memtables.write();
+        assert!(memtables.ready, "entry {index} was applied during a rebuild");
+        memtables.commit(index, changes.into_rows());
+        memtables.empty.extend(std::mem::take(&mut self.empty));
+        self.retired.iter().for_each(|space| memtables.empty.forget(space.to_be_bytes()));
+        if memtables.active_bytes() >= self.shared.options.memtable_bytes {
+            memtables.freeze();
         }
     }
 
     /// Takes the read lock recursively. A scan's visitor may read again, and would otherwise
     /// deadlock behind a waiting writer.
-    fn layers(&self) -> RwLockReadGuard<'_, Layers> {
-        self.shared.layers.read_recursive()
+    fn memtables(&self) -> RwLockReadGuard<'_, Memtables> {
+        self.shared.memtables.read_recursive()
     }
 
     /// Reads a row from the engine, or from this entry's cache of large values.
@@ -159,7 +159,7 @@ impl Rows for EntryRows {
             return Ok(value.clone());
         }
         let fetch = |row: &[u8]| self.fetch(row);
-        self.shared.get_for_write(&self.layers(), key, fetch)
+        self.shared.get_for_write(&self.memtables(), key, fetch)
     }
 
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
@@ -170,7 +170,7 @@ impl Rows for EntryRows {
             return Ok(());
         }
         let fetch = |row: &[u8]| self.fetch(row);
-        self.shared.peek_for_write(&self.layers(), key, fetch, look)
+        self.shared.peek_for_write(&self.memtables(), key, fetch, look)
     }
 
     fn scan(
@@ -180,23 +180,24 @@ impl Rows for EntryRows {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let mut layers = self.layers();
-        if !layers.ask_for_order(first, end) {
+        let mut memtables = self.memtables();
+        if !memtables.request_sort(first, end) {
             // Sorting needs the write lock, so this must not happen inside another scan. It cannot:
             // an outer scan of bulk rows has already sorted them, and no caller scans bulk rows
             // from inside a scan of non-bulk rows.
-            drop(layers);
-            self.shared.put_in_order();
-            layers = self.layers();
+            drop(memtables);
+            self.shared.sort_memtables();
+            memtables = self.memtables();
         }
-        if !layers.ready {
+        if !memtables.ready {
             return Err(StoreError::Replaced);
         }
         let first = match reverse {
             true => first,
-            false => layers.empty.first(self.empty.first(first)),
+            false => memtables.empty.first(self.empty.first(first)),
         };
-        let maps = std::iter::once(LayerRef::Entry(&self.changes)).chain(layers.newest_first());
+        let maps =
+            std::iter::once(MemtableRef::Entry(&self.changes)).chain(memtables.newest_first());
         let engine = &*self.shared.engine;
         let visit = &mut skip_tombstones(visit);
         let scanned = scan_merged(maps, engine, first, Some(clamp(end)), reverse, visit);
@@ -226,10 +227,10 @@ impl RowsMut for EntryRows {
 
     fn expect(&mut self, rows: &RowList) {
         self.changes.reserve(rows.len());
-        self.shared.prefetch_for_write(&self.layers(), rows);
+        self.shared.prefetch_for_write(&self.memtables(), rows);
     }
 
-    fn stays_empty(&mut self, first: Bytes, last: Bytes) {
+    fn declare_empty(&mut self, first: Bytes, last: Bytes) {
         assert!(self.savepoints.is_empty(), "a rollback could refill a range declared empty");
         self.empty.note(first, last);
     }
@@ -240,13 +241,13 @@ impl RowsMut for EntryRows {
         self.set(&retired(space), Some(Bytes::new()));
     }
 
-    fn begin_part(&mut self) {
+    fn begin_savepoint(&mut self) {
         self.savepoints_begun += 1;
         self.savepoints
             .push(Savepoint { number: self.savepoints_begun, begin: self.undo_log.len() });
     }
 
-    fn keep_part(&mut self) {
+    fn release_savepoint(&mut self) {
         let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
             panic!("no savepoint to release")
         };
@@ -259,7 +260,7 @@ impl RowsMut for EntryRows {
         }
     }
 
-    fn undo_part(&mut self) {
+    fn rollback_savepoint(&mut self) {
         let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
             panic!("no savepoint to roll back")
         };
@@ -274,32 +275,32 @@ impl RowsMut for EntryRows {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{StoreOptions, StorePlace};
+    use super::super::{StoreLocation, StoreOptions};
     use super::*;
 
     #[test]
     fn a_savepoint_records_each_row_once_and_rolls_back_all_writes() {
         let (store, _) =
-            Store::open(StoreOptions::default(), StorePlace::in_memory()).expect("opens");
+            Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
         let row = |number: u32| [b"\0\0\0\x01", &number.to_be_bytes()[..]].concat();
         let value = |number: u32| Bytes::from(number.to_be_bytes().to_vec());
         let mut rows = store.entry();
         rows.put(&row(0), value(0));
-        rows.begin_part();
+        rows.begin_savepoint();
         rows.put(&row(1), value(1));
         for savepoint in 0..200 {
-            rows.begin_part();
+            rows.begin_savepoint();
             for write in 0..200 {
                 rows.put(&row(write % 10), value(savepoint * write));
             }
             match savepoint % 2 {
-                0 => rows.keep_part(),
-                _ => rows.undo_part(),
+                0 => rows.release_savepoint(),
+                _ => rows.rollback_savepoint(),
             }
             assert!(rows.undo_log.len() <= 11, "{} rows", rows.undo_log.len());
         }
         assert_eq!(rows.get(&row(9)).expect("reads"), Some(value(198 * 199)));
-        rows.undo_part();
+        rows.rollback_savepoint();
         let found = [0, 1, 9].map(|number| rows.get(&row(number)).expect("reads"));
         assert_eq!(found, [Some(value(0)), None, None]);
     }
@@ -307,7 +308,7 @@ mod tests {
     #[test]
     fn a_large_value_is_fetched_once_per_entry_and_can_be_overwritten() {
         let options = StoreOptions { cache_bytes: 0, ..StoreOptions::default() };
-        let (store, _) = Store::open(options, StorePlace::in_memory()).expect("opens");
+        let (store, _) = Store::open(options, StoreLocation::in_memory()).expect("opens");
         let row = |name: &str| Bytes::from([b"\0\0\0\x01", name.as_bytes()].concat());
         let value = |bytes: usize| Bytes::from(vec![7; bytes]);
         let mut rows = store.entry();
@@ -315,8 +316,8 @@ mod tests {
         rows.put(&row("small"), value(CACHED_VALUE_BYTES_MAX));
         rows.put(&row("huge"), value(FETCHED_BYTES_MAX));
         rows.commit(1);
-        store.freeze_for_drain();
-        while store.drain_step(&|| 1).expect("flushes").worked() {}
+        store.freeze_for_flush();
+        while store.flush_step(&|| 1).expect("flushes").worked() {}
 
         let mut rows = store.entry();
         let kept = |rows: &EntryRows| {

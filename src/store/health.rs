@@ -48,7 +48,7 @@ pub(super) fn watch_threads(shared: &Arc<Shared>) {
 /// If the current thread belongs to an engine, marks all engines of this process for rebuild, since
 /// the cause of its panic would recur at the next start. Called from the panic hook, so it takes no
 /// lock that an engine thread may hold.
-pub fn distrust_engines_of_this_thread() {
+pub fn record_engine_thread_panic() {
     if !thread::current().name().is_some_and(belongs_to_engine) {
         return;
     }
@@ -70,13 +70,13 @@ fn belongs_to_engine(thread: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::{EngineChoice, MemoryFile, StoreOptions, StorePlace};
+    use crate::store::{EngineChoice, MemoryFile, StoreLocation, StoreOptions};
 
     #[test]
     fn a_panic_on_an_engine_thread_forces_a_rebuild() {
         let directory = tempfile::tempdir().expect("a directory");
         let open = |control_file: &MemoryFile, boot_id: &str| {
-            let place = StorePlace {
+            let place = StoreLocation {
                 engine: EngineChoice::sled(directory.path().join("sled")),
                 journal: Box::new(MemoryFile::new()),
                 control_file: Box::new(control_file.clone()),
@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(opened.rebuild_reason, None);
         let panics_on = |name: &str| {
             let thread = thread::Builder::new().name(name.into());
-            let hook = thread.spawn(distrust_engines_of_this_thread).expect("a thread");
+            let hook = thread.spawn(record_engine_thread_panic).expect("a thread");
             hook.join().expect("no panic");
         };
         let before = control_file.bytes();

@@ -13,7 +13,7 @@ pub(super) const MARKER: &[u8] = b"\xff\xff\xff\xffapplied";
 
 /// The key of the flush-in-progress row. Its value is the flush's target index, as a little-endian
 /// u64.
-pub(super) const DRAINING: &[u8] = b"\xff\xff\xff\xffdraining";
+pub(super) const FLUSHING: &[u8] = b"\xff\xff\xff\xffdraining";
 
 const RETIRED: &[u8] = b"\xff\xff\xff\xffretired";
 
@@ -43,7 +43,7 @@ pub(super) fn space_range(space: u32) -> ([u8; 4], Option<[u8; 4]>) {
     (space.to_be_bytes(), space.checked_add(1).map(u32::to_be_bytes))
 }
 
-/// Decodes the index in a value of [`MARKER`] or [`DRAINING`].
+/// Decodes the index in a value of [`MARKER`] or [`FLUSHING`].
 pub(super) fn index_of(value: &[u8]) -> Option<u64> {
     Some(u64::from_le_bytes(value.try_into().ok()?))
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::change::Change;
 use super::engine::Engine;
 use super::engine::checksum::verify_checksum;
-use super::memtable::{ChangeIterator, LayerRef};
+use super::memtable::{ChangeIterator, MemtableRef};
 use super::rows::StoreError;
 
 struct Source<'a> {
@@ -22,14 +22,14 @@ struct Merged<'a> {
 
 impl<'a> Merged<'a> {
     fn new(
-        layers: impl Iterator<Item = LayerRef<'a>>,
+        memtables: impl Iterator<Item = MemtableRef<'a>>,
         first: &[u8],
         end: Option<&[u8]>,
         reverse: bool,
     ) -> Result<Self, StoreError> {
         let mut sources = Vec::new();
-        for layer in layers {
-            let mut rest = layer.scan(first, end, reverse);
+        for memtable in memtables {
+            let mut rest = memtable.scan(first, end, reverse);
             if let Some(next) = rest.next() {
                 sources.push(Source { next: Some(next?), rest });
             }
@@ -69,10 +69,10 @@ impl Visitor<'_> {
     }
 }
 
-/// Scans `layers` (newest first) overlaid on `engine`, with the contract of
+/// Scans `memtables` (newest first) overlaid on `engine`, with the contract of
 /// [`super::Rows::scan_with_removed`].
 pub(super) fn scan_merged<'a>(
-    layers: impl Iterator<Item = LayerRef<'a>>,
+    memtables: impl Iterator<Item = MemtableRef<'a>>,
     engine: &dyn Engine,
     first: &[u8],
     end: Option<&[u8]>,
@@ -82,7 +82,7 @@ pub(super) fn scan_merged<'a>(
     if end.is_some_and(|end| end <= first) {
         return Ok(());
     }
-    let mut merged = Merged::new(layers, first, end, reverse)?;
+    let mut merged = Merged::new(memtables, first, end, reverse)?;
     let mut visitor = Visitor { visit, stopped: false };
     let mut result = Ok(());
     engine.scan(first, end, reverse, &mut |row, checksummed| {

@@ -3,7 +3,7 @@
 //! The transaction log and the snapshot are the source of truth, and the store can be rebuilt from
 //! them at any time. Log entries modify it one at a time through [`EntryRows`]. An entry's changes
 //! become visible atomically in the *active memtable*. A full memtable is *frozen*, and frozen
-//! memtables are *flushed* to the engine, oldest first, by the caller of [`Store::drain_step`]; the
+//! memtables are *flushed* to the engine, oldest first, by the caller of [`Store::flush_step`]; the
 //! store starts no threads. If a long-lived view blocks flushing and memory runs low, memtables are
 //! spilled to files. Reads check the memtables from newest to oldest, then the row cache, then the
 //! engine.
@@ -18,7 +18,7 @@
 //!
 //! The store has no compression (sled's is slow, and snapshots are compressed), and knows nothing
 //! of expiry or key counts, which the keyspace stores as rows. After a power failure the engine is
-//! rebuilt (see [`Distrust`]).
+//! rebuilt (see [`RebuildReason`]).
 
 mod change;
 mod control_file;
@@ -40,7 +40,7 @@ mod tests;
 mod view;
 
 pub use change::Change;
-pub use control_file::{Distrust, boot_clock_ms, boot_id};
+pub use control_file::{RebuildReason, boot_clock_ms, boot_id};
 pub use engine::choice::EngineChoice;
 pub use engine::fjall::FjallEngine;
 pub use engine::guard::engine_panic_is_caught;
@@ -48,15 +48,15 @@ pub use engine::memory::MemoryEngine;
 pub use engine::sled::SledEngine;
 pub use engine::{Engine, Ingest};
 pub use entry::EntryRows;
-pub use flush::{DrainLimits, DrainProgress};
-pub use health::distrust_engines_of_this_thread;
+pub use flush::{FlushLimits, FlushProgress};
+pub use health::record_engine_thread_panic;
 pub use local_rows::LOCAL_SPACE;
 pub use memtable::bulk::{BULK_TAG, UNSCANNED_TAG};
 pub use memtable::changes::COPIED_BYTES_MAX;
-pub use memtable::usage::Undrained;
+pub use memtable::usage::MemtableUsage;
 pub use options::StoreOptions;
 pub use recovery::rebuild::Rebuild;
-pub use recovery::{Opened, StorePlace};
+pub use recovery::{Opened, StoreLocation};
 pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
     /// The size at which the active memtable is frozen.
-    pub layer_bytes: usize,
-    /// The memory limit for all memtables together. See [`super::Undrained`].
-    pub layers_bytes_max: usize,
+    pub memtable_bytes: usize,
+    /// The memory limit for all memtables together. See [`super::MemtableUsage`].
+    pub memtables_bytes_max: usize,
     /// The directory for memtables that a long-lived view blocks when memory runs low. The files
     /// are unlinked at once, so no cleanup is needed. With `None`, such memtables stay in memory
     /// and writes stall when it is full.
@@ -16,19 +16,19 @@ pub struct StoreOptions {
     /// The size of the row cache, or 0 to disable it.
     pub cache_bytes: u64,
     /// The maximum number of rows in one engine batch.
-    pub drain_batch_rows: usize,
+    pub flush_batch_rows: usize,
     /// A flush of at least this many rows uses ingestion, if the engine supports it.
     pub ingest_rows_min: usize,
 }
 
 /// The minimum memory limit for memtables, regardless of the size of the row cache.
-const LAYERS_BYTES_MIN: usize = 512 << 20;
+const MEMTABLES_BYTES_MIN: usize = 512 << 20;
 
 /// The maximum memory limit for memtables. It bounds the log that a restart must replay.
-const LAYERS_BYTES_MAX: usize = 2 << 30;
+const MEMTABLES_BYTES_MAX: usize = 2 << 30;
 
 /// The number of full memtables that fit in the memory limit.
-const LAYERS: usize = 8;
+const MEMTABLES: usize = 8;
 
 impl Default for StoreOptions {
     fn default() -> Self {
@@ -42,13 +42,13 @@ impl StoreOptions {
     /// fewer flushes.
     pub fn with_cache(cache_bytes: u64) -> StoreOptions {
         let half = usize::try_from(cache_bytes / 2).unwrap_or(usize::MAX);
-        let layers_bytes_max = half.clamp(LAYERS_BYTES_MIN, LAYERS_BYTES_MAX);
+        let memtables_bytes_max = half.clamp(MEMTABLES_BYTES_MIN, MEMTABLES_BYTES_MAX);
         StoreOptions {
-            layer_bytes: layers_bytes_max / LAYERS,
-            layers_bytes_max,
+            memtable_bytes: memtables_bytes_max / MEMTABLES,
+            memtables_bytes_max,
             spill_directory: None,
             cache_bytes,
-            drain_batch_rows: 256,
+            flush_batch_rows: 256,
             ingest_rows_min: 16 << 10,
         }
     }

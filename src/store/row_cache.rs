@@ -202,8 +202,8 @@ impl RowCache {
     }
 
     /// Prefetches the rows with these hashes and up to `value_bytes` of each value. As in
-    /// `Layers::touch`, the loads are grouped to be independent: all index entries, then all slots,
-    /// then all values.
+    /// `Memtables::touch`, the loads are grouped to be independent: all index entries, then all
+    /// slots, then all values.
     pub fn touch(&self, hashes: &[u64], value_bytes: usize) {
         // Only try the locks: blocking on one shard while holding another could deadlock with
         // writers.

@@ -30,7 +30,8 @@ pub enum StoreError {
     /// The state is being rebuilt, or was rebuilt after this view was taken.
     #[error("the store is being rebuilt from a snapshot")]
     Replaced,
-    /// The item that is being applied exceeded its budget. It is rolled back, and the node continues.
+    /// The item that is being applied exceeded its budget. It is rolled back, and the node
+    /// continues.
     #[error("the command exceeded its budget")]
     OverBudget,
 }
@@ -53,11 +54,11 @@ pub trait Rows {
 
     /// Makes later reads fail with [`StoreError::NotInMemory`] instead of accessing the engine,
     /// which may be slow. This is a hint that an implementation may ignore.
-    fn refuse_to_wait(&self) {}
+    fn disallow_engine_reads(&self) {}
 
     /// Makes later scans fail with [`StoreError::WouldWait`] instead of sorting many rows, which
     /// would block all writes. This is a hint that an implementation may ignore.
-    fn refuse_to_put_in_order(&self) {}
+    fn disallow_sorting(&self) {}
 
     /// Hints that these rows will be read soon, so that they can be prefetched into the CPU cache
     /// together.
@@ -135,14 +136,14 @@ pub trait RowsMut: Rows {
     fn expect(&mut self, _rows: &RowList) {}
     /// Hints that `first..=last`, within one space, is permanently empty, so that later entries can
     /// skip its tombstones when they scan. Only the latest range of each space is kept.
-    fn stays_empty(&mut self, _first: Bytes, _last: Bytes) {}
+    fn declare_empty(&mut self, _first: Bytes, _last: Bytes) {}
     /// Retires a whole space in constant time. Its rows must never be read or written again. The
     /// store purges them in the background.
     fn retire_space(&mut self, space: u32);
     /// Opens a savepoint. Savepoints can be nested.
-    fn begin_part(&mut self);
+    fn begin_savepoint(&mut self);
     /// Closes the innermost savepoint and keeps its changes.
-    fn keep_part(&mut self);
+    fn release_savepoint(&mut self);
     /// Closes the innermost savepoint and rolls back its changes.
-    fn undo_part(&mut self);
+    fn rollback_savepoint(&mut self);
 }

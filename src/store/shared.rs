@@ -11,9 +11,9 @@ use super::engine::Engine;
 use super::engine::checksum::verify_checksum;
 use super::engine::watchdog::Calls;
 use super::flush::state::Flusher;
-use super::memtable::Layers;
+use super::memtable::Memtables;
 use super::memtable::changes::{ChangeRef, HashedKey, hash_of};
-use super::memtable::usage::{Undrained, UsageCounters};
+use super::memtable::usage::{MemtableUsage, UsageCounters};
 use super::options::StoreOptions;
 use super::row_cache::RowCache;
 use super::rows::{RowList, StoreError};
@@ -30,11 +30,11 @@ pub(super) struct Shared {
     /// The progress of a stopped rebuild that can be resumed.
     pub rebuild_progress: Mutex<Option<RebuildProgress>>,
     /// Mirrors the engine, except for rows that a memtable holds; those are updated when the
-    /// memtable is flushed. It is modified only while `layers` is locked.
+    /// memtable is flushed. It is modified only while `memtables` is locked.
     pub cache: Option<RowCache>,
-    pub layers: RwLock<Layers>,
-    pub undrained: Arc<UsageCounters>,
-    /// Lock order: this is locked before `layers`.
+    pub memtables: RwLock<Memtables>,
+    pub unflushed: Arc<UsageCounters>,
+    /// Lock order: this is locked before `memtables`.
     pub flusher: Mutex<Flusher>,
     /// The number of urgent threads that are waiting for `flusher`.
     pub flush_waiters: AtomicUsize,
@@ -45,8 +45,8 @@ pub(super) struct Shared {
 
 impl Shared {
     /// Returns the current value of a row, and caches it if it came from the engine.
-    pub fn get(&self, layers: &Layers, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        match self.get_from_memory(layers, row) {
+    pub fn get(&self, memtables: &Memtables, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        match self.get_from_memory(memtables, row) {
             Err(StoreError::NotInMemory) => {
                 let value = self.get_from_engine(row)?;
                 self.cache_row(row, value.as_ref());
@@ -59,45 +59,49 @@ impl Shared {
     /// Returns the current value of a row, or [`StoreError::NotInMemory`] if that needs the engine.
     pub fn get_from_memory(
         &self,
-        layers: &Layers,
+        memtables: &Memtables,
         row: &[u8],
     ) -> Result<Option<Bytes>, StoreError> {
-        self.get_hashed(layers, HashedKey::new(row))
+        self.get_hashed(memtables, HashedKey::new(row))
     }
 
-    fn get_hashed(&self, layers: &Layers, key: HashedKey) -> Result<Option<Bytes>, StoreError> {
-        if !layers.ready {
+    fn get_hashed(
+        &self,
+        memtables: &Memtables,
+        key: HashedKey,
+    ) -> Result<Option<Bytes>, StoreError> {
+        if !memtables.ready {
             return Err(StoreError::Replaced);
         }
-        match layers.get(key)? {
+        match memtables.get(key)? {
             Some(value) => Ok(value),
             None => self.cached(key).ok_or(StoreError::NotInMemory),
         }
     }
 
     /// Sorts all memtables. This may be slow, but blocks only other scans. The caller must not hold
-    /// `layers`.
-    pub fn put_in_order(&self) {
+    /// `memtables`.
+    pub fn sort_memtables(&self) {
         let frozen = {
-            let mut layers = self.layers.write();
-            if layers.ready { layers.freeze_unsorted() } else { Vec::new() }
+            let mut memtables = self.memtables.write();
+            if memtables.ready { memtables.freeze_unsorted() } else { Vec::new() }
         };
-        frozen.iter().for_each(|layer| layer.sort());
+        frozen.iter().for_each(|memtable| memtable.sort());
     }
 
-    /// Prefetches rows into the CPU cache. See [`Layers::touch`].
-    pub fn touch(&self, layers: &Layers, rows: &RowList) {
-        self.prefetch_values(layers, rows, usize::MAX);
+    /// Prefetches rows into the CPU cache. See [`Memtables::touch`].
+    pub fn touch(&self, memtables: &Memtables, rows: &RowList) {
+        self.prefetch_values(memtables, rows, usize::MAX);
     }
 
     /// Prefetches rows that are about to be modified. Only the header of a cached value is needed.
-    pub fn prefetch_for_write(&self, layers: &Layers, rows: &RowList) {
-        self.prefetch_values(layers, rows, 1);
+    pub fn prefetch_for_write(&self, memtables: &Memtables, rows: &RowList) {
+        self.prefetch_values(memtables, rows, 1);
     }
 
-    fn prefetch_values(&self, layers: &Layers, rows: &RowList, cached_value_bytes: usize) {
+    fn prefetch_values(&self, memtables: &Memtables, rows: &RowList, cached_value_bytes: usize) {
         let hashes: Vec<u64> = rows.iter().map(hash_of).collect();
-        let left = layers.touch(&hashes);
+        let left = memtables.touch(&hashes);
         if let Some(cache) = &self.cache {
             cache.touch(&left, cached_value_bytes);
         }
@@ -112,15 +116,15 @@ impl Shared {
     /// the engine (see [`Shared::get_from_engine`]).
     pub fn peek_for_write<R>(
         &self,
-        layers: &Layers,
+        memtables: &Memtables,
         key: HashedKey,
         fetch: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
         mut look: impl FnMut(Option<&[u8]>) -> R,
     ) -> Result<R, StoreError> {
-        if !layers.ready {
+        if !memtables.ready {
             return Err(StoreError::Replaced);
         }
-        if let Some(result) = layers.peek(key, |value| look(value.map(|it| &it[..])))? {
+        if let Some(result) = memtables.peek(key, |value| look(value.map(|it| &it[..])))? {
             return Ok(result);
         }
         if let Some(result) = self.cache.as_ref().and_then(|cache| cache.peek(key, &mut look)) {
@@ -132,11 +136,11 @@ impl Shared {
     /// Returns the current value for a writer, without caching it.
     pub fn get_for_write(
         &self,
-        layers: &Layers,
+        memtables: &Memtables,
         key: HashedKey,
         fetch: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
     ) -> Result<Option<Bytes>, StoreError> {
-        match self.get_hashed(layers, key) {
+        match self.get_hashed(memtables, key) {
             Err(StoreError::NotInMemory) => fetch(key.row()),
             known => known,
         }
@@ -149,14 +153,14 @@ impl Shared {
         self.record_corruption(stored.map(|stored| verify_checksum(row, &stored)).transpose())
     }
 
-    /// Caches a row's current value. The caller must hold `layers`.
+    /// Caches a row's current value. The caller must hold `memtables`.
     pub fn cache_row(&self, row: &[u8], value: Option<&Bytes>) {
         if let Some(cache) = &self.cache {
             cache.insert(HashedKey::new(row), value);
         }
     }
 
-    /// Caches the values of several rows. The caller must hold `layers`.
+    /// Caches the values of several rows. The caller must hold `memtables`.
     pub fn cache_rows(&self, rows: &[ChangeRef]) {
         let Some(cache) = &self.cache else { return };
         let hashes: Vec<u64> = rows.iter().map(|change| change.key().known_hash()).collect();
@@ -164,7 +168,7 @@ impl Shared {
         rows.iter().for_each(|change| cache.insert(change.key(), change.value));
     }
 
-    /// Clears the row cache. The caller must hold `layers` for writing.
+    /// Clears the row cache. The caller must hold `memtables` for writing.
     pub fn clear_cache(&self) {
         if let Some(cache) = &self.cache {
             cache.clear();
@@ -212,12 +216,12 @@ pub struct Store {
 impl Store {
     /// Returns the index of the last applied entry.
     pub fn applied(&self) -> u64 {
-        self.shared.layers.read().applied
+        self.shared.memtables.read().applied
     }
 
     /// Returns the index of the state in the engine, which may not be synced yet.
-    pub fn drained(&self) -> u64 {
-        self.shared.layers.read().drained
+    pub fn flushed(&self) -> u64 {
+        self.shared.memtables.read().flushed
     }
 
     /// Returns the index up to which the engine is synced. The store does not need the log before
@@ -227,42 +231,42 @@ impl Store {
     }
 
     /// Returns the current size of the memtables without blocking.
-    pub fn undrained(&self) -> Undrained {
-        let bytes = &self.shared.undrained;
-        Undrained {
+    pub fn unflushed(&self) -> MemtableUsage {
+        let bytes = &self.shared.unflushed;
+        MemtableUsage {
             memory_bytes: bytes.memory.load(Ordering::Relaxed),
-            memory_bytes_max: self.shared.options.layers_bytes_max,
+            memory_bytes_max: self.shared.options.memtables_bytes_max,
             changes_bytes: bytes.changes.load(Ordering::Relaxed),
-            handed_bytes: bytes.written.load(Ordering::Relaxed),
+            written_bytes: bytes.written.load(Ordering::Relaxed),
         }
     }
 
     /// Returns the number of frozen memtables that are waiting to be flushed.
-    pub fn frozen_layers(&self) -> usize {
-        self.shared.layers.read().frozen.len()
+    pub fn frozen_memtables(&self) -> usize {
+        self.shared.memtables.read().frozen.len()
     }
 
     /// Requests sorted order for all rows. Returns whether they are already sorted or can be sorted
     /// quickly.
-    pub fn ask_for_order(&self) -> bool {
-        self.shared.layers.read().ask_for_order(&[], None)
+    pub fn request_sort(&self) -> bool {
+        self.shared.memtables.read().request_sort(&[], None)
     }
 
     /// Sorts all memtables. This may be slow, but blocks only other scans.
-    pub fn put_in_order(&self) {
-        self.shared.put_in_order();
+    pub fn sort_memtables(&self) {
+        self.shared.sort_memtables();
     }
 
     /// Sorts the frozen memtables.
-    pub fn put_frozen_in_order(&self) {
-        let frozen = self.shared.layers.read().frozen.clone();
-        frozen.iter().for_each(|layer| layer.sort());
+    pub fn sort_frozen_memtables(&self) {
+        let frozen = self.shared.memtables.read().frozen.clone();
+        frozen.iter().for_each(|memtable| memtable.sort());
     }
 
     /// Freezes the active memtable regardless of its size, so that all applied entries can be
     /// flushed.
-    pub fn freeze_for_drain(&self) {
-        self.shared.layers.write().freeze();
+    pub fn freeze_for_flush(&self) {
+        self.shared.memtables.write().freeze();
     }
 
     /// Syncs the engine, records the synced index in the control file, and returns it. If the disk
@@ -270,11 +274,11 @@ impl Store {
     pub fn sync(&self) -> Result<u64, StoreError> {
         // The lock prevents a rebuild from replacing the engine's files.
         let _drainer = self.shared.flusher.lock();
-        let drained = self.drained();
+        let flushed = self.flushed();
         self.shared.record_corruption(self.shared.engine.sync())?;
         match self
             .shared
-            .update_control_file(|control| control.synced_index = control.synced_index.max(drained))
+            .update_control_file(|control| control.synced_index = control.synced_index.max(flushed))
         {
             // The old file is intact. The log is merely retained until the next sync.
             Err(StoreError::Io(error)) if is_full_disk(&error) => {}
@@ -284,10 +288,10 @@ impl Store {
     }
 
     /// Closes the store gracefully: flushes all eligible memtables, syncs, and records a clean
-    /// stop. `log_durable` is as in [`Store::drain_step`]. The store must not be used afterwards.
+    /// stop. `log_durable` is as in [`Store::flush_step`]. The store must not be used afterwards.
     pub fn close(&self, log_durable: u64) -> Result<(), StoreError> {
-        self.freeze_for_drain();
-        while self.drain_step(&|| log_durable)?.worked() {}
+        self.freeze_for_flush();
+        while self.flush_step(&|| log_durable)?.worked() {}
         self.sync()?;
         self.shared.record_corruption(self.shared.engine.close())?;
         self.shared.update_control_file(|control| control.clean_stop = true)

@@ -12,7 +12,7 @@ use super::local_rows::{
     LOCAL_FIRST, LOCAL_SPACE, RETIRED_END, RETIRED_FIRST, retired_space, space_range,
 };
 use super::memtable::changes::{Changes, HashedKey};
-use super::memtable::{FrozenLayer, LayerRef, Layers};
+use super::memtable::{FrozenMemtable, MemtableRef, Memtables};
 use super::merge::scan_merged;
 use super::rows::{RowList, Rows, StoreError};
 use super::shared::{Shared, Store};
@@ -33,7 +33,7 @@ pub(super) fn skip_tombstones(
 /// second one on the same thread can deadlock.
 pub struct ReadView<'a> {
     shared: &'a Shared,
-    layers: RwLockReadGuard<'a, Layers>,
+    memtables: RwLockReadGuard<'a, Memtables>,
     may_wait: Cell<bool>,
     may_sort: Cell<bool>,
 }
@@ -41,7 +41,7 @@ pub struct ReadView<'a> {
 impl ReadView<'_> {
     /// Returns the index of the state that this view shows.
     pub fn applied(&self) -> u64 {
-        self.layers.applied
+        self.memtables.applied
     }
 }
 
@@ -52,21 +52,21 @@ impl Rows for ReadView<'_> {
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         match self.may_wait.get() {
-            true => self.shared.get(&self.layers, row),
-            false => self.shared.get_from_memory(&self.layers, row),
+            true => self.shared.get(&self.memtables, row),
+            false => self.shared.get_from_memory(&self.memtables, row),
         }
     }
 
-    fn refuse_to_wait(&self) {
+    fn disallow_engine_reads(&self) {
         self.may_wait.set(false);
     }
 
-    fn refuse_to_put_in_order(&self) {
+    fn disallow_sorting(&self) {
         self.may_sort.set(false);
     }
 
     fn touch(&self, rows: &RowList) {
-        self.shared.touch(&self.layers, rows);
+        self.shared.touch(&self.memtables, rows);
     }
 
     fn scan(
@@ -86,13 +86,13 @@ impl Rows for ReadView<'_> {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Option<&Bytes>) -> bool,
     ) -> Result<(), StoreError> {
-        if !self.layers.ready {
+        if !self.memtables.ready {
             return Err(StoreError::Replaced);
         }
-        if !self.may_sort.get() && !self.layers.ask_for_order(first, end) {
+        if !self.may_sort.get() && !self.memtables.request_sort(first, end) {
             return Err(StoreError::WouldWait);
         }
-        let maps = self.layers.newest_first();
+        let maps = self.memtables.newest_first();
         let engine = &*self.shared.engine;
         let scanned = scan_merged(maps, engine, first, Some(clamp(end)), reverse, visit);
         self.shared.record_corruption(scanned)
@@ -106,15 +106,15 @@ pub struct FrozenView {
     applied: u64,
     generation: u64,
     /// Newest first.
-    layers: Vec<Arc<FrozenLayer>>,
+    memtables: Vec<Arc<FrozenMemtable>>,
 }
 
 impl Store {
     /// Returns a short-lived view of the current state.
     pub fn read(&self) -> ReadView<'_> {
-        let layers = self.shared.layers.read();
+        let memtables = self.shared.memtables.read();
         let [may_wait, may_sort] = [true, true].map(Cell::new);
-        ReadView { shared: &self.shared, layers, may_wait, may_sort }
+        ReadView { shared: &self.shared, memtables, may_wait, may_sort }
     }
 
     /// Returns a long-lived view of the current state. Panics during a rebuild, which only the
@@ -125,29 +125,29 @@ impl Store {
 
     /// Returns a long-lived view of the current state, or `None` during a rebuild.
     pub fn freeze_if_ready(&self) -> Option<FrozenView> {
-        let mut layers = self.shared.layers.write();
-        if !layers.ready {
+        let mut memtables = self.shared.memtables.write();
+        if !memtables.ready {
             return None;
         }
-        layers.freeze();
-        let applied = layers.applied;
-        *layers.pins.entry(applied).or_default() += 1;
+        memtables.freeze();
+        let applied = memtables.applied;
+        *memtables.pins.entry(applied).or_default() += 1;
         Some(FrozenView {
             shared: self.shared.clone(),
             applied,
-            generation: layers.generation,
-            layers: layers.frozen.iter().rev().cloned().collect(),
+            generation: memtables.generation,
+            memtables: memtables.frozen.iter().rev().cloned().collect(),
         })
     }
 }
 
 impl Drop for FrozenView {
     fn drop(&mut self) {
-        let mut layers = self.shared.layers.write();
-        let count = layers.pins.get_mut(&self.applied).expect("this view's own pin is counted");
+        let mut memtables = self.shared.memtables.write();
+        let count = memtables.pins.get_mut(&self.applied).expect("this view's own pin is counted");
         *count -= 1;
         if *count == 0 {
-            layers.pins.remove(&self.applied);
+            memtables.pins.remove(&self.applied);
         }
     }
 }
@@ -167,24 +167,25 @@ impl FrozenView {
     ) -> Result<(), StoreError> {
         // Sort into temporary slices. Building the sorted sets would cost more, and would also make
         // later memtables sort on insertion.
-        let sorted = self.layers.iter().map(|layer| layer.changes.in_memory().map(Changes::sorted));
+        let sorted =
+            self.memtables.iter().map(|memtable| memtable.changes.in_memory().map(Changes::sorted));
         let sorted: Vec<_> = sorted.collect();
-        let layers = self.layers.iter().zip(&sorted).map(|(layer, sorted)| match sorted {
-            Some(changes) => LayerRef::Sorted(changes),
-            None => layer.layer(),
+        let memtables = self.memtables.iter().zip(&sorted).map(|(memtable, sorted)| match sorted {
+            Some(changes) => MemtableRef::Sorted(changes),
+            None => memtable.memtable(),
         });
         let mut retired = BTreeSet::new();
         let collect_retired = &mut |row: &[u8], _: &Bytes| {
             retired.extend(retired_space(row));
             true
         };
-        self.scan_layers(layers.clone(), RETIRED_FIRST, RETIRED_END, false, collect_retired)?;
+        self.scan_memtables(memtables.clone(), RETIRED_FIRST, RETIRED_END, false, collect_retired)?;
         retired.insert(LOCAL_SPACE);
         let mut from = first.to_vec();
         let mut proceed = true;
         for space in retired {
             let (start, end) = space_range(space);
-            self.scan_layers(layers.clone(), &from, &start, false, &mut |row, value| {
+            self.scan_memtables(memtables.clone(), &from, &start, false, &mut |row, value| {
                 proceed = visit(row, value);
                 proceed
             })?;
@@ -196,8 +197,8 @@ impl FrozenView {
 
     /// Fails if the store was rebuilt, because the engine no longer holds this view's state.
     fn check(&self) -> Result<(), StoreError> {
-        let layers = self.shared.layers.read_recursive();
-        if layers.generation == self.generation { Ok(()) } else { Err(StoreError::Replaced) }
+        let memtables = self.shared.memtables.read_recursive();
+        if memtables.generation == self.generation { Ok(()) } else { Err(StoreError::Replaced) }
     }
 
     fn scan_all(
@@ -207,20 +208,21 @@ impl FrozenView {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let layers = self.layers.iter().map(|layer| layer.layer());
-        self.scan_layers(layers, first, end, reverse, visit)
+        let memtables = self.memtables.iter().map(|memtable| memtable.memtable());
+        self.scan_memtables(memtables, first, end, reverse, visit)
     }
 
-    fn scan_layers<'a>(
+    fn scan_memtables<'a>(
         &self,
-        layers: impl Iterator<Item = LayerRef<'a>>,
+        memtables: impl Iterator<Item = MemtableRef<'a>>,
         first: &[u8],
         end: &[u8],
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
         let visit = &mut skip_tombstones(visit);
-        let scanned = scan_merged(layers, &*self.shared.engine, first, Some(end), reverse, visit);
+        let scanned =
+            scan_merged(memtables, &*self.shared.engine, first, Some(end), reverse, visit);
         // Check after the scan, which proves that all visited rows belong to this view's state.
         self.check()?;
         self.shared.record_corruption(scanned)
@@ -234,8 +236,8 @@ impl Rows for FrozenView {
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let key = HashedKey::new(row);
-        for layer in &self.layers {
-            if let Some(value) = layer.layer().get(key)? {
+        for memtable in &self.memtables {
+            if let Some(value) = memtable.memtable().get(key)? {
                 return Ok(value);
             }
         }

@@ -39,8 +39,8 @@ impl Model {
     }
 
     /// Returns whether the recovered log matches this model, apart from entries that compaction up
-    /// to `collapsed` may have dropped.
-    fn agrees(&self, recovered: &Recovered, entries: &[Entry], collapsed: Index) -> bool {
+    /// to `compacted` may have dropped.
+    fn agrees(&self, recovered: &Recovered, entries: &[Entry], compacted: Index) -> bool {
         let dropped = self.entries.len().saturating_sub(entries.len());
         let base = match dropped {
             0 => self.base,
@@ -50,14 +50,14 @@ impl Model {
             && self.last() == recovered.last
             && self.entries[dropped..] == *entries
             && base == recovered.base
-            && (dropped == 0 || base.index < collapsed)
+            && (dropped == 0 || base.index < compacted)
             && self.chosen.min(self.last()).max(base.index) == recovered.chosen
     }
 }
 
 /// Returns a realistic save: mostly appends, sometimes a truncation, rarely a snapshot
 /// installation.
-fn random_save(rng: &mut fastrand::Rng, model: &Model, collapsed: Index) -> Save {
+fn random_save(rng: &mut fastrand::Rng, model: &Model, compacted: Index) -> Save {
     let round = rng.u64(1..5);
     let bytes = if rng.u8(..) < 10 { rng.usize(..20_000) } else { rng.usize(..1500) };
     let mut first = model.last().0 + 1;
@@ -68,7 +68,7 @@ fn random_save(rng: &mut fastrand::Rng, model: &Model, collapsed: Index) -> Save
             made.reset_to = Some(position(first - 1, round));
         }
         1..=4 => {
-            let lowest = model.base.index.max(collapsed).0 + 1;
+            let lowest = model.base.index.max(compacted).0 + 1;
             if lowest < first {
                 first = rng.u64(lowest..first);
                 made.truncate_from = Some(Index(first));
@@ -91,7 +91,7 @@ fn random_save(rng: &mut fastrand::Rng, model: &Model, collapsed: Index) -> Save
 struct Run {
     states: Vec<Model>,
     synced: usize,
-    collapsed: Index,
+    compacted: Index,
 }
 
 fn prepare_when_idle(preparer: &SegmentPreparer) -> Result<(), LogError> {
@@ -101,7 +101,7 @@ fn prepare_when_idle(preparer: &SegmentPreparer) -> Result<(), LogError> {
 
 fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, steps: u32) -> Run {
     let mut rng = fastrand::Rng::with_seed(seed);
-    let mut run = Run { collapsed: from.base.index, states: vec![from], synced: 0 };
+    let mut run = Run { compacted: from.base.index, states: vec![from], synced: 0 };
     let preparer = log.preparer();
     for _ in 0..steps {
         let result = match rng.u8(..12) {
@@ -109,7 +109,7 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
                 let mut saves = Vec::new();
                 for _ in 0..rng.usize(1..4) {
                     let model = run.states.last().unwrap();
-                    let made = random_save(&mut rng, model, run.collapsed);
+                    let made = random_save(&mut rng, model, run.compacted);
                     let mut next = model.clone();
                     next.apply(&made);
                     run.states.push(next);
@@ -131,10 +131,10 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
                 let common = model.entries.iter().zip(&newest.entries);
                 let same = common.take_while(|(a, b)| a == b).count();
                 if model.base == newest.base && same > 0 {
-                    run.collapsed =
-                        run.collapsed.max(Index(model.base.index.0 + rng.u64(..same as u64)));
+                    run.compacted =
+                        run.compacted.max(Index(model.base.index.0 + rng.u64(..same as u64)));
                 }
-                log.collapse(run.collapsed)
+                log.compact(run.compacted)
             }
         };
         if let Err(error) = result {
@@ -152,7 +152,7 @@ fn check(disk: &SimulatedDisk, run: &Run, context: &str) -> (TransactionLog, Mod
     let entries = read_all(&log);
     let found = run.states[run.synced..]
         .iter()
-        .find(|model| model.agrees(&recovered, &entries, run.collapsed));
+        .find(|model| model.agrees(&recovered, &entries, run.compacted));
     let Some(found) = found else {
         panic!(
             "{context}: recovered {recovered:?} with {} entries, which is none of the {} states \
@@ -203,7 +203,7 @@ fn a_crash_at_any_step_keeps_synced_saves_and_no_partial_one() {
                 drop(log);
                 // Everything that recovery returned must be durable.
                 disk.crash(true);
-                let again = Run { states: vec![model], synced: 0, collapsed: first.collapsed };
+                let again = Run { states: vec![model], synced: 0, compacted: first.compacted };
                 check(&disk, &again, &format!("{context}, opened twice"));
                 cuts += 1;
             }

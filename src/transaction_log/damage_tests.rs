@@ -148,7 +148,7 @@ fn damage_below_the_synced_offset_stops_with_file_and_offset() {
 fn the_planted_bug_skips_damage_below_the_synced_offset() {
     let (disk, starts) = four_records();
     alter(&disk, 1, |bytes| bytes[starts[1] + 100] ^= 1);
-    crate::planted::plant(Some(crate::planted::Bug::DamageTakenForTornEnd));
+    crate::planted::plant(Some(crate::planted::Bug::CorruptionTreatedAsTornTail));
     let options = super::tests::options();
     let shared = std::sync::Arc::new(disk.clone());
     let opened = TransactionLog::open(shared, Path::new(DIRECTORY), &options, "demo", "n1");

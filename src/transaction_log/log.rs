@@ -264,7 +264,7 @@ impl TransactionLog {
     ///
     /// # Errors
     /// See [`TransactionLog::sync`].
-    pub fn collapse(&mut self, below: Index) -> Result<(), LogError> {
+    pub fn compact(&mut self, below: Index) -> Result<(), LogError> {
         self.guarded(|log| {
             let ids = log.index.read().droppable(below);
             if ids.is_empty() {

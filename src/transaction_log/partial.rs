@@ -1,7 +1,7 @@
 //! A view of a damaged log that shows only its readable part, for disaster recovery.
 //!
-//! The view hides segments and ends one segment early. It never changes the log's files, so the node
-//! still refuses to start from them: it may have forgotten what it promised.
+//! The view hides segments and ends one segment early. It never changes the log's files, so the
+//! node still refuses to start from them: it may have forgotten what it promised.
 
 use std::io;
 use std::ops::RangeBounds;

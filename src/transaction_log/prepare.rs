@@ -20,8 +20,8 @@ use crate::disk::{BLOCK_BYTES, Disk, DiskFile, Open};
 
 const SLICE_BYTES: u64 = 256 << 10;
 /// The ratio of zero-filled bytes to appended bytes when no file is ready. Filling starts once
-/// 1/[`START_DIVISOR`] of the active segment is used. The ratio is just high enough to finish in time,
-/// because a burst of writes would delay the log's syncs.
+/// 1/[`START_DIVISOR`] of the active segment is used. The ratio is just high enough to finish in
+/// time, because a burst of writes would delay the log's syncs.
 const FILLED_PER_APPENDED: (u64, u64) = (5, 4);
 /// The number of files that are prepared while the log is idle, once it has rolled over and
 /// segments have their full size. While segments still grow, only one is prepared.
@@ -144,7 +144,7 @@ impl SegmentPreparer {
     }
 
     /// Returns whether less than an eighth of the active segment is free.
-    pub fn is_nearly_used(&self) -> bool {
+    pub fn is_active_nearly_full(&self) -> bool {
         let Shared { active_end, active_bytes, .. } = &*self.shared;
         active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 8 * 7
     }

@@ -85,7 +85,7 @@ pub(super) fn recover(
         };
         let synced = scan.synced;
         let limit = if is_last { synced } else { length_bytes };
-        let trusted = !plants(Bug::DamageTakenForTornEnd);
+        let trusted = !plants(Bug::CorruptionTreatedAsTornTail);
         if remainder.damaged && end < limit && trusted {
             let reason =
                 format!("{}; everything below byte {limit} had been synced", remainder.reason);

@@ -123,7 +123,7 @@ fn an_open_log_reports_the_state_that_recovery_finds() {
         log.append(&Save { state, ..save(index + 1, index + 1, 1 + index / 30, 1000) }).unwrap();
         log.sync().unwrap();
         if index == 60 {
-            log.collapse(Index(30)).unwrap();
+            log.compact(Index(30)).unwrap();
         }
     }
 }
@@ -138,7 +138,7 @@ fn the_state_survives_in_a_new_segment_when_the_old_one_is_dropped() {
     }
     log.sync().unwrap();
     let on_disk = log.bytes_on_disk();
-    log.collapse(Index(60)).unwrap();
+    log.compact(Index(60)).unwrap();
     log.preparer().remove_spares().unwrap();
     let base = log.base();
     assert!((30..60).contains(&base.index.0), "base {base:?}");
@@ -175,7 +175,7 @@ fn a_truncation_below_a_dropped_segment_moves_the_base_to_the_first_kept_entry()
     let truncation = Save { truncate_from: Some(Index(30)), ..save(30, 50, 2, 100) };
     log.append(&truncation).unwrap();
     assert_eq!(log.reader().read(Index(29), Index(30), usize::MAX).unwrap().len(), 2);
-    log.collapse(Index(30)).unwrap();
+    log.compact(Index(30)).unwrap();
     assert_eq!(log.base(), position(29, 1));
     let entries = read_all(&log);
     assert_eq!(entries, truncation.entries);
@@ -187,7 +187,7 @@ fn a_truncation_below_a_dropped_segment_moves_the_base_to_the_first_kept_entry()
 }
 
 #[test]
-fn an_installed_head_resets_the_log() {
+fn an_installed_snapshot_resets_the_log() {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
     for index in 1..=40 {
@@ -198,7 +198,7 @@ fn an_installed_head_resets_the_log() {
     assert_eq!(log.base(), position(500, 4));
     assert!(matches!(log.reader().read(Index(40), Index(40), 1), Err(LogError::Gone { .. })));
     let segments = disk.list(Path::new(DIRECTORY)).unwrap().len();
-    log.collapse(Index(501)).unwrap();
+    log.compact(Index(501)).unwrap();
     log.preparer().remove_spares().unwrap();
     assert!(disk.list(Path::new(DIRECTORY)).unwrap().len() < segments);
     assert_eq!(read_all(&log), reset.entries);
@@ -292,7 +292,7 @@ fn fill_segments(disk: &SimulatedDisk, log: &mut TransactionLog, first: u64, cou
 pub(super) fn log_in_recycled_segments(disk: &SimulatedDisk) -> u64 {
     let mut log = create(disk);
     let next = fill_segments(disk, &mut log, 1, 5);
-    log.collapse(Index(next - 1)).unwrap();
+    log.compact(Index(next - 1)).unwrap();
     let next = fill_segments(disk, &mut log, next, 3);
     assert_eq!(read_all(&log).last(), Some(&entry(next - 1, 1, 1500)));
     next
@@ -311,7 +311,7 @@ fn old_segments_are_recycled() {
     assert_eq!(spares(), 0);
     let next = fill_segments(&disk, &mut log, next, 2);
     let reader = log.reader();
-    log.collapse(Index(next - 1)).unwrap();
+    log.compact(Index(next - 1)).unwrap();
     assert!(spares() > 0);
     log.preparer().remove_spares().unwrap();
     assert_eq!(spares(), 1, "one spare is kept");
@@ -455,7 +455,7 @@ fn a_failed_write_or_sync_poisons_the_log() {
         assert!(matches!(failed, Err(LogError::Io { .. })), "{failed:?}");
         assert!(matches!(log.sync(), Err(LogError::Poisoned)));
         assert!(matches!(log.append(&save(3, 3, 1, 10)), Err(LogError::Poisoned)));
-        assert!(matches!(log.collapse(Index(1)), Err(LogError::Poisoned)));
+        assert!(matches!(log.compact(Index(1)), Err(LogError::Poisoned)));
     }
 }
 
@@ -495,7 +495,7 @@ fn readers_and_the_preparer_run_concurrently_with_the_writer() {
                 .unwrap();
                 if index % 100 == 1 {
                     log.sync().unwrap();
-                    log.collapse(Index(index.saturating_sub(800))).unwrap();
+                    log.compact(Index(index.saturating_sub(800))).unwrap();
                 }
             }
             log.sync().unwrap();

@@ -40,12 +40,16 @@ impl Cluster {
     ) -> anyhow::Result<Cluster> {
         let network = Network::create(count).context("cannot create the network")?;
         let file = directory.join("cluster.toml");
-        let nodes = (0..count).map(|seat| Node::new(seat, directory, &file, rng));
+        let nodes = (0..count).map(|member_id| Node::new(member_id, directory, &file, rng));
         let nodes = nodes.collect::<anyhow::Result<Vec<Node>>>()?;
-        let node_config = |(seat, node): (usize, &Node)| NodeConfig {
+        let node_config = |(member_id, node): (usize, &Node)| NodeConfig {
             dir: node.data(),
             settings: "cache = \"4MiB\"".to_owned(),
-            ..NodeConfig::new(seat, network::client_address(seat), network::peer_address(seat))
+            ..NodeConfig::new(
+                member_id,
+                network::client_address(member_id),
+                network::peer_address(member_id),
+            )
         };
         let config = ClusterConfig {
             id: "chaos".to_owned(),
@@ -58,8 +62,8 @@ impl Cluster {
     }
 
     /// Starts a node that is down, and returns its clock drift in parts per million.
-    pub fn start(&mut self, seat: usize, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
-        self.nodes[seat].start(rng)
+    pub fn start(&mut self, member_id: usize, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
+        self.nodes[member_id].start(rng)
     }
 
     /// Returns an error if a process has exited unexpectedly or a node reports a snapshot mismatch.

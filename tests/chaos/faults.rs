@@ -163,8 +163,8 @@ fn seconds(rng: &mut Rng, from: f64, to: f64) -> Duration {
     Duration::from_secs_f64(from + (to - from) * rng.f64())
 }
 
-fn name(seat: usize) -> String {
-    format!("n{}", seat + 1)
+fn name(member_id: usize) -> String {
+    format!("n{}", member_id + 1)
 }
 
 /// Returns a script for a fault of this kind, or `None` if it cannot be injected now.
@@ -178,13 +178,14 @@ pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
         Kind::KillAll | Kind::RollingRestart => (0..now.nodes).collect(),
         Kind::OneWay | Kind::WallClock | Kind::Wipe => vec![rng.usize(..now.nodes)],
         _ => {
-            let others: Vec<usize> = (0..now.nodes).filter(|seat| *seat != now.master).collect();
+            let others: Vec<usize> =
+                (0..now.nodes).filter(|member_id| *member_id != now.master).collect();
             vec![others[rng.usize(..others.len())]]
         }
     };
     let mut script = script_for(kind, &victims, now, rng);
     script.reserved = if kind.reserves_nodes() { victims } else { Vec::new() };
-    if script.reserved.iter().any(|seat| now.reserved.contains(seat)) {
+    if script.reserved.iter().any(|member_id| now.reserved.contains(member_id)) {
         return None;
     }
     let minority = (now.nodes - 1) / 2;
@@ -215,12 +216,13 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             (format!("kill -9 of {target}, down for {:.1} s", down.as_secs_f64()), steps)
         }
         Kind::KillAll => {
-            let mut steps: Vec<Step> = victims.iter().map(|seat| Step::Kill(*seat)).collect();
+            let mut steps: Vec<Step> =
+                victims.iter().map(|member_id| Step::Kill(*member_id)).collect();
             let mut order = victims.to_vec();
             rng.shuffle(&mut order);
-            for seat in &order {
+            for member_id in &order {
                 steps.push(Step::Wait(seconds(rng, 0.0, 1.0)));
-                steps.push(Step::Start(*seat));
+                steps.push(Step::Start(*member_id));
             }
             disturbed = victims.to_vec();
             ("kill -9 of all nodes".to_string(), steps)
@@ -233,8 +235,8 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
         Kind::Isolate | Kind::IsolateMaster => {
             let with_clients = rng.bool();
             let mut links: Vec<Link> = (0..now.nodes)
-                .filter(|seat| *seat != victim)
-                .flat_map(|seat| both_ways(Endpoint::Node(victim), Endpoint::Node(seat)))
+                .filter(|member_id| *member_id != victim)
+                .flat_map(|member_id| both_ways(Endpoint::Node(victim), Endpoint::Node(member_id)))
                 .collect();
             if with_clients {
                 links.extend(both_ways(Endpoint::Node(victim), Endpoint::Clients));
@@ -243,7 +245,8 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             cut(format!("{target} is isolated from {others}"), links, seconds(rng, 1.0, 6.0))
         }
         Kind::OneWay => {
-            let others = (0..now.nodes).filter(|seat| *seat != victim).map(Endpoint::Node);
+            let others =
+                (0..now.nodes).filter(|member_id| *member_id != victim).map(Endpoint::Node);
             let me = Endpoint::Node(victim);
             let (text, links): (String, Vec<Link>) = match rng.u8(..3) {
                 0 => (
@@ -303,15 +306,15 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
         Kind::RollingRestart => {
             let mut order = victims.to_vec();
             rng.shuffle(&mut order);
-            let each = |seat: usize| {
+            let each = |member_id: usize| {
                 [
-                    Step::Terminate(seat),
-                    Step::AwaitExit(seat),
-                    Step::Start(seat),
-                    Step::AwaitCurrent(seat),
+                    Step::Terminate(member_id),
+                    Step::AwaitExit(member_id),
+                    Step::Start(member_id),
+                    Step::AwaitCurrent(member_id),
                 ]
             };
-            let names: Vec<String> = order.iter().map(|seat| name(*seat)).collect();
+            let names: Vec<String> = order.iter().map(|member_id| name(*member_id)).collect();
             disturbed = Vec::new();
             let steps = order.into_iter().flat_map(each).collect();
             (format!("SIGTERM and restart of {}", names.join(", then ")), steps)

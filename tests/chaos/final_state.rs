@@ -61,8 +61,8 @@ pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
     let stream = read_master(&read, nodes).context("cannot read the final stream")?;
     record.history.consumers.end =
         Some(end_of(&stream).with_context(|| format!("the stream is {stream:?}"))?);
-    for seat in 0..nodes {
-        if let Err(violation) = compare(seat, &request, &lists) {
+    for member_id in 0..nodes {
+        if let Err(violation) = compare(member_id, &request, &lists) {
             return Ok(Err(violation));
         }
     }
@@ -128,8 +128,8 @@ fn lists(reply: Reply) -> anyhow::Result<Vec<Reply>> {
 fn read_master(request: &[bytes::Bytes], nodes: usize) -> Option<Vec<Reply>> {
     let deadline = Instant::now() + READ_WITHIN;
     loop {
-        for seat in 0..nodes {
-            let client = Client::connect(&client_address(seat), REPLY_WITHIN);
+        for member_id in 0..nodes {
+            let client = Client::connect(&client_address(member_id), REPLY_WITHIN);
             let result = client.and_then(|mut client| client.call(request));
             if let Some(lists) = result.ok().and_then(|reply| lists(reply).ok()) {
                 return Some(lists);
@@ -142,17 +142,17 @@ fn read_master(request: &[bytes::Bytes], nodes: usize) -> Option<Vec<Reply>> {
     }
 }
 
-fn read_stale(seat: usize, request: &[bytes::Bytes]) -> anyhow::Result<Vec<Reply>> {
-    let mut client = Client::connect(&client_address(seat), REPLY_WITHIN)?;
+fn read_stale(member_id: usize, request: &[bytes::Bytes]) -> anyhow::Result<Vec<Reply>> {
+    let mut client = Client::connect(&client_address(member_id), REPLY_WITHIN)?;
     client.call(&["READONLY"])?;
     lists(client.call(request)?).context("the READONLY read failed")
 }
 
 /// Waits until a node has the same lists as the master, and reports a violation on timeout.
-fn compare(seat: usize, request: &[bytes::Bytes], lists: &[Reply]) -> Checked<()> {
+fn compare(member_id: usize, request: &[bytes::Bytes], lists: &[Reply]) -> Checked<()> {
     let deadline = Instant::now() + EQUAL_WITHIN;
     loop {
-        let result = read_stale(seat, request);
+        let result = read_stale(member_id, request);
         if result.as_ref().is_ok_and(|own| own == lists) {
             return Ok(());
         }
@@ -168,7 +168,7 @@ fn compare(seat: usize, request: &[bytes::Bytes], lists: &[Reply]) -> Checked<()
                     format!("mismatched keys: {}", names.join(" "))
                 }
             };
-            let what = format!("n{} differs from the master: {differing}", seat + 1);
+            let what = format!("n{} differs from the master: {differing}", member_id + 1);
             return Err(Violation { check: "equal stores", what });
         }
         std::thread::sleep(RETRY_EVERY);

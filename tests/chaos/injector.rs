@@ -114,8 +114,8 @@ impl FaultInjector {
     /// Starts the nodes, injects faults for `duration`, and heals the cluster. Returns early on a
     /// violation.
     pub fn run(&mut self, duration: Duration) -> RunResult {
-        for seat in 0..self.cluster.nodes.len() {
-            self.start(seat)?;
+        for member_id in 0..self.cluster.nodes.len() {
+            self.start(member_id)?;
         }
         self.heal("started")?;
         let end = Instant::now() + duration;
@@ -208,37 +208,37 @@ impl FaultInjector {
     /// Runs or polls one step, and returns whether it is complete.
     fn take_step(&mut self, step: &Step, fault: &mut Active, hurry: bool) -> Result<bool, Stop> {
         match step {
-            Step::Kill(seat) => self.cluster.nodes[*seat].kill(),
-            Step::Terminate(seat) => self.cluster.nodes[*seat].terminate(),
-            Step::AwaitExit(seat) => {
-                let node = &self.cluster.nodes[*seat];
+            Step::Kill(member_id) => self.cluster.nodes[*member_id].kill(),
+            Step::Terminate(member_id) => self.cluster.nodes[*member_id].terminate(),
+            Step::AwaitExit(member_id) => {
+                let node = &self.cluster.nodes[*member_id];
                 if node.state != ProcessState::Down && fault.since.elapsed() > STOPS_WITHIN {
                     let what = format!("{} did not stop on SIGTERM", node.name);
                     return Err(Stop::Violation(Violation { check: "process", what }));
                 }
                 return Ok(node.state == ProcessState::Down);
             }
-            Step::Start(seat) => self.start(*seat)?,
-            Step::Pause(seat) => self.cluster.nodes[*seat].pause(),
-            Step::Resume(seat) => self.cluster.nodes[*seat].resume(),
+            Step::Start(member_id) => self.start(*member_id)?,
+            Step::Pause(member_id) => self.cluster.nodes[*member_id].pause(),
+            Step::Resume(member_id) => self.cluster.nodes[*member_id].resume(),
             Step::Cut(links) => self.cluster.network.cut(links)?,
             Step::Restore(links) => self.cluster.network.restore(links)?,
-            Step::Fill(seat, left_bytes) => {
-                self.cluster.nodes[*seat].may_stop_for_disk = true;
-                self.cluster.nodes[*seat].disk.fill(*left_bytes)?;
+            Step::Fill(member_id, left_bytes) => {
+                self.cluster.nodes[*member_id].may_stop_for_disk = true;
+                self.cluster.nodes[*member_id].disk.fill(*left_bytes)?;
             }
-            Step::Free(seat) => self.cluster.nodes[*seat].disk.free()?,
-            Step::SetWall(seat, offset_ms) => {
+            Step::Free(member_id) => self.cluster.nodes[*member_id].disk.free()?,
+            Step::SetWall(member_id, offset_ms) => {
                 self.shared.record_wall_offset(*offset_ms);
-                self.cluster.nodes[*seat].clocks.set_wall(*offset_ms)?;
+                self.cluster.nodes[*member_id].clocks.set_wall(*offset_ms)?;
             }
-            Step::Wipe(seat) => {
-                self.wiped.push(*seat);
-                let data = self.cluster.nodes[*seat].data();
+            Step::Wipe(member_id) => {
+                self.wiped.push(*member_id);
+                let data = self.cluster.nodes[*member_id].data();
                 std::fs::remove_dir_all(data).map_err(anyhow::Error::from)?;
             }
-            Step::Release(seat) => fault.reserved.retain(|reserved| reserved != seat),
-            Step::AwaitCurrent(seat) => return self.await_current(*seat, fault),
+            Step::Release(member_id) => fault.reserved.retain(|reserved| reserved != member_id),
+            Step::AwaitCurrent(member_id) => return self.await_current(*member_id, fault),
             Step::Over => self.timeline.end(fault.fault),
             Step::Wait(time) => return Ok(hurry || fault.since.elapsed() >= *time),
             Step::Settle(time) => return Ok(fault.since.elapsed() >= *time),
@@ -246,10 +246,10 @@ impl FaultInjector {
         Ok(true)
     }
 
-    fn await_current(&mut self, seat: usize, fault: &mut Active) -> Result<bool, Stop> {
-        let node = &self.cluster.nodes[seat];
+    fn await_current(&mut self, member_id: usize, fault: &mut Active) -> Result<bool, Stop> {
+        let node = &self.cluster.nodes[member_id];
         if node.may_stop_for_disk && node.state == ProcessState::Down {
-            self.start(seat)?;
+            self.start(member_id)?;
             // Restart the timer, so that status reports from the previous process are not used.
             fault.since = Instant::now();
             return Ok(false);
@@ -258,18 +258,19 @@ impl FaultInjector {
             fault.target = self.cluster.monitor.chosen();
         }
         let current =
-            fault.target.is_some_and(|index| self.cluster.monitor.is_current(seat, index));
+            fault.target.is_some_and(|index| self.cluster.monitor.is_current(member_id, index));
         if current {
-            self.cluster.nodes[seat].may_stop_for_disk = false;
-            self.wiped.retain(|wiped| *wiped != seat);
+            self.cluster.nodes[member_id].may_stop_for_disk = false;
+            self.wiped.retain(|wiped| *wiped != member_id);
         }
         Ok(current)
     }
 
-    fn start(&mut self, seat: usize) -> RunResult {
-        if self.cluster.nodes[seat].state == ProcessState::Down {
-            let drift_ppm = self.cluster.start(seat, &mut self.rng)?;
-            self.timeline.log(format!("n{} started with clock drift {drift_ppm:+} ppm", seat + 1));
+    fn start(&mut self, member_id: usize) -> RunResult {
+        if self.cluster.nodes[member_id].state == ProcessState::Down {
+            let drift_ppm = self.cluster.start(member_id, &mut self.rng)?;
+            self.timeline
+                .log(format!("n{} started with clock drift {drift_ppm:+} ppm", member_id + 1));
         }
         Ok(())
     }
@@ -309,7 +310,9 @@ impl FaultInjector {
         let mut target = None;
         let nodes = self.cluster.nodes.len();
         let is_current = |cluster: &Cluster, target: Option<u64>| {
-            let is = |seat| target.is_some_and(|index| cluster.monitor.is_current(seat, index));
+            let is = |member_id| {
+                target.is_some_and(|index| cluster.monitor.is_current(member_id, index))
+            };
             (0..nodes).all(is)
         };
         while !is_current(&self.cluster, target) {

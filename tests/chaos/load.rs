@@ -255,9 +255,10 @@ impl Client {
         match response {
             Response::Reply(_) => return THINK_MS_MAX,
             Response::Refused { master: Some(address) } => {
-                let named = (0..self.shared.nodes).find(|seat| client_address(*seat) == *address);
+                let named =
+                    (0..self.shared.nodes).find(|member_id| client_address(*member_id) == *address);
                 match named {
-                    Some(seat) => self.node = seat,
+                    Some(member_id) => self.node = member_id,
                     None => {
                         let what = format!("MOVED to {address}, which is not a node's address");
                         let violation = Violation { check: "redirect", what };

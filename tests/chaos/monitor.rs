@@ -27,17 +27,18 @@ impl Monitor {
             Arc::new(addresses.iter().map(|_| LatestReport::default()).collect());
         let stop = Arc::new(AtomicBool::new(false));
         let mismatch = Arc::new(Mutex::new(None));
-        for (seat, address) in addresses.into_iter().enumerate() {
+        for (member_id, address) in addresses.into_iter().enumerate() {
             let (latest, stop, mismatch) = (latest.clone(), stop.clone(), mismatch.clone());
             std::thread::spawn(move || {
                 while !stop.load(Ordering::Relaxed) {
                     let report = Report::fetch(&address, REPLY_WITHIN).ok();
                     let differs = report.as_ref().map(|report| report.text("head_mismatch"));
                     if let Some(at) = differs.filter(|text| !matches!(*text, "" | "0")) {
-                        let what = format!("n{} reports a snapshot mismatch at {at}", seat + 1);
+                        let what =
+                            format!("n{} reports a snapshot mismatch at {at}", member_id + 1);
                         lock(&mismatch).get_or_insert(what);
                     }
-                    *lock(&latest[seat]) = report.map(|report| (Instant::now(), report));
+                    *lock(&latest[member_id]) = report.map(|report| (Instant::now(), report));
                     std::thread::sleep(POLL_EVERY);
                 }
             });
@@ -52,22 +53,22 @@ impl Monitor {
     }
 
     /// Returns a node's latest status report, unless it is too old.
-    pub fn report(&self, seat: usize) -> Option<Report> {
-        let latest = lock(&self.latest[seat]).clone();
+    pub fn report(&self, member_id: usize) -> Option<Report> {
+        let latest = lock(&self.latest[member_id]).clone();
         latest.filter(|(at, _)| at.elapsed() < REPORT_AGE_MAX).map(|(_, report)| report)
     }
 
     /// Returns the master's chosen index, if a master with a quorum has reported recently.
     pub fn chosen(&self) -> Option<u64> {
-        (0..self.latest.len()).find_map(|seat| {
-            let report = self.report(seat).filter(Report::is_master)?;
+        (0..self.latest.len()).find_map(|member_id| {
+            let report = self.report(member_id).filter(Report::is_master)?;
             report.has_quorum().then(|| report.number("chosen_index"))?
         })
     }
 
     /// Returns whether a node is voting and has applied the log up to `index`.
-    pub fn is_current(&self, seat: usize, index: u64) -> bool {
-        self.report(seat).is_some_and(|report| {
+    pub fn is_current(&self, member_id: usize, index: u64) -> bool {
+        self.report(member_id).is_some_and(|report| {
             matches!(report.text("part"), "master" | "replica")
                 && report.number("applied_index").is_some_and(|applied| applied >= index)
         })

@@ -34,29 +34,29 @@ pub fn both_ways(a: Endpoint, b: Endpoint) -> [Link; 2] {
 
 fn ip(end: Endpoint) -> String {
     let host = match end {
-        Endpoint::Node(seat) => seat + 1,
+        Endpoint::Node(member_id) => member_id + 1,
         Endpoint::Clients => CLIENTS_HOST,
     };
     format!("10.77.0.{host}")
 }
 
 /// Returns the address on which a node accepts clients.
-pub fn client_address(seat: usize) -> String {
-    format!("{}:{CLIENT_PORT}", ip(Endpoint::Node(seat)))
+pub fn client_address(member_id: usize) -> String {
+    format!("{}:{CLIENT_PORT}", ip(Endpoint::Node(member_id)))
 }
 
 /// Returns the address on which a node accepts peers.
-pub fn peer_address(seat: usize) -> String {
-    format!("{}:{PEER_PORT}", ip(Endpoint::Node(seat)))
+pub fn peer_address(member_id: usize) -> String {
+    format!("{}:{PEER_PORT}", ip(Endpoint::Node(member_id)))
 }
 
 /// Returns the path of a node's network namespace.
-pub fn namespace_file(seat: usize) -> String {
-    format!("/run/netns/{}", namespace(seat))
+pub fn namespace_file(member_id: usize) -> String {
+    format!("/run/netns/{}", namespace(member_id))
 }
 
-fn namespace(seat: usize) -> String {
-    format!("n{}", seat + 1)
+fn namespace(member_id: usize) -> String {
+    format!("n{}", member_id + 1)
 }
 
 /// The bridge and the nodes' network namespaces. They disappear with the run's own namespaces.
@@ -72,10 +72,10 @@ impl Network {
         let clients = format!("{}/24", ip(Endpoint::Clients));
         run(&["ip", "address", "add", &clients, "dev", "bridge"])?;
         run(&["ip", "link", "set", "bridge", "up"])?;
-        for seat in 0..nodes {
-            let name = namespace(seat);
+        for member_id in 0..nodes {
+            let name = namespace(member_id);
             let cable = format!("to-{name}");
-            let address = format!("{}/24", ip(Endpoint::Node(seat)));
+            let address = format!("{}/24", ip(Endpoint::Node(member_id)));
             run(&["ip", "netns", "add", &name])?;
             run(&[
                 "ip", "link", "add", &cable, "type", "veth", "peer", "name", "eth0", "netns", &name,
@@ -85,7 +85,7 @@ impl Network {
             run(&["ip", "-n", &name, "link", "set", "eth0", "up"])?;
             run(&["ip", "-n", &name, "link", "set", "lo", "up"])?;
             filter(
-                seat,
+                member_id,
                 "add table ip chaos\n\
                  add chain ip chaos arrives { type filter hook input priority 0; }\n\
                  add chain ip chaos leaves { type filter hook output priority 0; }\n",
@@ -119,7 +119,7 @@ impl Network {
         ends.sort_unstable();
         ends.dedup();
         for end in ends {
-            let Endpoint::Node(seat) = end else { continue };
+            let Endpoint::Node(member_id) = end else { continue };
             // Replace the rules in one transaction, so that existing cuts are never briefly open.
             let mut rules =
                 "flush chain ip chaos arrives\nflush chain ip chaos leaves\n".to_string();
@@ -132,16 +132,16 @@ impl Network {
                 let clients = ip(Endpoint::Clients);
                 rules += &format!("add rule ip chaos leaves ip daddr {clients} drop\n");
             }
-            filter(seat, &rules)?;
+            filter(member_id, &rules)?;
         }
         Ok(())
     }
 }
 
 /// Applies nftables rules atomically in a node's namespace.
-fn filter(seat: usize, rules: &str) -> anyhow::Result<()> {
+fn filter(member_id: usize, rules: &str) -> anyhow::Result<()> {
     let mut nft = Command::new("ip")
-        .args(["netns", "exec", &namespace(seat), "nft", "-f", "-"])
+        .args(["netns", "exec", &namespace(member_id), "nft", "-f", "-"])
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

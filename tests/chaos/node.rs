@@ -41,19 +41,19 @@ pub struct Node {
     pub state: ProcessState,
     /// Whether the node may exit with a storage error, because its disk is or recently was full.
     pub may_stop_for_disk: bool,
-    seat: usize,
+    member_id: usize,
     log_read_bytes: u64,
 }
 
 impl Node {
     /// Creates a node without starting it. Its disk and clock file go in `directory`.
     pub fn new(
-        seat: usize,
+        member_id: usize,
         directory: &Path,
         config: &Path,
         rng: &mut fastrand::Rng,
     ) -> anyhow::Result<Node> {
-        let name = NodeConfig::name_of(seat);
+        let name = NodeConfig::name_of(member_id);
         Ok(Node {
             disk: SmallDisk::mount(directory.join(&name))?,
             clocks: Clocks::new(directory.join(format!("{name}.clock")), rng)?,
@@ -61,7 +61,7 @@ impl Node {
             state: ProcessState::Down,
             may_stop_for_disk: false,
             process: NodeProcess::new(&name, config),
-            seat,
+            member_id,
             name,
         })
     }
@@ -75,7 +75,7 @@ impl Node {
     /// Starts the process and returns the drift of its boot clock, in parts per million.
     pub fn start(&mut self, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
         let drift_ppm = self.clocks.new_rate(rng)?;
-        let network = format!("--net={}", network::namespace_file(self.seat));
+        let network = format!("--net={}", network::namespace_file(self.member_id));
         let wrapper = [vec!["nsenter".to_owned(), network], self.clocks.wrapper()].concat();
         let mut command = self.process.command(&wrapper)?;
         command.args(["--exit-with-parent", &std::process::id().to_string()]);

@@ -418,8 +418,8 @@ fn a_delivered_entry_is_acknowledged_or_pending_for_one_consumer() {
         (StreamOp::Claim { consumer, idle_ms: 1, count: 1 }, Reply::Array(parts))
     };
     let done = |reply| (StreamOp::Acknowledge { id: ID }, Reply::Integer(reply));
-    // Adds one entry and runs `stream_ops` in sequence. `last` and `owner` give the final state, and
-    // `unanswered` the operations with an unknown outcome.
+    // Adds one entry and runs `stream_ops` in sequence. `last` and `owner` give the final state,
+    // and `unanswered` the operations with an unknown outcome.
     let run = |stream_ops: &[(StreamOp, Reply)],
                last: Id,
                owner: Option<u32>,

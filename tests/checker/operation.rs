@@ -381,8 +381,9 @@ fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     all
 }
 
-/// Commands that use up their entry's budget, so that later items are deferred, and then hit a limit, so that their
-/// transaction is rolled back. Below cluster version 2 the transaction is applied, and they leave nothing behind.
+/// Commands that use up their entry's budget, so that later items are deferred, and then hit a
+/// limit, so that their transaction is rolled back. Below cluster version 2 the transaction is
+/// applied, and they leave nothing behind.
 fn over_limits() -> [Vec<Bytes>; 4] {
     let key = || text("t");
     [

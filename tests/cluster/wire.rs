@@ -14,8 +14,8 @@ pub struct Wire {
 }
 
 impl Wire {
-    pub fn connect(cluster: &Cluster, seat: usize) -> Wire {
-        let stream = TcpStream::connect(cluster.address(seat)).expect("connect to the node");
+    pub fn connect(cluster: &Cluster, member_id: usize) -> Wire {
+        let stream = TcpStream::connect(cluster.address(member_id)).expect("connect to the node");
         stream.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set a socket option");
         stream.set_write_timeout(Some(WAIT_TIMEOUT)).expect("set a socket option");
         stream.set_nodelay(true).expect("set a socket option");
@@ -33,8 +33,8 @@ impl Wire {
     /// Opens another connection to the same node.
     pub fn another(&self, cluster: &Cluster) -> Wire {
         let address = self.stream.peer_addr().expect("the socket is connected").to_string();
-        let seat = cluster.addresses().iter().position(|other| *other == address);
-        Wire::connect(cluster, seat.expect("a node of the cluster"))
+        let member_id = cluster.addresses().iter().position(|other| *other == address);
+        Wire::connect(cluster, member_id.expect("a node of the cluster"))
     }
 
     /// Sends inline commands, separated by semicolons, in one write.

@@ -28,7 +28,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use arakoon::config::Allowed;
-use arakoon::node::News;
+use arakoon::node::NodeEvent;
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::{ClientRefusal, Session, Shared, Step, events};
 use bytes::{Bytes, BytesMut};
@@ -105,11 +105,11 @@ impl Scripts {
                         self.shared.blocked.swapped();
                     }
                     let changed = std::mem::take(&mut self.node.0.lock().changed);
-                    for (changed, keepers) in changed {
-                        events::route(&self.shared, News::Changed(changed, keepers));
+                    for (changed, tracking_clients) in changed {
+                        events::route(&self.shared, NodeEvent::Changed(changed, tracking_clients));
                     }
                     let published = std::mem::take(&mut self.node.0.lock().published);
-                    events::route(&self.shared, News::Published(published));
+                    events::route(&self.shared, NodeEvent::Published(published));
                     session.complete(outcome, &mut out);
                 }
                 Step::Long => panic!("`turn` has already run the long read"),

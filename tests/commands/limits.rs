@@ -1,4 +1,5 @@
-//! A command, transaction or script that hits a limit changes nothing, and work below the limits is done.
+//! A command, transaction or script that hits a limit changes nothing, and work below the limits is
+//! done.
 
 use arakoon::keyspace::{V1, V2};
 use resp::Reply;

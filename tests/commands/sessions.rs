@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use arakoon::command::batch;
 use arakoon::keyspace::V1;
-use arakoon::node::Keepers;
+use arakoon::node::TrackingClients;
 use arakoon::server::ClientSubmission;
 use bytes::{Bytes, BytesMut};
 use proptest::collection::{btree_set, vec};
@@ -54,7 +54,7 @@ fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
         items: items.freeze(),
         count: 1,
         charge: 0,
-        keepers: Keepers::default(),
+        tracking_clients: TrackingClients::default(),
     });
     let replies = replies.expect("apply the submission").replies;
     assert!(is_error(&replies[0], "invalid version"), "{replies:?}");
@@ -150,7 +150,7 @@ fn version_1_refuses_results_that_are_too_large_together() {
         items: items.freeze(),
         count: 50,
         charge: 0,
-        keepers: Keepers::default(),
+        tracking_clients: TrackingClients::default(),
     };
     let replies = client.node.propose(submission).expect("apply the submission").replies;
     let refused = replies.iter().filter(|reply| is_error(reply, "TRYAGAIN")).count();
@@ -179,8 +179,12 @@ fn version_1_bounds_short_writes_to_a_value_that_became_long() {
         client.ask(&[b"FLUSHALL"]);
         client.ask(&[b"SETRANGE", b"a", b"16000000", b"x"]);
         let items = Bytes::from(item.repeat(50));
-        let submission =
-            ClientSubmission { items, count: 100, charge: 0, keepers: Keepers::default() };
+        let submission = ClientSubmission {
+            items,
+            count: 100,
+            charge: 0,
+            tracking_clients: TrackingClients::default(),
+        };
         let replies = client.node.propose(submission).expect("apply the submission").replies;
         let done = replies.iter().filter(|reply| !matches!(reply, Reply::Error(_))).count();
         assert_eq!(done, (576 << 20) / 16_000_001, "{lines:?}");

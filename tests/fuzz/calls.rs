@@ -1,4 +1,5 @@
-//! Builds calls from the syntax descriptions in the command table, so a new command is covered without an edit here.
+//! Builds calls from the syntax descriptions in the command table, so a new command is covered
+//! without an edit here.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -71,8 +72,8 @@ struct Builder<'a> {
     spec: &'static Spec,
     /// The type of the call's keys.
     kind: &'static str,
-    /// How often every repeatable argument appears. One number serves the whole call, so that `numkeys`, the keys
-    /// and their weights agree.
+    /// How often every repeatable argument appears. One number serves the whole call, so that
+    /// `numkeys`, the keys and their weights agree.
     repeats: usize,
     /// Whether a count such as `numkeys` has announced the next repeatable argument.
     is_announced: bool,
@@ -229,8 +230,9 @@ pub fn populate(values: &mut Values) -> Vec<Call> {
 pub fn pick_data_command(values: &mut Values, commands: &[&'static Spec]) -> &'static Spec {
     loop {
         let spec = values.pick(commands);
-        // A command without keys may scan or remove all data, so it is rare. With moderate inputs such a write is
-        // left out, because it would also remove the differences between nodes that the run looks for.
+        // A command without keys may scan or remove all data, so it is rare. With moderate inputs
+        // such a write is left out, because it would also remove the differences between nodes that
+        // the run looks for.
         let is_sweeping = spec.is_write() && spec.keys.is_empty();
         let is_wanted = match values.inputs {
             Inputs::Moderate if is_sweeping && spec.group != Group::Scripting => false,

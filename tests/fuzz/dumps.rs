@@ -87,7 +87,8 @@ fn stream(values: &mut Values, members: Vec<Bytes>) -> Stream {
     }
 }
 
-/// Returns a type and a compressed listpack of small integers: a short payload with very many elements.
+/// Returns a type and a compressed listpack of small integers: a short payload with very many
+/// elements.
 fn compressed_listpack(values: &mut Values) -> Vec<u8> {
     let counts = if values.is_heavy { [70_000, 7_000_000, 7_000_000] } else { [0, 2, 100] };
     let count: u32 = values.pick(&counts);

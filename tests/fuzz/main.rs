@@ -1,8 +1,9 @@
 //! The command fuzzer: random calls from the command table against three real nodes.
 //!
-//! One seed is one new cluster and three rounds. Each round sends requests from several connections, restarts
-//! nodes, and compares the hashes of their snapshots. A seed fixes what each connection sends, but not how the
-//! connections interleave. `docs/testing.md` lists the environment variables.
+//! One seed is one new cluster and three rounds. Each round sends requests from several
+//! connections, restarts nodes, and compares the hashes of their snapshots. A seed fixes what each
+//! connection sends, but not how the connections interleave. `docs/testing.md` lists the
+//! environment variables.
 
 mod calls;
 mod dumps;
@@ -122,12 +123,13 @@ impl Run {
                 panic!("connection {number}: {fault}");
             }
         }
-        let seat = self.rng.usize(..self.nodes.cluster.addresses().len());
-        // A node whose state is wrong could lose the evidence in the restart, so the last round compares first.
+        let member_id = self.rng.usize(..self.nodes.cluster.addresses().len());
+        // A node whose state is wrong could lose the evidence in the restart, so the last round
+        // compares first.
         if round + 1 == ROUNDS {
             self.nodes.compare_states();
         }
-        self.nodes.restart(round, seat);
+        self.nodes.restart(round, member_id);
         self.nodes.compare_states();
     }
 }

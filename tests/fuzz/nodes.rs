@@ -5,7 +5,7 @@ use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use arakoon::head::HeadReader;
+use arakoon::snapshot::SnapshotReader;
 use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;
@@ -26,7 +26,8 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// Starts a new cluster. With a released program, that program bootstraps the cluster and stays on one node.
+    /// Starts a new cluster. With a released program, that program bootstraps the cluster and stays
+    /// on one node.
     pub fn start(released: Option<&Path>, seed: u64) -> Nodes {
         let dir = TempDir::new().expect("create a directory");
         let mut cluster = match released {
@@ -34,8 +35,8 @@ impl Nodes {
             Some(released) => Cluster::start_with_program(dir, NODES as u16, SETTINGS, released),
         };
         if released.is_some() {
-            for seat in (0..NODES).filter(|seat| *seat != seed as usize % NODES) {
-                cluster.switch_program(seat, &program());
+            for member_id in (0..NODES).filter(|member_id| *member_id != seed as usize % NODES) {
+                cluster.switch_program(member_id, &program());
             }
         }
         Nodes { cluster, memory_cap_mib: env_number("ARAKOON_MEMORY_MIB", 4096) }
@@ -50,7 +51,7 @@ impl Nodes {
     ) -> T {
         let deadline = Instant::now() + within;
         loop {
-            (0..NODES).for_each(|seat| self.check_process(seat));
+            (0..NODES).for_each(|member_id| self.check_process(member_id));
             if let Some(value) = probe(&self.cluster) {
                 return value;
             }
@@ -59,26 +60,27 @@ impl Nodes {
         }
     }
 
-    fn check_process(&mut self, seat: usize) {
-        if let Some(exit) = self.cluster.exit_status(seat) {
+    fn check_process(&mut self, member_id: usize) {
+        if let Some(exit) = self.cluster.exit_status(member_id) {
             self.check_logs();
-            panic!("n{} ended: {exit}", seat + 1);
+            panic!("n{} ended: {exit}", member_id + 1);
         }
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.cluster.pid(seat)));
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", self.cluster.pid(member_id)));
         let status = status.expect("the process has a status");
         // The peak of resident memory. The line is missing while the process ends.
         let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
         let kib = peak.and_then(|it| it.trim_end_matches("kB").trim().parse::<usize>().ok());
         let (mib, cap) = (kib.unwrap_or(0) / 1024, self.memory_cap_mib);
-        assert!(mib <= cap, "n{} took {mib} MiB of memory; the cap is {cap} MiB", seat + 1);
+        assert!(mib <= cap, "n{} took {mib} MiB of memory; the cap is {cap} MiB", member_id + 1);
     }
 
     pub fn check_logs(&self) {
-        for seat in 0..NODES {
-            let log = self.cluster.log(seat);
+        for member_id in 0..NODES {
+            let log = self.cluster.log(member_id);
             if let Some(at) = FAULTS_IN_LOG.iter().find_map(|fault| log.find(fault)) {
                 let lines: Vec<&str> = log[at..].lines().take(2).collect();
-                panic!("n{} logged: {}", seat + 1, lines.join(" "));
+                panic!("n{} logged: {}", member_id + 1, lines.join(" "));
             }
         }
     }
@@ -91,21 +93,22 @@ impl Nodes {
         });
     }
 
-    /// Restarts nodes in a way that depends on the round, so that they replay the log or load a snapshot.
-    pub fn restart(&mut self, round: usize, seat: usize) {
+    /// Restarts nodes in a way that depends on the round, so that they replay the log or load a
+    /// snapshot.
+    pub fn restart(&mut self, round: usize, member_id: usize) {
         match round % 3 {
             0 => {
-                let exit = self.cluster.stop(seat);
-                assert!(exit.success(), "n{} did not stop gracefully: {exit}", seat + 1);
-                self.cluster.start_node(seat);
+                let exit = self.cluster.stop(member_id);
+                assert!(exit.success(), "n{} did not stop gracefully: {exit}", member_id + 1);
+                self.cluster.start_node(member_id);
             }
             1 => {
-                self.cluster.kill(seat);
-                self.cluster.start_node(seat);
+                self.cluster.kill(member_id);
+                self.cluster.start_node(member_id);
             }
             _ => {
                 self.cluster.kill_all();
-                let store = self.cluster.dir(seat).join("store");
+                let store = self.cluster.dir(member_id).join("store");
                 std::fs::remove_dir_all(store).expect("the node has a store");
                 self.cluster.start_all();
             }
@@ -139,7 +142,7 @@ impl Nodes {
 
     /// Lists the first rows in which the newest snapshots of two nodes differ.
     fn differences(&self, one: usize, other: usize) -> String {
-        let [ours, theirs] = [one, other].map(|seat| self.snapshot_rows(seat));
+        let [ours, theirs] = [one, other].map(|member_id| self.snapshot_rows(member_id));
         let only_theirs = theirs.keys().filter(|row| !ours.contains_key(*row));
         let rows = ours.keys().filter(|row| ours.get(*row) != theirs.get(*row)).chain(only_theirs);
         let show =
@@ -157,11 +160,11 @@ impl Nodes {
         rows.take(20).map(line).collect()
     }
 
-    fn snapshot_rows(&self, seat: usize) -> BTreeMap<Bytes, Bytes> {
-        let files =
-            std::fs::read_dir(self.cluster.dir(seat).join("heads")).expect("list the snapshots");
+    fn snapshot_rows(&self, member_id: usize) -> BTreeMap<Bytes, Bytes> {
+        let files = std::fs::read_dir(self.cluster.dir(member_id).join("heads"))
+            .expect("list the snapshots");
         let open = |file: std::io::Result<std::fs::DirEntry>| {
-            HeadReader::open(File::open(file.ok()?.path()).ok()?).ok()
+            SnapshotReader::open(File::open(file.ok()?.path()).ok()?).ok()
         };
         let newest = files.filter_map(open).max_by_key(|snapshot| snapshot.footer().meta.index);
         let newest = newest.expect("a snapshot opens");

@@ -13,13 +13,14 @@ pub const LOADED: &str = "return {redis.pcall('append', KEYS[1] or 'string:0', A
 /// The body of the function that is loaded before the run, for FCALL.
 pub const LOADED_FUNCTION: &str = "return redis.call('lpush', 'list:3', 'm1')";
 
-/// Runs a call several times and stores the last reply, so that a reply that differs between nodes changes the state.
+/// Runs a call several times and stores the last reply, so that a reply that differs between nodes
+/// changes the state.
 const RECORDING: &str = "local reply
     for i = 1, tonumber(ARGV[1]) do reply = redis.pcall(unpack(ARGV, 2)) end
     redis.call('set', KEYS[1], cmsgpack.pack(reply))
     return reply";
-/// Runs several calls, each with one argument that is longer than the protocol and a row allow. Before each call
-/// ARGV has its length and the position of that argument.
+/// Runs several calls, each with one argument that is longer than the protocol and a row allow.
+/// Before each call ARGV has its length and the position of that argument.
 const INFLATING: &str = "local long, at = string.rep(string.rep('x', 1024), 21 * 1024), 1
     while ARGV[at] do
         local call = {unpack(ARGV, at + 2, at + 1 + ARGV[at])}

@@ -30,7 +30,8 @@ const UNAVAILABLE: [&str; 4] = ["MOVED", "CLUSTERDOWN", "LOADING", "UNCERTAIN"];
 pub struct Record {
     /// The last requests, abbreviated, oldest first.
     pub recent: VecDeque<String>,
-    /// For each command that was sent outside transactions and scripts: how often it was sent, and how often it succeeded.
+    /// For each command that was sent outside transactions and scripts: how often it was sent, and
+    /// how often it succeeded.
     pub outcomes: BTreeMap<&'static str, (u64, u64)>,
     pub calls: usize,
 }
@@ -55,7 +56,8 @@ impl Sender {
         Sender { values, commands: calls::commands(), addresses, node, client: None, record }
     }
 
-    /// Populates keys, then sends requests for this long, one in `heavy_one_in` of them heavy. An error describes a fault of the server.
+    /// Populates keys, then sends requests for this long, one in `heavy_one_in` of them heavy. An
+    /// error describes a fault of the server.
     pub fn run(mut self, duration: Duration, heavy_one_in: usize) -> Result<(), String> {
         let calls: Vec<Call> = (0..20).flat_map(|_| calls::populate(&mut self.values)).collect();
         self.send(&calls)?;
@@ -178,7 +180,8 @@ impl Sender {
         calls
     }
 
-    /// Sends the calls as one pipeline. Returns the replies, or none if the connection had to be given up.
+    /// Sends the calls as one pipeline. Returns the replies, or none if the connection had to be
+    /// given up.
     fn send(&mut self, calls: &[Call]) -> Result<Vec<Reply>, String> {
         self.remember(calls);
         let replies = match self.exchange(calls) {
@@ -216,8 +219,8 @@ impl Sender {
         calls.iter().map(receive).collect()
     }
 
-    /// A node may close the connection, for example after an oversized request. A reply may also be larger than
-    /// the client accepts. Silence and malformed replies are faults.
+    /// A node may close the connection, for example after an oversized request. A reply may also be
+    /// larger than the client accepts. Silence and malformed replies are faults.
     fn reconnect_after(&mut self, error: &io::Error) -> Result<(), String> {
         let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
         match (error.kind(), cause) {

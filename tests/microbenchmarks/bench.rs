@@ -8,7 +8,7 @@ use criterion::Criterion;
 
 use arakoon::command::batch::{encode_command, seal};
 use arakoon::command::{Replies, apply_batch};
-use arakoon::store::{EngineChoice, MemoryFile, Store, StoreOptions, StorePlace};
+use arakoon::store::{EngineChoice, MemoryFile, Store, StoreLocation, StoreOptions};
 
 mod apply;
 mod decoder;
@@ -55,7 +55,7 @@ fn set_batch(keys: impl Iterator<Item = u64>) -> Bytes {
 
 /// Returns a store on this engine with all keys in its memtable.
 fn filled_store(engine: EngineChoice) -> Store {
-    let place = StorePlace {
+    let place = StoreLocation {
         engine,
         journal: Box::new(MemoryFile::new()),
         control_file: Box::new(MemoryFile::new()),

@@ -17,7 +17,7 @@ use arakoon::transaction_log::{Identity, Options, TransactionLog};
 use super::{BATCH_SETS, set_batch};
 
 /// The log is compacted after this many appends, as it is after a snapshot in a node.
-const COLLAPSE_EVERY: u64 = 4096;
+const COMPACT_EVERY: u64 = 4096;
 
 /// Appends one batch at a time.
 pub fn run(criterion: &mut Criterion) {
@@ -41,9 +41,9 @@ pub fn run(criterion: &mut Criterion) {
                 if syncs {
                     log.sync().expect("the disk syncs");
                 }
-                if index % COLLAPSE_EVERY == 0 {
+                if index % COMPACT_EVERY == 0 {
                     log.sync().expect("the disk syncs");
-                    log.collapse(Index(index)).expect("old segments can be removed");
+                    log.compact(Index(index)).expect("old segments can be removed");
                 }
             });
         });

@@ -19,8 +19,8 @@ pub fn run(criterion: &mut Criterion) {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("create a directory");
     let in_memtable = filled_store(EngineChoice::Memory(MemoryEngine::new()));
     let in_sled = filled_store(EngineChoice::sled(directory.path().join("store")));
-    in_sled.freeze_for_drain();
-    while in_sled.drain_step(&|| u64::MAX).expect("flush to sled").worked() {}
+    in_sled.freeze_for_flush();
+    while in_sled.flush_step(&|| u64::MAX).expect("flush to sled").worked() {}
 
     let mut group = criterion.benchmark_group("range");
     group.throughput(Throughput::Elements(RANGE_KEYS));

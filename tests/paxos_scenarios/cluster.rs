@@ -65,7 +65,7 @@ impl Disk {
 
 pub struct Node {
     pub replica: Option<Replica>,
-    pub life: Incarnation,
+    pub incarnation: Incarnation,
     pub disk: Disk,
     /// Saves that the replica requested and that are not durable yet.
     unsynced: Vec<Save>,
@@ -76,7 +76,7 @@ pub struct Node {
 
 pub struct Envelope {
     pub from: NodeId,
-    life: Incarnation,
+    incarnation: Incarnation,
     pub to: NodeId,
     pub message: Message,
 }
@@ -100,25 +100,25 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts all nodes. If `founded` is set, every member already votes and knows the first
+    /// Starts all nodes. If `bootstrapped` is set, every member already votes and knows the first
     /// incarnations of the others.
-    pub fn new(settings: Settings, founded: bool) -> Cluster {
-        let seats = settings.member_count;
+    pub fn new(settings: Settings, bootstrapped: bool) -> Cluster {
+        let member_count = settings.member_count;
         let mut disk = Disk::default();
-        if founded {
-            disk.state.members = vec![Incarnation(1); seats];
+        if bootstrapped {
+            disk.state.members = vec![Incarnation(1); member_count];
             disk.state.voting = true;
         }
         let node = || Node {
             replica: None,
-            life: Incarnation(1),
+            incarnation: Incarnation(1),
             disk: disk.clone(),
             unsynced: Vec::new(),
             reads: Vec::new(),
             disk_held: false,
         };
         let mut cluster = Cluster {
-            nodes: (0..seats).map(|_| node()).collect(),
+            nodes: (0..member_count).map(|_| node()).collect(),
             in_flight: Vec::new(),
             now_us: 1_000_000,
             settings,
@@ -129,8 +129,8 @@ impl Cluster {
             show_heartbeats: false,
             trace: String::new(),
         };
-        for seat in 0..seats {
-            cluster.start(NodeId(seat as u8));
+        for member_id in 0..member_count {
+            cluster.start(NodeId(member_id as u8));
         }
         cluster
     }
@@ -150,7 +150,7 @@ impl Cluster {
     pub fn start(&mut self, node: NodeId) {
         let (now_us, settings) = (self.now_us, self.settings.clone());
         let state = self.node(node);
-        let settings = Settings { node, incarnation: state.life, ..settings };
+        let settings = Settings { node, incarnation: state.incarnation, ..settings };
         let seed = u64::from(node.0) + 1;
         state.replica = Some(Replica::new(settings, state.disk.recovered(), seed, now_us));
         self.flush(node);
@@ -165,11 +165,11 @@ impl Cluster {
     }
 
     /// Ends the process and erases the disk. The node next starts as the given incarnation.
-    pub fn wipe(&mut self, node: NodeId, life: Incarnation) {
+    pub fn wipe(&mut self, node: NodeId, incarnation: Incarnation) {
         self.crash(node);
         let state = self.node(node);
         state.disk = Disk::default();
-        state.life = life;
+        state.incarnation = incarnation;
     }
 
     /// Does what `arakoon recover` does to a stopped node. The node gets a new incarnation, a
@@ -177,14 +177,14 @@ impl Cluster {
     pub fn recover(&mut self, node: NodeId) {
         let state = self.node(node);
         let last = state.disk.entries.last().map_or(state.disk.base, Entry::position);
-        state.life = Incarnation(state.life.0 + 1);
+        state.incarnation = Incarnation(state.incarnation.0 + 1);
         state.disk = Disk { base: last, chosen: last.index, ..Disk::default() };
     }
 
     /// Carries out the replica's `Ready` values until it has no more work.
     pub fn flush(&mut self, node: NodeId) {
         loop {
-            let life = self.node(node).life;
+            let incarnation = self.node(node).incarnation;
             let Some(replica) = self.node(node).replica.as_mut() else { return };
             let Ready { saves, messages, reads, events } = replica.take_ready();
             if saves.is_empty() && messages.is_empty() && reads.is_empty() && events.is_empty() {
@@ -197,7 +197,7 @@ impl Cluster {
             for (to, message) in messages {
                 assert_ne!(to, node, "{node} sent a message to itself: {message:?}");
                 if !self.losing.contains(&(node, to, message.name().to_owned())) {
-                    self.in_flight.push(Envelope { from: node, life, to, message });
+                    self.in_flight.push(Envelope { from: node, incarnation, to, message });
                 }
             }
             self.node(node).reads.extend(reads);
@@ -247,21 +247,25 @@ impl Cluster {
 
     /// Delivers the message at `position` in the queue. With `copy`, a duplicate stays in flight.
     pub fn deliver(&mut self, position: usize, copy: bool) {
-        let Envelope { from, life, to, message } = self.in_flight.remove(position);
+        let Envelope { from, incarnation, to, message } = self.in_flight.remove(position);
         if copy {
             let message = message.clone();
-            self.in_flight.insert(position, Envelope { from, life, to, message });
+            self.in_flight.insert(position, Envelope { from, incarnation, to, message });
         }
         let heartbeat =
             matches!(message, Message::Heartbeat { .. } | Message::HeartbeatReply { .. });
         if self.show_heartbeats || !heartbeat {
-            let life = if life == Incarnation(1) { String::new() } else { format!("/{life}") };
-            self.note(format!("{from}{life} -> {to} {}", text::message(&message)));
+            let incarnation = if incarnation == Incarnation(1) {
+                String::new()
+            } else {
+                format!("/{incarnation}")
+            };
+            self.note(format!("{from}{incarnation} -> {to} {}", text::message(&message)));
         }
         let now_us = self.now_us;
         let Some(replica) = self.node(to).replica.as_mut() else { return };
         let before = replica.chosen();
-        replica.receive(now_us, from, life, message);
+        replica.receive(now_us, from, incarnation, message);
         let after = replica.chosen();
         if after > before {
             self.note(format!("{to}: chosen {after}"));
@@ -298,9 +302,9 @@ impl Cluster {
         }
     }
 
-    pub fn collapse(&mut self, node: NodeId, index: Index) -> Result<(), String> {
+    pub fn compact(&mut self, node: NodeId, index: Index) -> Result<(), String> {
         let position = self.replica(node)?.position_at(index).ok_or("no such entry")?;
-        self.replica(node)?.collapse(index);
+        self.replica(node)?.compact(index);
         let disk = &mut self.node(node).disk;
         disk.base = position;
         disk.entries.retain(|entry| entry.index > index);
@@ -309,12 +313,12 @@ impl Cluster {
 
     /// Installs a snapshot of the chosen state of `from` on `node`. Returns whether `node` accepted
     /// it.
-    pub fn install_head(&mut self, node: NodeId, from: NodeId) -> Result<bool, String> {
+    pub fn install_snapshot(&mut self, node: NodeId, from: NodeId) -> Result<bool, String> {
         let now_us = self.now_us;
         let source = self.replica(from)?;
         let position = source.position_at(source.chosen()).ok_or("nothing is chosen")?;
         let members = source.state().members.clone();
-        let taken = self.replica(node)?.head_installed(now_us, position, &members);
+        let taken = self.replica(node)?.snapshot_installed(now_us, position, &members);
         self.flush(node);
         Ok(taken)
     }

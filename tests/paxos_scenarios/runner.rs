@@ -58,9 +58,9 @@ impl goldenscript::Runner for ScriptRunner {
 
 fn start(command: &Command) -> Result<Cluster, Failure> {
     let mut arguments = command.consume_args();
-    let seats = arguments.take_key("nodes").unwrap_or("3").parse()?;
+    let member_count = arguments.take_key("nodes").unwrap_or("3").parse()?;
     let lease_us = span_us(arguments.take_key("lease").unwrap_or("500ms"))?;
-    let mut settings = Settings::new(NodeId(0), Incarnation(1), seats, lease_us);
+    let mut settings = Settings::new(NodeId(0), Incarnation(1), member_count, lease_us);
     if let Some(zones) = arguments.take_key("zones") {
         settings.zones = zones.split(',').map(String::from).collect();
     }
@@ -74,9 +74,9 @@ fn start(command: &Command) -> Result<Cluster, Failure> {
         settings.window_messages_max = messages.parse()?;
     }
     let leader = arguments.take_key("leader").map(text::node).transpose()?;
-    let founded = arguments.next_pos() != Some("empty");
+    let bootstrapped = arguments.next_pos() != Some("empty");
     arguments.reject_next()?;
-    let mut cluster = Cluster::new(settings, founded);
+    let mut cluster = Cluster::new(settings, bootstrapped);
     if let Some(leader) = leader {
         elect(&mut cluster, leader)?;
         cluster.settle();
@@ -160,11 +160,11 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
         "restart" => cluster.start(next_node(&mut arguments)?),
         "wipe" => {
             let node = next_node(&mut arguments)?;
-            let life = match arguments.next_pos() {
-                Some(life) => Incarnation(life.parse()?),
-                None => Incarnation(cluster.nodes[usize::from(node.0)].life.0 + 1),
+            let incarnation = match arguments.next_pos() {
+                Some(incarnation) => Incarnation(incarnation.parse()?),
+                None => Incarnation(cluster.nodes[usize::from(node.0)].incarnation.0 + 1),
             };
-            cluster.wipe(node, life);
+            cluster.wipe(node, incarnation);
         }
         "propose" => {
             let node = next_node(&mut arguments)?;
@@ -188,17 +188,17 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
         "compact" => {
             let node = next_node(&mut arguments)?;
             let index = arguments.next_pos().ok_or("missing index")?.parse()?;
-            cluster.collapse(node, Index(index))?;
+            cluster.compact(node, Index(index))?;
         }
         "snapshot" => {
             let from = text::node(arguments.take_key("from").ok_or("missing from=NODE")?)?;
             let node = next_node(&mut arguments)?;
-            let taken = cluster.install_head(node, from)?;
+            let taken = cluster.install_snapshot(node, from)?;
             cluster.note(format!("{node}: snapshot installed={taken}"));
         }
         "state" => {
-            for seat in 0..cluster.nodes.len() as u8 {
-                let line = cluster.state_text(NodeId(seat));
+            for member_id in 0..cluster.nodes.len() as u8 {
+                let line = cluster.state_text(NodeId(member_id));
                 cluster.note(line);
             }
         }

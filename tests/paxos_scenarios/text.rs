@@ -3,8 +3,8 @@
 use arakoon::paxos::{Ballot, Entry, Event, Incarnation, Index, Message, NodeId, Position, Value};
 
 pub fn node(name: &str) -> Result<NodeId, String> {
-    match name.strip_prefix('n').and_then(|seat| seat.parse::<u8>().ok()) {
-        Some(seat @ 1..) => Ok(NodeId(seat - 1)),
+    match name.strip_prefix('n').and_then(|member_id| member_id.parse::<u8>().ok()) {
+        Some(member_id @ 1..) => Ok(NodeId(member_id - 1)),
         _ => Err(format!("not a node: {name}")),
     }
 }
@@ -31,7 +31,7 @@ pub fn ballot(ballot: Ballot) -> String {
     match ballot.incarnation {
         _ if ballot == Ballot::ZERO => "0".into(),
         Incarnation(1) => ballot.to_string(),
-        life => format!("{ballot}/{life}"),
+        incarnation => format!("{ballot}/{incarnation}"),
     }
 }
 
@@ -39,7 +39,7 @@ fn position(position: Position) -> String {
     format!("{}@{}", position.index, ballot(position.ballot))
 }
 
-pub fn lives(members: &[Incarnation]) -> String {
+pub fn incarnations(members: &[Incarnation]) -> String {
     let texts: Vec<String> = members.iter().map(Incarnation::to_string).collect();
     format!("[{}]", texts.join(" "))
 }
@@ -52,9 +52,9 @@ pub fn message(message: &Message) -> String {
             let base = base.filter(|base| members.is_empty() && base.index > Index(0));
             let begins =
                 base.map_or(String::new(), |base| format!(", begins after {}", base.index));
-            format!("{name} to incarnation {to}: {}{begins}", lives(members))
+            format!("{name} to incarnation {to}: {}{begins}", incarnations(members))
         }
-        Message::Bootstrap { members } => format!("{name} {}", lives(members)),
+        Message::Bootstrap { members } => format!("{name} {}", incarnations(members)),
         Message::PreVote { .. } => name.into(),
         Message::PreVoteReply { willing, .. } => format!("{name} willing={willing}"),
         Message::Prepare { ballot: b } => format!("{name} {}", ballot(*b)),
@@ -99,8 +99,8 @@ pub fn event(event: &Event) -> String {
             format!("elected with {}, establishes at {establish}", ballot(*b))
         }
         Event::Deposed { ballot: b, reason } => format!("deposed from {}: {reason}", ballot(*b)),
-        Event::HeadNeeded { from } => format!("needs a snapshot from {from}"),
-        Event::Outlived { above } => format!("superseded by incarnation {above}"),
+        Event::SnapshotNeeded { from } => format!("needs a snapshot from {from}"),
+        Event::Superseded { above } => format!("superseded by incarnation {above}"),
         Event::Joined { voting: true } => "joined, votes".into(),
         Event::Joined { voting: false } => "joined without a vote".into(),
         Event::Admitted => "admitted, votes".into(),

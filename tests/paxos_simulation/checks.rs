@@ -44,13 +44,13 @@ impl Checks {
         self.acknowledged = chosen;
     }
 
-    fn chosen_once(&mut self, seat: &mut Node, node: usize) {
-        let Some(replica) = &seat.replica else { return };
+    fn chosen_once(&mut self, member_id: &mut Node, node: usize) {
+        let Some(replica) = &member_id.replica else { return };
         let chosen = replica.chosen();
-        if chosen <= seat.checked {
+        if chosen <= member_id.checked {
             return;
         }
-        let first = seat.checked.next().max(replica.base().index);
+        let first = member_id.checked.next().max(replica.base().index);
         self.chosen.resize(self.chosen.len().max(chosen.0 as usize + 1), None);
         for index in first.0..=chosen.0 {
             let Some(position) = replica.position_at(Index(index)) else { continue };
@@ -61,6 +61,6 @@ impl Checks {
                 });
             }
         }
-        seat.checked = chosen;
+        member_id.checked = chosen;
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 
 use crate::checks::Checks;
-use crate::disk::{Disk, Head};
+use crate::disk::{Disk, Snapshot};
 use crate::network::{Cut, Event, Links, Queue, channel};
 use crate::node::{Clocks, Node};
 use crate::plan::Plan;
@@ -27,7 +27,7 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     pub checks: Checks,
     /// All incarnation numbers that this run has used.
-    pub lives: std::collections::BTreeSet<u64>,
+    pub incarnations: std::collections::BTreeSet<u64>,
     events: u64,
     pub sequence: Progress,
     /// Whether fault injection has ended.
@@ -39,18 +39,18 @@ pub struct Cluster {
 impl Cluster {
     pub fn new(plan: Plan, traced: bool) -> Cluster {
         let mut rng = Rng::with_seed(plan.seed);
-        let disk = Disk::founded(vec![Incarnation(1); plan.seats]);
+        let disk = Disk::bootstrapped(vec![Incarnation(1); plan.member_count]);
         let node = |_| {
             let drift_ppm = rng.i64(-1..=1) * plan.drift_ppm;
             let slew_ppm = rng.i64(-1..=1) * plan.slew_ppm;
             Node::new(Clocks::new(rng.i64(0..1_000_000_000), drift_ppm, slew_ppm), disk.clone())
         };
-        let mut nodes: Vec<Node> = (0..plan.seats).map(node).collect();
+        let mut nodes: Vec<Node> = (0..plan.member_count).map(node).collect();
         if plan.one_catches_up {
-            nodes[plan.seats - 1].catches_up_until_us = u64::MAX;
+            nodes[plan.member_count - 1].catches_up_until_us = u64::MAX;
         }
         let mut queue = Queue::default();
-        for node in 0..plan.seats {
+        for node in 0..plan.member_count {
             queue.add(0, Event::Start { node, process: 0 });
         }
         queue.add(plan.lease_us, Event::Propose);
@@ -59,10 +59,10 @@ impl Cluster {
             rng,
             now_us: 0,
             queue,
-            links: Links::new(plan.seats),
+            links: Links::new(plan.member_count),
             nodes,
             checks: Checks::default(),
-            lives: [1].into(),
+            incarnations: [1].into(),
             events: 0,
             sequence: Progress::default(),
             healed: false,
@@ -122,9 +122,9 @@ impl Cluster {
         self.links.heal();
         let leader = self.nodes.iter().position(|node| node.serves(self.now_us));
         if let Some(leader) = leader.filter(|_| self.plan.ends_with_stuck_leader) {
-            let others = (0..self.plan.seats).filter(|node| *node != leader);
+            let others = (0..self.plan.member_count).filter(|node| *node != leader);
             if others.clone().filter(|node| self.nodes[*node].disk.state.voting).count()
-                > self.plan.seats / 2
+                > self.plan.member_count / 2
             {
                 self.note(|| format!("only heartbeats pass between n{} and others", leader + 1));
                 for other in others {
@@ -146,7 +146,9 @@ impl Cluster {
             }
         }
         match event {
-            Event::Deliver { from, life, to, message } => self.deliver(from, life, to, message),
+            Event::Deliver { from, incarnation, to, message } => {
+                self.deliver(from, incarnation, to, message)
+            }
             Event::Tick { node, process } => {
                 let now_us = self.nodes[node].clocks.now_us(self.now_us);
                 let catches_up = self.nodes[node].catches_up_until_us > self.now_us;
@@ -161,7 +163,7 @@ impl Cluster {
             Event::Synced { node, .. } => self.sync(node),
             Event::Start { node, .. } => self.start(node),
             Event::Crash { node, .. } => self.crash(node, 1_000),
-            Event::Head { node, .. } => self.fetch_head(node),
+            Event::Snapshot { node, .. } => self.fetch_snapshot(node),
             Event::Propose => {
                 self.propose();
                 let after_us = self.rng.u64(..2 * self.plan.propose_every_us);
@@ -178,19 +180,20 @@ impl Cluster {
     }
 
     fn start(&mut self, node: usize) {
-        let Plan { seats, lease_us, .. } = self.plan;
+        let Plan { member_count, lease_us, .. } = self.plan;
         let (now_us, seed) = (self.nodes[node].clocks.now_us(self.now_us), self.rng.u64(..));
-        let seat = &mut self.nodes[node];
-        let mut settings = Settings::new(NodeId(node as u8), seat.life, seats, lease_us);
+        let member_id = &mut self.nodes[node];
+        let mut settings =
+            Settings::new(NodeId(node as u8), member_id.incarnation, member_count, lease_us);
         settings.chunk_bytes_max = self.plan.chunk_bytes;
         settings.window_bytes_max = self.plan.window_bytes;
         settings.window_messages_max = self.plan.window_messages;
         settings.cache_bytes_max = self.plan.cache_bytes;
-        let recovered = seat.disk.recover(node, seat.life, lease_us);
-        seat.checked = recovered.base.index;
-        seat.replica = Some(Replica::new(settings, recovered, seed, now_us));
-        let (life, process) = (seat.life, seat.process);
-        self.note(|| format!("n{} starts as incarnation {life}", node + 1));
+        let recovered = member_id.disk.recover(node, member_id.incarnation, lease_us);
+        member_id.checked = recovered.base.index;
+        member_id.replica = Some(Replica::new(settings, recovered, seed, now_us));
+        let (incarnation, process) = (member_id.incarnation, member_id.process);
+        self.note(|| format!("n{} starts as incarnation {incarnation}", node + 1));
         self.queue.add(self.now_us, Event::Tick { node, process });
         self.flush(node);
     }
@@ -202,14 +205,14 @@ impl Cluster {
         node.replica.as_mut().filter(|_| node.stalled_until_us <= now_us)
     }
 
-    fn deliver(&mut self, from: usize, life: Incarnation, to: usize, message: Message) {
+    fn deliver(&mut self, from: usize, incarnation: Incarnation, to: usize, message: Message) {
         if self.nodes[to].replica.is_none() {
             return;
         }
-        self.note(|| format!("n{}/{life} -> n{} {message:?}", from + 1, to + 1));
+        self.note(|| format!("n{}/{incarnation} -> n{} {message:?}", from + 1, to + 1));
         let now_us = self.nodes[to].clocks.now_us(self.now_us);
         if let Some(replica) = &mut self.nodes[to].replica {
-            replica.receive(now_us, NodeId(from as u8), life, message);
+            replica.receive(now_us, NodeId(from as u8), incarnation, message);
             self.flush(to);
         }
     }
@@ -224,7 +227,7 @@ impl Cluster {
 
     /// Carries out a replica's `Ready` values until it has no more work, as the real driver does.
     pub fn flush(&mut self, node: usize) {
-        self.install_head(node);
+        self.install_snapshot(node);
         loop {
             let Some(replica) = self.nodes[node].replica.as_mut() else { return };
             let Ready { saves, messages, reads, events } = replica.take_ready();
@@ -241,20 +244,22 @@ impl Cluster {
             match last {
                 Some(last) if at_once => {
                     let now_us = self.nodes[node].clocks.now_us(self.now_us);
-                    let seat = &mut self.nodes[node];
-                    saves.into_iter().for_each(|save| seat.disk.apply(save));
-                    if let Some(replica) = &mut seat.replica {
+                    let member_id = &mut self.nodes[node];
+                    saves.into_iter().for_each(|save| member_id.disk.apply(save));
+                    if let Some(replica) = &mut member_id.replica {
                         replica.saved(now_us, last);
                     }
                 }
                 Some(_) => {
                     let sync_us = self.rng.u64(..=self.plan.sync_us_max);
-                    let seat = &mut self.nodes[node];
-                    let due_us = (self.now_us + sync_us).max(seat.disk_held_until_us);
-                    seat.synced_us = due_us.max(seat.synced_us);
-                    seat.unsynced.extend(saves.into_iter().map(|save| (seat.synced_us, save)));
-                    let event = Event::Synced { node, process: seat.process };
-                    self.queue.add(seat.synced_us, event);
+                    let member_id = &mut self.nodes[node];
+                    let due_us = (self.now_us + sync_us).max(member_id.disk_held_until_us);
+                    member_id.synced_us = due_us.max(member_id.synced_us);
+                    member_id
+                        .unsynced
+                        .extend(saves.into_iter().map(|save| (member_id.synced_us, save)));
+                    let event = Event::Synced { node, process: member_id.process };
+                    self.queue.add(member_id.synced_us, event);
                 }
                 None => {}
             }
@@ -263,9 +268,9 @@ impl Cluster {
             }
             let now_us = self.nodes[node].clocks.now_us(self.now_us);
             for request in reads {
-                let seat = &mut self.nodes[node];
-                let entries = seat.disk.read(request.from, request.to, 3);
-                if let Some(replica) = &mut seat.replica {
+                let member_id = &mut self.nodes[node];
+                let entries = member_id.disk.read(request.from, request.to, 3);
+                if let Some(replica) = &mut member_id.replica {
                     replica.entries_read(now_us, request, entries);
                 }
             }
@@ -275,21 +280,22 @@ impl Cluster {
 
     fn sync(&mut self, node: usize) {
         let now_us = self.now_us;
-        let seat = &mut self.nodes[node];
+        let member_id = &mut self.nodes[node];
         let mut last = None;
-        while let Some((_, save)) = seat.unsynced.pop_front_if(|(due_us, _)| *due_us <= now_us) {
+        while let Some((_, save)) = member_id.unsynced.pop_front_if(|(due_us, _)| *due_us <= now_us)
+        {
             last = Some(save.id);
-            seat.disk.apply(save);
+            member_id.disk.apply(save);
         }
-        let clock_us = seat.clocks.now_us(now_us);
-        if let (Some(last), Some(replica)) = (last, &mut seat.replica) {
+        let clock_us = member_id.clocks.now_us(now_us);
+        if let (Some(last), Some(replica)) = (last, &mut member_id.replica) {
             replica.saved(clock_us, last);
             self.flush(node);
         }
     }
 
     fn send(&mut self, from: usize, to: usize, message: Message) {
-        let life = self.nodes[from].life;
+        let incarnation = self.nodes[from].incarnation;
         let is_prepare = matches!(message, Message::Prepare { .. });
         if is_prepare && self.rng.f64() < self.plan.stalled_candidates {
             let until_us = self.now_us + self.rng.u64(..10 * self.plan.lease_us);
@@ -309,31 +315,32 @@ impl Cluster {
         }
         if self.rng.f64() < self.plan.repeated {
             let again_us = at_us + self.rng.u64(..self.plan.late_us_max);
-            self.queue.add(again_us, Event::Deliver { from, life, to, message: message.clone() });
+            self.queue
+                .add(again_us, Event::Deliver { from, incarnation, to, message: message.clone() });
         }
-        self.queue.add(at_us, Event::Deliver { from, life, to, message });
+        self.queue.add(at_us, Event::Deliver { from, incarnation, to, message });
     }
 
     fn handle_paxos_event(&mut self, node: usize, event: PaxosEvent) {
         self.note(|| format!("n{}: {event:?}", node + 1));
-        let seat = &mut self.nodes[node];
-        let process = seat.process;
+        let member_id = &mut self.nodes[node];
+        let process = member_id.process;
         match event {
             PaxosEvent::Elected { establish, .. } => {
-                seat.establish = Some(establish);
-                seat.head_source = None;
+                member_id.establish = Some(establish);
+                member_id.snapshot_source = None;
             }
-            PaxosEvent::Deposed { .. } => seat.establish = None,
-            PaxosEvent::HeadNeeded { from } => {
-                if seat.head_source.replace(from).is_none() {
-                    let at_us = self.now_us + self.rng.u64(..self.plan.head_us_max);
-                    self.queue.add(at_us, Event::Head { node, process });
+            PaxosEvent::Deposed { .. } => member_id.establish = None,
+            PaxosEvent::SnapshotNeeded { from } => {
+                if member_id.snapshot_source.replace(from).is_none() {
+                    let at_us = self.now_us + self.rng.u64(..self.plan.snapshot_us_max);
+                    self.queue.add(at_us, Event::Snapshot { node, process });
                 }
             }
-            PaxosEvent::Outlived { above } => {
-                seat.above = Some(above);
-                seat.end(0);
-                self.new_life(node);
+            PaxosEvent::Superseded { above } => {
+                member_id.above = Some(above);
+                member_id.end(0);
+                self.new_incarnation(node);
                 let process = self.nodes[node].process;
                 self.queue.add(self.now_us + 1_000, Event::Start { node, process });
             }
@@ -343,41 +350,50 @@ impl Cluster {
 
     /// Fetches the newest snapshot from the announced source or from the current leader. The source
     /// may have written a newer snapshot since the request.
-    fn fetch_head(&mut self, node: usize) {
-        let seat = &self.nodes[node];
-        let (Some(source), Some(replica)) = (seat.head_source, &seat.replica) else { return };
-        let (chosen, process) = (replica.chosen(), seat.process);
+    fn fetch_snapshot(&mut self, node: usize) {
+        let member_id = &self.nodes[node];
+        let (Some(source), Some(replica)) = (member_id.snapshot_source, &member_id.replica) else {
+            return;
+        };
+        let (chosen, process) = (replica.chosen(), member_id.process);
         let leader = replica.leader().filter(|_| self.rng.bool());
         let from = usize::from(leader.unwrap_or(source).0);
         let is_cut = self.links.is_cut(from, node, 0, self.now_us)
             || self.links.is_cut(node, from, 0, self.now_us);
         let reached = from != node && !is_cut && self.running(from).is_some();
-        let newest = self.nodes[from].disk.newest_head().filter(|_| reached).cloned();
-        let Some(head) = newest.filter(|head| head.position.index > chosen) else {
+        let newest = self.nodes[from].disk.newest_snapshot().filter(|_| reached).cloned();
+        let Some(snapshot) = newest.filter(|snapshot| snapshot.position.index > chosen) else {
             let at_us = self.now_us + self.plan.lease_us / 4;
-            return self.queue.add(at_us, Event::Head { node, process });
+            return self.queue.add(at_us, Event::Snapshot { node, process });
         };
         self.note(|| {
-            format!("n{} fetched the snapshot of n{} at {:?}", node + 1, from + 1, head.position)
+            format!(
+                "n{} fetched the snapshot of n{} at {:?}",
+                node + 1,
+                from + 1,
+                snapshot.position
+            )
         });
-        let seat = &mut self.nodes[node];
-        seat.head_source = None;
-        seat.disk.keep_head(head.clone());
-        seat.head = Some(head);
+        let member_id = &mut self.nodes[node];
+        member_id.snapshot_source = None;
+        member_id.disk.keep_snapshot(snapshot.clone());
+        member_id.snapshot = Some(snapshot);
         self.flush(node);
     }
 
     /// Installs a fetched snapshot as soon as the protocol accepts it.
-    fn install_head(&mut self, node: usize) {
+    fn install_snapshot(&mut self, node: usize) {
         let now_us = self.nodes[node].clocks.now_us(self.now_us);
-        let seat = &mut self.nodes[node];
-        let (Some(Head { position, members }), Some(replica)) = (&seat.head, &mut seat.replica)
+        let member_id = &mut self.nodes[node];
+        let (Some(Snapshot { position, members }), Some(replica)) =
+            (&member_id.snapshot, &mut member_id.replica)
         else {
             return;
         };
-        if replica.chosen() >= position.index || replica.head_installed(now_us, *position, members)
+        if replica.chosen() >= position.index
+            || replica.snapshot_installed(now_us, *position, members)
         {
-            seat.head = None;
+            member_id.snapshot = None;
         }
     }
 }

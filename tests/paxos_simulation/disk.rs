@@ -4,7 +4,7 @@ use arakoon::paxos::{DurableState, Entry, Incarnation, Index, Position, Recovere
 
 /// The metadata of a snapshot that the protocol needs.
 #[derive(Clone, Debug)]
-pub struct Head {
+pub struct Snapshot {
     pub position: Position,
     pub members: Vec<Incarnation>,
 }
@@ -16,12 +16,12 @@ pub struct Disk {
     entries: Vec<Entry>,
     chosen: Index,
     /// The two newest snapshots, older first.
-    heads: Vec<Head>,
+    snapshots: Vec<Snapshot>,
 }
 
 impl Disk {
     /// Returns the disk of a node whose cluster was bootstrapped by these incarnations.
-    pub fn founded(members: Vec<Incarnation>) -> Disk {
+    pub fn bootstrapped(members: Vec<Incarnation>) -> Disk {
         let state = DurableState { members, voting: true, ..DurableState::default() };
         Disk { state, ..Disk::default() }
     }
@@ -62,24 +62,28 @@ impl Disk {
         }
     }
 
-    pub fn newest_head(&self) -> Option<&Head> {
-        self.heads.last()
+    pub fn newest_snapshot(&self) -> Option<&Snapshot> {
+        self.snapshots.last()
     }
 
     /// Stores a snapshot if it is newer than the others.
-    pub fn keep_head(&mut self, head: Head) {
-        if self.heads.last().is_none_or(|newest| newest.position.index < head.position.index) {
-            self.heads.push(head);
-            if self.heads.len() > 2 {
-                self.heads.remove(0);
+    pub fn keep_snapshot(&mut self, snapshot: Snapshot) {
+        if self
+            .snapshots
+            .last()
+            .is_none_or(|newest| newest.position.index < snapshot.position.index)
+        {
+            self.snapshots.push(snapshot);
+            if self.snapshots.len() > 2 {
+                self.snapshots.remove(0);
             }
         }
     }
 
     /// Compacts the log up to the older snapshot, but not beyond `most`. Returns the new base
     /// index.
-    pub fn collapse(&mut self, most: Index) -> Option<Index> {
-        let [older, _] = &self.heads[..] else { return None };
+    pub fn compact(&mut self, most: Index) -> Option<Index> {
+        let [older, _] = &self.snapshots[..] else { return None };
         let below = older.position.index.min(most);
         let base = self.position_at(below).filter(|base| base.index > self.base.index)?;
         self.entries.drain(..(below.0 - self.base.index.0) as usize);
@@ -89,15 +93,20 @@ impl Disk {
 
     /// Returns the state at startup, by the rules of the real node's recovery. A snapshot that the
     /// log does not contain replaces the log, because everything in a snapshot is chosen.
-    pub fn recover(&mut self, seat: usize, life: Incarnation, lease_us: u64) -> Recovered {
-        if let Some(head) = self.heads.last().cloned() {
-            let held = self.position_at(head.position.index);
-            let contradicts = held.is_some_and(|held| held != head.position);
-            if head.position.index > self.last() || contradicts {
-                self.take_members(&head.members, seat, life, lease_us);
-                self.base = head.position;
+    pub fn recover(
+        &mut self,
+        member_id: usize,
+        incarnation: Incarnation,
+        lease_us: u64,
+    ) -> Recovered {
+        if let Some(snapshot) = self.snapshots.last().cloned() {
+            let held = self.position_at(snapshot.position.index);
+            let contradicts = held.is_some_and(|held| held != snapshot.position);
+            if snapshot.position.index > self.last() || contradicts {
+                self.take_members(&snapshot.members, member_id, incarnation, lease_us);
+                self.base = snapshot.position;
                 self.entries.clear();
-                self.chosen = head.position.index;
+                self.chosen = snapshot.position.index;
             }
         }
         let mut runs: Vec<_> = Vec::new();
@@ -122,19 +131,19 @@ impl Disk {
 
     fn take_members(
         &mut self,
-        lives: &[Incarnation],
-        seat: usize,
-        life: Incarnation,
+        incarnations: &[Incarnation],
+        member_id: usize,
+        incarnation: Incarnation,
         lease_us: u64,
     ) {
         let state = &mut self.state;
         if state.members.is_empty() {
-            state.members = lives.to_vec();
+            state.members = incarnations.to_vec();
             state.lease_bound_us = state.lease_bound_us.max(lease_us);
         }
-        for (known, of_head) in state.members.iter_mut().zip(lives) {
-            *known = (*known).max(*of_head);
+        for (known, of_snapshot) in state.members.iter_mut().zip(incarnations) {
+            *known = (*known).max(*of_snapshot);
         }
-        state.voting |= lives.get(seat) == Some(&life);
+        state.voting |= incarnations.get(member_id) == Some(&incarnation);
     }
 }

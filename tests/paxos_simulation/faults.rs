@@ -3,7 +3,7 @@
 use arakoon::paxos::{Incarnation, NodeId, Replica};
 
 use crate::cluster::Cluster;
-use crate::disk::{Disk, Head};
+use crate::disk::{Disk, Snapshot};
 use crate::network::{CHANNELS, Cut, Event};
 
 /// A kind of fault, or a rare action of the driver.
@@ -28,7 +28,7 @@ pub enum Fault {
     /// A node's writes do not become durable for a while.
     HoldDisk,
     /// The nodes write snapshots and compact their logs.
-    Head,
+    Snapshot,
     /// A node is far behind in applying, and does not campaign.
     CatchUp,
     /// The leader hands over, or steps down.
@@ -47,7 +47,7 @@ pub const FAULTS: [Fault; 13] = [
     Fault::LeaveOneLink,
     Fault::HealLinks,
     Fault::HoldDisk,
-    Fault::Head,
+    Fault::Snapshot,
     Fault::CatchUp,
     Fault::HandOver,
     Fault::Campaign,
@@ -57,7 +57,7 @@ impl Fault {
     pub fn usual_weight(self) -> u32 {
         match self {
             Fault::Wipe | Fault::Campaign => 1,
-            Fault::Head => 10,
+            Fault::Snapshot => 10,
             _ => 3,
         }
     }
@@ -73,7 +73,7 @@ impl Cluster {
             here
         });
         let Some((fault, _)) = chosen else { return };
-        let (fault, node) = (*fault, self.rng.usize(..self.plan.seats));
+        let (fault, node) = (*fault, self.rng.usize(..self.plan.member_count));
         self.note(|| format!("FAULT {fault:?} n{}", node + 1));
         // Short faults interrupt an operation, and long faults outlast a lease.
         let longest_us =
@@ -98,7 +98,7 @@ impl Cluster {
             }
             Fault::CutLink => {
                 let (to, channel) =
-                    (self.rng.usize(..self.plan.seats), self.rng.usize(..CHANNELS + 1));
+                    (self.rng.usize(..self.plan.member_count), self.rng.usize(..CHANNELS + 1));
                 let both_ways = self.rng.bool();
                 for (from, to) in
                     [(node, to), (to, node)].into_iter().take(1 + usize::from(both_ways))
@@ -112,7 +112,7 @@ impl Cluster {
             Fault::CutNode => {
                 let (receives, sends) =
                     [(false, false), (false, true), (true, false)][self.rng.usize(..3)];
-                for other in 0..self.plan.seats {
+                for other in 0..self.plan.member_count {
                     if !sends {
                         self.links.cut_all(node, other, cut, until_us);
                     }
@@ -122,18 +122,20 @@ impl Cluster {
                 }
             }
             Fault::LeaveOneLink => {
-                let left = self.rng.usize(..self.plan.seats);
-                for other in (0..self.plan.seats).filter(|other| *other != left) {
+                let left = self.rng.usize(..self.plan.member_count);
+                for other in (0..self.plan.member_count).filter(|other| *other != left) {
                     self.links.cut_all(node, other, cut, until_us);
                     self.links.cut_all(other, node, cut, until_us);
                 }
             }
             Fault::HealLinks => self.links.heal(),
             Fault::HoldDisk => self.nodes[node].disk_held_until_us = until_us,
-            Fault::Head => (0..self.plan.seats).for_each(|node| self.write_head(node)),
+            Fault::Snapshot => {
+                (0..self.plan.member_count).for_each(|node| self.write_snapshot(node))
+            }
             Fault::CatchUp => self.nodes[node].catches_up_until_us = until_us,
             Fault::HandOver => {
-                let (how, successor) = (self.rng.u8(..3), self.rng.usize(..self.plan.seats));
+                let (how, successor) = (self.rng.u8(..3), self.rng.usize(..self.plan.member_count));
                 self.with_leaders(|leader, replica| match how {
                     0 => replica.step_down("a test"),
                     1 if successor != leader => {
@@ -179,12 +181,13 @@ impl Cluster {
     /// afterwards. Does nothing unless the other durable voters are a majority, because readmitting
     /// the node needs a chosen entry.
     pub fn wipe(&mut self, node: usize, restarts: u64) {
-        let votes = |seat: &usize| *seat != node && self.nodes[*seat].disk.state.voting;
-        if (0..self.plan.seats).filter(votes).count() <= self.plan.seats / 2 {
+        let votes =
+            |member_id: &usize| *member_id != node && self.nodes[*member_id].disk.state.voting;
+        if (0..self.plan.member_count).filter(votes).count() <= self.plan.member_count / 2 {
             return;
         }
         self.nodes[node].end(0);
-        self.new_life(node);
+        self.new_incarnation(node);
         let down_us = self.rng.u64(..20_000);
         self.restart(node, down_us);
         let process = self.nodes[node].process;
@@ -197,41 +200,43 @@ impl Cluster {
     /// Gives a node an empty disk and an unused incarnation number. The number is above the one
     /// that the cluster reported to the node, if any. Otherwise it may be below earlier
     /// incarnations.
-    pub fn new_life(&mut self, node: usize) {
+    pub fn new_incarnation(&mut self, node: usize) {
         let above = self.nodes[node].above.take();
-        let life = loop {
-            let life = match above {
+        let incarnation = loop {
+            let incarnation = match above {
                 Some(above) => above.0 + 1 + self.rng.u64(..50),
                 None => self.rng.u64(2..2_000),
             };
-            if self.lives.insert(life) {
-                break Incarnation(life);
+            if self.incarnations.insert(incarnation) {
+                break Incarnation(incarnation);
             }
         };
         self.nodes[node].disk = Disk::default();
-        self.nodes[node].life = life;
+        self.nodes[node].incarnation = incarnation;
     }
 
-    pub fn write_head(&mut self, node: usize) {
-        let seat = &mut self.nodes[node];
-        if seat.stalled_until_us > self.now_us || seat.head.is_some() {
+    pub fn write_snapshot(&mut self, node: usize) {
+        let member_id = &mut self.nodes[node];
+        if member_id.stalled_until_us > self.now_us || member_id.snapshot.is_some() {
             return;
         }
-        let Some(replica) = seat.replica.as_mut() else { return };
+        let Some(replica) = member_id.replica.as_mut() else { return };
         let chosen = replica.chosen();
         let Some(position) = replica.position_at(chosen).filter(|_| chosen.0 > 0) else { return };
-        seat.disk.keep_head(Head { position, members: replica.state().members.clone() });
+        member_id
+            .disk
+            .keep_snapshot(Snapshot { position, members: replica.state().members.clone() });
         // An unsynced save may still truncate the entry that would become the base of the log.
-        if seat.unsynced.is_empty()
-            && let Some(below) = seat.disk.collapse(chosen.min(replica.durable()))
+        if member_id.unsynced.is_empty()
+            && let Some(below) = member_id.disk.compact(chosen.min(replica.durable()))
         {
-            replica.collapse(below);
+            replica.compact(below);
         }
     }
 
     /// Calls `act` on each running node that believes it is the leader.
     pub fn with_leaders(&mut self, act: impl Fn(usize, &mut Replica)) {
-        for node in 0..self.plan.seats {
+        for node in 0..self.plan.member_count {
             if let Some(replica) = self.running(node).filter(|replica| replica.is_leader()) {
                 act(node, replica);
                 self.flush(node);

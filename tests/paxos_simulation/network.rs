@@ -10,7 +10,7 @@ use arakoon::paxos::{Incarnation, Message};
 pub enum Event {
     Deliver {
         from: usize,
-        life: Incarnation,
+        incarnation: Incarnation,
         to: usize,
         message: Message,
     },
@@ -32,7 +32,7 @@ pub enum Event {
         process: u32,
     },
     /// A snapshot transfer completes, if its source is reachable.
-    Head {
+    Snapshot {
         node: usize,
         process: u32,
     },
@@ -52,7 +52,7 @@ impl Event {
             | Event::Synced { node, process }
             | Event::Start { node, process }
             | Event::Crash { node, process }
-            | Event::Head { node, process } => Some((*node, Some(*process))),
+            | Event::Snapshot { node, process } => Some((*node, Some(*process))),
             Event::Propose | Event::Fault | Event::Step => None,
         }
     }
@@ -112,18 +112,18 @@ struct Link {
 }
 
 pub struct Links {
-    seats: usize,
+    member_count: usize,
     links: Vec<Link>,
 }
 
 impl Links {
-    pub fn new(seats: usize) -> Links {
+    pub fn new(member_count: usize) -> Links {
         let link = Link { cut: Cut::Drops, cut_until_us: 0, last_us: 0 };
-        Links { seats, links: vec![link; seats * seats * CHANNELS] }
+        Links { member_count, links: vec![link; member_count * member_count * CHANNELS] }
     }
 
     fn link(&mut self, from: usize, to: usize, channel: usize) -> &mut Link {
-        &mut self.links[(from * self.seats + to) * CHANNELS + channel]
+        &mut self.links[(from * self.member_count + to) * CHANNELS + channel]
     }
 
     pub fn cut(&mut self, from: usize, to: usize, channel: usize, cut: Cut, until_us: u64) {

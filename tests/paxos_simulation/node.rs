@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use arakoon::node::clock::Reading;
 use arakoon::paxos::{Incarnation, Index, NodeId, Replica, Save};
 
-use crate::disk::{Disk, Head};
+use crate::disk::{Disk, Snapshot};
 
 /// The clocks of a machine, as functions of true time.
 pub struct Clocks {
@@ -39,7 +39,7 @@ impl Clocks {
 pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
-    pub life: Incarnation,
+    pub incarnation: Incarnation,
     /// An incarnation of this member that the cluster knows. The next incarnation must be higher.
     pub above: Option<Incarnation>,
     /// The replica, or `None` while the process is down.
@@ -54,9 +54,9 @@ pub struct Node {
     /// Until this time the node is far behind in applying, and does not campaign.
     pub catches_up_until_us: u64,
     /// The node from which it is fetching a snapshot.
-    pub head_source: Option<NodeId>,
+    pub snapshot_source: Option<NodeId>,
     /// A snapshot that was fetched but is not installed yet.
-    pub head: Option<Head>,
+    pub snapshot: Option<Snapshot>,
     /// The index of the first entry of its leadership.
     pub establish: Option<Index>,
     /// The index up to which its chosen entries have been checked.
@@ -68,7 +68,7 @@ impl Node {
         Node {
             clocks,
             disk,
-            life: Incarnation(1),
+            incarnation: Incarnation(1),
             above: None,
             replica: None,
             process: 0,
@@ -77,8 +77,8 @@ impl Node {
             stalled_until_us: 0,
             disk_held_until_us: 0,
             catches_up_until_us: 0,
-            head_source: None,
-            head: None,
+            snapshot_source: None,
+            snapshot: None,
             establish: None,
             checked: Index(0),
         }
@@ -91,8 +91,8 @@ impl Node {
         self.replica = None;
         self.process += 1;
         self.stalled_until_us = 0;
-        self.head_source = None;
-        self.head = None;
+        self.snapshot_source = None;
+        self.snapshot = None;
         self.establish = None;
     }
 

@@ -13,7 +13,7 @@ use crate::steps::FaultSequence;
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
-    pub seats: usize,
+    pub member_count: usize,
     pub lease_us: u64,
     /// How long faults are injected before the cluster is healed.
     pub faults_us: u64,
@@ -37,7 +37,7 @@ pub struct Plan {
     /// The maximum duration of a sync. With 0, saves are durable immediately.
     pub sync_us_max: u64,
     /// The maximum duration of a snapshot transfer.
-    pub head_us_max: u64,
+    pub snapshot_us_max: u64,
     /// The maximum error of a machine's oscillator.
     pub drift_ppm: i64,
     /// How much faster or slower a time daemon makes the clocks that it adjusts.
@@ -66,10 +66,10 @@ impl Plan {
                 *weight = fault.usual_weight() * [1, 3, 9][rng.usize(..3)];
             }
         }
-        weights[FAULTS.iter().position(|fault| *fault == Fault::Head).unwrap_or(0)] += 10;
+        weights[FAULTS.iter().position(|fault| *fault == Fault::Snapshot).unwrap_or(0)] += 10;
         let plan = Plan {
             seed,
-            seats: [3, 5, 5][rng.usize(..3)],
+            member_count: [3, 5, 5][rng.usize(..3)],
             lease_us,
             faults_us: rng.u64(4_000_000..12_000_000),
             fault_every_us: [50_000, 100_000, 300_000][rng.usize(..3)],
@@ -83,7 +83,7 @@ impl Plan {
             late_us_max: [lease_us / 4, 3 * lease_us, 10 * lease_us][rng.usize(..3)],
             stalled_candidates: [0.0, 0.05, 0.2][rng.usize(..3)],
             sync_us_max: [0, 0, 5_000, 100_000][rng.usize(..4)],
-            head_us_max: [10_000, lease_us, 4 * lease_us][rng.usize(..3)],
+            snapshot_us_max: [10_000, lease_us, 4 * lease_us][rng.usize(..3)],
             drift_ppm: [0, 500][rng.usize(..2)],
             slew_ppm: [0, 0, 50_000, 100_000][rng.usize(..4)],
             chunk_bytes: [1, 200, 1 << 20][rng.usize(..3)],
@@ -108,7 +108,7 @@ impl Plan {
         Plan {
             sequence,
             one_catches_up: true,
-            head_us_max: 100_000,
+            snapshot_us_max: 100_000,
             ..self.with_fewer_faults(5, 500_000)
         }
     }
@@ -127,9 +127,9 @@ impl Plan {
 
     /// Makes random faults ten times rarer and syncs immediate, so that a fault sequence can play
     /// out.
-    pub fn with_fewer_faults(self, seats: usize, lease_us: u64) -> Plan {
+    pub fn with_fewer_faults(self, member_count: usize, lease_us: u64) -> Plan {
         Plan {
-            seats,
+            member_count,
             lease_us,
             faults_us: 9_000_000,
             fault_every_us: 10 * self.fault_every_us,

@@ -16,12 +16,12 @@ const SEEDS_MAX: u64 = 40_000;
 const BUGS: [(Bug, &[&str]); 9] = [
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
-    (Bug::LeaseFromAnswer, &["one master", "stale reads"]),
+    (Bug::LeaseFromReply, &["one master", "stale reads"]),
     (Bug::NoWaitAfterRestart, &["one master", "stale reads"]),
     (Bug::HalfSyncedOutranks, &["chosen once", "one master", "stale reads"]),
-    (Bug::BelievesEveryChosen, &["chosen once"]),
+    (Bug::ChosenIndexAdoptedUnchecked, &["chosen once"]),
     (Bug::ReleaseEndsInheritedWait, &["one master", "stale reads"]),
-    (Bug::LeasesBySteeredClock, &["one master", "stale reads"]),
+    (Bug::LeasesUseSlewedClock, &["one master", "stale reads"]),
     (Bug::StuckLeaderStays, &["liveness"]),
 ];
 
@@ -30,7 +30,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
     plan.ends_with_stuck_leader = bug == Bug::StuckLeaderStays;
     match bug {
-        Bug::BelievesEveryChosen => return plan.with_late_prepare(),
+        Bug::ChosenIndexAdoptedUnchecked => return plan.with_late_prepare(),
         Bug::ReleaseEndsInheritedWait => return plan.with_wiped_voter(),
         // A new leader sends its log one entry at a time, so followers often have only part of it.
         Bug::HalfSyncedOutranks => {
@@ -45,9 +45,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             (plan.repeated, plan.late, plan.late_us_max) = (0.3, 0.3, 50_000);
             plan.inject_often(&[Fault::HoldDisk, Fault::Crash, Fault::Campaign]);
         }
-        Bug::LeaseFromAnswer => plan.inject_often(&[Fault::CutNode, Fault::Stall]),
+        Bug::LeaseFromReply => plan.inject_often(&[Fault::CutNode, Fault::Stall]),
         Bug::NoWaitAfterRestart => plan.inject_often(&[Fault::CutNode, Fault::Crash]),
-        Bug::LeasesBySteeredClock => {
+        Bug::LeasesUseSlewedClock => {
             plan.slew_ppm = 100_000;
             plan.inject_often(&[Fault::CutNode]);
         }

@@ -16,11 +16,11 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
         (When::After(700), vec![Act::HandOverTo(source)]),
         (When::Serves(source), vec![Act::Partition(behind, others.to_vec())]),
         // The other logs are compacted past the end of its log, so it needs a snapshot.
-        (When::After(80), vec![Act::Heads]),
-        (When::After(80), vec![Act::Heads, Act::Reconnect(behind, vec![source])]),
+        (When::After(80), vec![Act::Snapshots]),
+        (When::After(80), vec![Act::Snapshots, Act::Reconnect(behind, vec![source])]),
         // Delay the snapshot until it contains what the last leader chose.
         (
-            When::WantsHead(behind),
+            When::WantsSnapshot(behind),
             vec![Act::HandOverTo(candidate), Act::Partition(behind, vec![source])],
         ),
         // From now on, the candidate's proposals reach only its own log.
@@ -46,7 +46,7 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
         ),
         (
             When::Knows { node: source, of: elected },
-            vec![Act::Heads, Act::Reconnect(behind, vec![source])],
+            vec![Act::Snapshots, Act::Reconnect(behind, vec![source])],
         ),
         // The candidate is still resending its Prepare.
         (When::Knows { node: behind, of: elected }, vec![Act::Reconnect(behind, vec![candidate])]),

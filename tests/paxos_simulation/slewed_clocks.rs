@@ -37,7 +37,7 @@ fn two_masters_never_serve_while_clocks_are_slewed() {
 #[test]
 fn leases_on_a_slewed_clock_let_two_masters_serve() {
     use arakoon::planted::{Bug, plant};
-    plant(Some(Bug::LeasesBySteeredClock));
+    plant(Some(Bug::LeasesUseSlewedClock));
     let found = (0..300).find_map(|seed| run(plan(seed), false));
     plant(None);
     assert!(matches!(found, Some(("one master" | "stale reads", _))), "{found:?}");

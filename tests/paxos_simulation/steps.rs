@@ -21,7 +21,7 @@ pub enum When {
     /// The last entry that `node` knows to be chosen was proposed by `of`.
     Knows { node: usize, of: usize },
     /// This node is fetching a snapshot.
-    WantsHead(usize),
+    WantsSnapshot(usize),
     /// This node is a voter.
     Votes(usize),
 }
@@ -48,7 +48,7 @@ pub enum Act {
     /// This node crashes and restarts.
     Crash(usize),
     /// All nodes write snapshots and compact their logs.
-    Heads,
+    Snapshots,
 }
 
 /// Steps in order. The actions of one step happen at the same time, in the order given.
@@ -96,7 +96,7 @@ impl Cluster {
             When::Knows { node, of } => replica(node)
                 .and_then(|replica| replica.position_at(replica.chosen()))
                 .is_some_and(|last| last.index > Index(0) && is(last.ballot.node, of)),
-            When::WantsHead(node) => self.nodes[node].head_source.is_some(),
+            When::WantsSnapshot(node) => self.nodes[node].snapshot_source.is_some(),
             When::Votes(node) => self.nodes[node].disk.state.voting,
         }
     }
@@ -128,7 +128,9 @@ impl Cluster {
                 }
                 Act::Wipe(node) => self.wipe(node, 0),
                 Act::Crash(node) => self.crash(node, 1_000),
-                Act::Heads => (0..self.plan.seats).for_each(|node| self.write_head(node)),
+                Act::Snapshots => {
+                    (0..self.plan.member_count).for_each(|node| self.write_snapshot(node))
+                }
             }
         }
     }

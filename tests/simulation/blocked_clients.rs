@@ -1,5 +1,5 @@
-//! Blocked clients on the healed, idle cluster: they write nothing to the log, their timeouts fire, and no pop
-//! overtakes them.
+//! Blocked clients on the healed, idle cluster: they write nothing to the log, their timeouts fire,
+//! and no pop overtakes them.
 
 use bytes::Bytes;
 
@@ -19,7 +19,8 @@ pub fn is_for_idle_client(items: &[u8]) -> bool {
 }
 
 impl World {
-    /// Runs the checks. They end without a verdict when a request is refused, as when the master changes.
+    /// Runs the checks. They end without a verdict when a request is refused, as when the master
+    /// changes.
     pub fn check_blocked_clients(&mut self) -> Option<()> {
         let now_us = self.now_us;
         let master = self.machines.iter().position(|machine| {
@@ -63,7 +64,8 @@ impl World {
         connection
     }
 
-    /// Returns what has arrived on a connection once there is anything. `None`: an error, or the connection ended.
+    /// Returns what has arrived on a connection once there is anything. `None`: an error, or the
+    /// connection ended.
     fn await_reply(&mut self, connection: usize, check: &'static str) -> Option<String> {
         let until_us = self.now_us + REPLY_TIMEOUT_US;
         while self.replies(connection).is_empty() {

@@ -163,7 +163,7 @@ impl World {
             }
             None if matches!(replies[0], Reply::Error(_)) => {
                 // The node replied LOADING. Another node may be ready.
-                self.clients[client].next_node = Some(self.rng.usize(..self.plan.seats));
+                self.clients[client].next_node = Some(self.rng.usize(..self.plan.member_count));
             }
             None => {}
         }
@@ -174,7 +174,7 @@ impl World {
 
     fn complete_operation(&mut self, op: usize, response: Response) {
         let client = self.history.ops[op].client;
-        let seats = self.plan.seats;
+        let member_count = self.plan.member_count;
         let result = match &response {
             Response::Reply(_) => {
                 let Op { kind, invoked_us, .. } = &self.history.ops[op];
@@ -184,13 +184,15 @@ impl World {
             }
             Response::Refused { master: Some(address) } => {
                 match node_of_address(address) {
-                    Some(node) if node < seats => self.clients[client].next_node = Some(node),
+                    Some(node) if node < member_count => {
+                        self.clients[client].next_node = Some(node)
+                    }
                     _ => self.violate("redirect", format!("MOVED to {address}")),
                 }
                 1
             }
             Response::Refused { master: None } => {
-                self.clients[client].next_node = Some(self.rng.usize(..seats));
+                self.clients[client].next_node = Some(self.rng.usize(..member_count));
                 1
             }
             Response::Unknown => 0,
@@ -234,7 +236,7 @@ impl World {
             }
         }
         self.clients[client].workload_state.reconnected();
-        self.clients[client].next_node = Some(self.rng.usize(..self.plan.seats));
+        self.clients[client].next_node = Some(self.rng.usize(..self.plan.member_count));
         self.end_round(client);
     }
 
@@ -287,8 +289,8 @@ impl World {
         // A refusal may be late by one tick (at most 10 ms). A success also needs time to be
         // applied.
         let limit_us = match outcome {
-            Some(Err(_)) => self.plan.answer_within_us() + 12_000,
-            Some(Ok(_)) => self.plan.answer_within_us() + 3_000_000,
+            Some(Err(_)) => self.plan.write_timeout_us() + 12_000,
+            Some(Ok(_)) => self.plan.write_timeout_us() + 3_000_000,
             None => return,
         };
         if !paused && took_us > limit_us {

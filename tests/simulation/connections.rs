@@ -93,7 +93,7 @@ pub struct Sessions {
 impl Sessions {
     pub fn new(
         node: usize,
-        seats: usize,
+        member_count: usize,
         store: Store,
         counts: Arc<arakoon::node::apply::AppliedCounts>,
         seed: u64,
@@ -107,9 +107,12 @@ impl Sessions {
         let fail = Arc::new(move |why: &str| {
             failed.lock().get_or_insert(why.to_owned());
         });
-        let options =
-            ServerOptions::for_node(config(seats), &format!("n{}", node + 1), "simulated".as_ref())
-                .expect("the node is listed");
+        let options = ServerOptions::for_node(
+            config(member_count),
+            &format!("n{}", node + 1),
+            "simulated".as_ref(),
+        )
+        .expect("the node is listed");
         let backend =
             NodeBackend::new(handle.clone(), &options, 1000, fail, NodeServices::default());
         let (session_clock, waiter_submissions) =
@@ -147,9 +150,9 @@ impl Sessions {
     }
 }
 
-fn config(seats: usize) -> Config {
+fn config(member_count: usize) -> Config {
     let mut text = "[cluster]\nid = \"simulated\"\n".to_owned();
-    for node in 0..seats {
+    for node in 0..member_count {
         let (name, client) = (node + 1, client_address(node));
         text += &format!(
             "[[node]]\nname = \"n{name}\"\nclient = \"{client}\"\npeer = \"10.0.0.{name}:4500\"\n\
@@ -197,8 +200,8 @@ impl Backend for Turn<'_> {
         self.node.is_in_order()
     }
 
-    fn put_in_order(&self) {
-        self.node.put_in_order();
+    fn sort_memtables(&self) {
+        self.node.sort_memtables();
     }
 
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal> {
@@ -225,8 +228,8 @@ impl Backend for Turn<'_> {
         self.node.info()
     }
 
-    fn write_head(&self) -> Result<(), ClientRefusal> {
-        self.node.write_head()
+    fn write_snapshot(&self) -> Result<(), ClientRefusal> {
+        self.node.write_snapshot()
     }
 
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal> {
@@ -419,7 +422,7 @@ impl World {
         end.session.deliver(&mut out);
         let mut step = end.session.handle(&mut end.requests, &mut out, &turn);
         if step == Step::Long {
-            step = end.session.handle_for_long(&mut end.requests, &mut out, &turn);
+            step = end.session.handle_blocking(&mut end.requests, &mut out, &turn);
         }
         end.requests.append(&mut later);
         end.waiting = matches!(step, Step::Submit(_));

@@ -39,15 +39,15 @@ impl World {
             }
             self.run_until(self.now_us + POLL_US);
         };
-        let seats = self.plan.seats;
+        let member_count = self.plan.member_count;
         let mut survivors = vec![holder];
-        let other = companion.unwrap_or_else(|| self.rng.usize(..seats));
+        let other = companion.unwrap_or_else(|| self.rng.usize(..member_count));
         if other != holder && self.is_intact(other) {
             survivors.push(other);
         }
         self.note(holder, "DISASTER", (survivors.len() as u64, other as u64 + 1));
         self.disaster_at = self.sequence;
-        for node in 0..seats {
+        for node in 0..member_count {
             let power = self.rng.bool();
             self.crash(node, power);
             self.machines[node].disk.set_capacity(None);
@@ -55,7 +55,8 @@ impl World {
                 self.machines[node].wipe();
             }
         }
-        // A power cut may have cost a survivor entries that no quorum had yet, but none that was applied.
+        // A power cut may have cost a survivor entries that no quorum had yet, but none that was
+        // applied.
         let ranks: Vec<(usize, Rank)> =
             survivors.iter().filter_map(|node| Some((*node, self.survey(*node)?.rank))).collect();
         let accepted =
@@ -67,7 +68,7 @@ impl World {
         survivors.retain(|node| *node != best);
         // The nodes start in any order. The other survivor is wiped only after it has had time to
         // contact them.
-        for node in 0..seats {
+        for node in 0..member_count {
             self.machines[node].generation += 1;
             let (generation, delay_us) =
                 (self.machines[node].generation, self.rng.u64(..2_000_000));
@@ -96,9 +97,9 @@ impl World {
     /// log.
     fn isolate_leaders(&mut self) {
         let until_us = self.now_us + 4 * self.plan.lease_us;
-        for node in 0..self.plan.seats {
+        for node in 0..self.plan.member_count {
             if self.process(node).is_some_and(|process| process.driver.replica().is_leader()) {
-                for other in 0..self.plan.seats {
+                for other in 0..self.plan.member_count {
                     self.blocked_until_us[node][other].fill(until_us);
                     self.blocked_until_us[other][node].fill(until_us);
                 }
@@ -127,12 +128,14 @@ impl World {
     fn holder(&mut self) -> Option<usize> {
         let accepted = |machine: &Machine| machine.durable.accepted;
         let highest = self.machines.iter().map(accepted).max().unwrap_or(Ballot::ZERO);
-        let first = self.rng.usize(..self.plan.seats);
-        (0..self.plan.seats).map(|step| (first + step) % self.plan.seats).find(|node| {
-            accepted(&self.machines[*node]) == highest
-                && self.is_intact(*node)
-                && self.holds_all(*node)
-        })
+        let first = self.rng.usize(..self.plan.member_count);
+        (0..self.plan.member_count).map(|step| (first + step) % self.plan.member_count).find(
+            |node| {
+                accepted(&self.machines[*node]) == highest
+                    && self.is_intact(*node)
+                    && self.holds_all(*node)
+            },
+        )
     }
 
     /// Returns a deposed master whose log is longer than that of `holder` but lacks the last
@@ -145,7 +148,7 @@ impl World {
             let held = process.and_then(|process| process.log.reader().position_at(index));
             held.is_some_and(|position| position.ballot != applied)
         };
-        (0..self.plan.seats).find(|node| last(*node) > last(holder) && differs(*node))
+        (0..self.plan.member_count).find(|node| last(*node) > last(holder) && differs(*node))
     }
 
     fn survey(&mut self, node: usize) -> Option<Survivor> {
@@ -163,8 +166,8 @@ impl World {
             Incarnation(self.machines[node].wall_ms(self.now_us) * 1000 + self.rng.u64(..1000));
         let cluster = NewCluster {
             identity: Identity(self.rng.u128(..)),
-            members: (1..=self.plan.seats).map(|number| format!("n{number}")).collect(),
-            seat: NodeId(node as u8),
+            members: (1..=self.plan.member_count).map(|number| format!("n{number}")).collect(),
+            member_id: NodeId(node as u8),
             incarnation: fresh,
             log: Options::with_segment_bytes(self.plan.segment_bytes),
             skips_failed_commands: false,

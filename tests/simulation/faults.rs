@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use arakoon::disk::Disk;
 use arakoon::node::startup::StartError;
-use arakoon::node::{HandOverOrder, Input, NodeMessage};
+use arakoon::node::{HandOverRequest, Input, NodeMessage};
 use arakoon::paxos::{Incarnation, Message, NodeId};
 use arakoon::store::MemoryEngine;
 use arakoon::transaction_log::LogError;
@@ -29,7 +29,7 @@ impl World {
         self.schedule_fault(fault, rate);
         let node = match self.rng.bool() {
             true => self.master().unwrap_or(0),
-            false => self.rng.usize(..self.plan.seats),
+            false => self.rng.usize(..self.plan.member_count),
         };
         self.note(node, name(fault), (0, 0));
         match fault {
@@ -37,9 +37,9 @@ impl World {
                 0 => self.input(node, Input::Stop),
                 _ => self.crash(node, false),
             },
-            Fault::KillAll => (0..self.plan.seats).for_each(|node| self.crash(node, false)),
+            Fault::KillAll => (0..self.plan.member_count).for_each(|node| self.crash(node, false)),
             Fault::PowerOne => self.crash(node, true),
-            Fault::PowerAll => (0..self.plan.seats).for_each(|node| self.crash(node, true)),
+            Fault::PowerAll => (0..self.plan.member_count).for_each(|node| self.crash(node, true)),
             Fault::WriteError => match self.rng.bool() {
                 true => self.machines[node].disk.fail_next_write(),
                 false => {
@@ -114,11 +114,11 @@ impl World {
     /// Injects one handover event: the node is asked to hand over with random options, a node asks
     /// to become master, or a handover is aborted. These events may overlap.
     fn hand_over(&mut self, node: usize) {
-        let seats = self.plan.seats as u8;
+        let member_count = self.plan.member_count as u8;
         let target = match self.rng.bool() {
             true => None,
             // The target may be the node itself, a node that is down, or a non-voting node.
-            false => Some(NodeId(self.rng.u8(..seats))),
+            false => Some(NodeId(self.rng.u8(..member_count))),
         };
         let timeout_us = match self.rng.u8(..4) {
             0 => None,
@@ -129,11 +129,11 @@ impl World {
         match self.rng.u8(..8) {
             0 => self.input(node, Input::AbortHandOver),
             1 | 2 => {
-                let asking = self.rng.usize(..self.plan.seats);
+                let asking = self.rng.usize(..self.plan.member_count);
                 self.input(asking, Input::AskForMastership { force });
             }
             _ => {
-                let order = HandOverOrder { target, force, timeout_us };
+                let order = HandOverRequest { target, force, timeout_us };
                 self.input(node, Input::HandOver(order));
             }
         }
@@ -183,7 +183,7 @@ impl World {
     fn forge(&mut self, to: usize) {
         let Some(process) = self.process(to) else { return };
         let ballot = process.driver.replica().state().promised;
-        let from = self.rng.usize(..=self.plan.seats);
+        let from = self.rng.usize(..=self.plan.member_count);
         if from == to || from == usize::from(ballot.node.0) {
             return;
         }
@@ -199,8 +199,8 @@ impl World {
 
     /// Sometimes injects a fault at a step of a snapshot transfer: a crash before the step, or a
     /// disk failure during it. Returns true if the process has crashed.
-    pub fn interrupt_head(&mut self, node: usize) -> bool {
-        if self.healed || !self.chance(self.plan.head_interrupts) {
+    pub fn interrupt_snapshot(&mut self, node: usize) -> bool {
+        if self.healed || !self.chance(self.plan.snapshot_interrupts) {
             return false;
         }
         self.note(node, "FAULT snapshot transfer interrupted", (0, 0));
@@ -226,12 +226,16 @@ impl World {
     /// Returns whether a node may lose its disk. The other nodes that are durably voters must form
     /// a majority, because readmitting the node requires choosing an entry.
     pub fn may_lose(&self, node: usize) -> bool {
-        let votes = |seat: usize| {
-            let machine = &self.machines[seat];
-            seat != node && machine.durable.voting && !machine.damaged && !machine.lost_snapshots
+        let votes = |member_id: usize| {
+            let machine = &self.machines[member_id];
+            member_id != node
+                && machine.durable.voting
+                && !machine.damaged
+                && !machine.lost_snapshots
         };
-        let others: Vec<usize> = (0..self.plan.seats).filter(|seat| votes(*seat)).collect();
-        others.len() > self.plan.seats / 2
+        let others: Vec<usize> =
+            (0..self.plan.member_count).filter(|member_id| votes(*member_id)).collect();
+        others.len() > self.plan.member_count / 2
     }
 
     /// Returns whether a node may lose its store: either its snapshots can rebuild it, or the node
@@ -277,13 +281,13 @@ impl World {
 
     fn partition(&mut self, node: usize) {
         let until_us = self.now_us + self.rng.u64(..4 * self.plan.lease_us + 1_000_000);
-        let seats = self.plan.seats;
-        let other = self.rng.usize(..seats);
+        let member_count = self.plan.member_count;
+        let other = self.rng.usize(..member_count);
         let kind = self.rng.u8(..6);
         // The channel that stays up, or `None` if both are cut.
         let whole = self.rng.u8(..3).checked_sub(1).map(usize::from);
-        for from in 0..seats {
-            for to in 0..seats {
+        for from in 0..member_count {
+            for to in 0..member_count {
                 let cut = match kind {
                     // One link, in one direction.
                     0 => from == node && to == other,
@@ -373,7 +377,7 @@ impl World {
                 self.note(node, "refused corrupt log", (0, 0));
                 self.after(1_000, Event::Start { node, generation });
             }
-            Err(StartError::NoHead { .. }) if machine.lost_snapshots => {
+            Err(StartError::NoSnapshot { .. }) if machine.lost_snapshots => {
                 machine.wipe();
                 self.note(node, "no snapshot to start from", (0, 0));
                 self.after(1_000, Event::Start { node, generation });
@@ -403,7 +407,7 @@ impl World {
         self.note(node, "started", (last, incarnation.0));
         self.after(0, Event::Tick { node, generation });
         let delay_us = self.delay_us(100_000);
-        self.after(delay_us, Event::Drain { node, generation });
+        self.after(delay_us, Event::Flush { node, generation });
     }
 
     /// Stops a node that has reported a fatal error. An error that no injected fault explains is a
@@ -460,8 +464,8 @@ impl World {
         let network = &mut self.plan.network;
         (network.loss, network.repeat, network.late) = (0.0, 0.0, 0.0);
         // The recovery time limit assumes that snapshots are fast.
-        self.plan.head_us_max = self.plan.head_us_max.min(20_000);
-        for node in 0..self.plan.seats {
+        self.plan.snapshot_us_max = self.plan.snapshot_us_max.min(20_000);
+        for node in 0..self.plan.member_count {
             self.blocked_until_us[node].fill([0; CHANNELS]);
             self.end_pause(node);
             if self.machines[node].is_frozen {

@@ -22,7 +22,7 @@ impl World {
         let view = View::open(&rows, 0, 0, 0).map_err(damaged)?;
         for key in keys {
             let stored = view.find(&list_key(key));
-            let stored = stored.map_err(|error| damaged(error.of_unlimited()))?;
+            let stored = stored.map_err(|error| damaged(error.into_store_error()))?;
             let value = stored.map(|stored| stored.content()).unwrap_or_default();
             let Some(list) = elements(&value) else {
                 let what = format!("list {key} is {:?}", Bytes::copy_from_slice(&value));
@@ -41,12 +41,12 @@ impl World {
                     Ok(true)
                 })
             });
-            read.map_err(|error| damaged(error.of_unlimited()))?;
+            read.map_err(|error| damaged(error.into_store_error()))?;
             let numbers: Option<Vec<usize>> =
                 remaining.iter().map(|it| elements(&it[..8])?.pop()).collect();
             self.history.queues.remaining(queue, &numbers.unwrap_or_default())?;
         }
-        let end = read_stream(&view).map_err(|error| damaged(error.of_unlimited()))?;
+        let end = read_stream(&view).map_err(|error| damaged(error.into_store_error()))?;
         self.history.consumers.end = Some(end);
         Ok(())
     }

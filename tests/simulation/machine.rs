@@ -8,20 +8,20 @@ use std::sync::Arc;
 
 use arakoon::disk::{Disk, SimulatedDisk};
 use arakoon::keyspace::CLUSTER_VERSION;
+use arakoon::node::clock::PauseDetector;
 use arakoon::node::clock::Reading;
-use arakoon::node::clock::Standstill;
-use arakoon::node::environment::{ApplyJob, HeadJob, ReadPurpose};
-use arakoon::node::snapshot::HeadDirectory;
+use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
+use arakoon::node::snapshot::SnapshotDirectory;
 use arakoon::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use arakoon::node::{
-    Applier, Driver, EarlyStop, Environment, Frozen, HeadName, Input, NodeMessage, Status,
+    Applier, Driver, EarlyStop, Environment, FrozenState, Input, NodeMessage, SnapshotId, Status,
     VersionSettings,
 };
 use arakoon::paxos::{
     Ballot, DurableState, Incarnation, Index, Member, Membership, NodeId, Position, Save, SaveId,
     Settings,
 };
-use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreOptions, StorePlace};
+use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
 use arakoon::transaction_log::{Options, TransactionLog};
 
 use crate::connections::Sessions;
@@ -134,21 +134,21 @@ pub struct PendingSave {
 /// A job for the apply thread.
 pub enum ApplyWork {
     Job(ApplyJob),
-    Install(HeadName),
+    Install(SnapshotId),
     Freeze(Position),
 }
 
 /// A job for the snapshot thread.
-pub enum HeadWork {
-    Write(Box<Frozen>),
-    Job(HeadJob),
+pub enum SnapshotWork {
+    Write(Box<FrozenState>),
+    Job(SnapshotJob),
 }
 
 /// A running node.
 pub struct Process {
     pub driver: Driver,
     pub log: TransactionLog,
-    pub heads: HeadDirectory,
+    pub snapshots: SnapshotDirectory,
     pub store: Store,
     pub applier: Applier,
     pub incarnation: Incarnation,
@@ -162,10 +162,10 @@ pub struct Process {
     pub saves: VecDeque<PendingSave>,
     pub syncing: bool,
     pub applying: VecDeque<ApplyWork>,
-    pub snapshot_jobs: VecDeque<HeadWork>,
-    pub head_busy: bool,
+    pub snapshot_jobs: VecDeque<SnapshotWork>,
+    pub snapshot_busy: bool,
     pub status: Arc<Status>,
-    pub standstill: Standstill,
+    pub standstill: PauseDetector,
     /// The last ballot that this process won.
     pub led: Ballot,
     pub sessions: Sessions,
@@ -239,7 +239,7 @@ impl Machine {
     ) -> Result<OpenedNode, StartError> {
         let ingests = plan.ingests && (self.node as u64 + plan.seed) % 2 == 1;
         self.engine.set_ingests(ingests.then_some(60_000));
-        let location = StorePlace {
+        let location = StoreLocation {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
             control_file: Box::new(self.trust.clone()),
@@ -272,19 +272,22 @@ impl Machine {
         now_us: u64,
     ) -> Result<(), StartError> {
         let opened = self.open(plan, fresh, seed, now_us)?;
-        let OpenedNode { log, heads, store, mut applier, start, .. } = opened;
+        let OpenedNode { log, snapshots, store, mut applier, start, .. } = opened;
         // Opening a log syncs its contents.
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start);
         let status = driver.status().clone();
-        let sessions = Sessions::new(self.node, plan.seats, store.clone(), applier.counts(), seed);
+        let sessions =
+            Sessions::new(self.node, plan.member_count, store.clone(), applier.counts(), seed);
         let shared = sessions.shared();
-        applier.tell_news(Arc::new(move |news| arakoon::server::events::route(&shared, news)));
+        applier.set_event_listener(Arc::new(move |news| {
+            arakoon::server::events::route(&shared, news)
+        }));
         self.process = Some(Process {
             driver,
             log,
-            heads,
+            snapshots,
             store,
             applier,
             incarnation,
@@ -296,9 +299,9 @@ impl Machine {
             syncing: false,
             applying: VecDeque::new(),
             snapshot_jobs: VecDeque::new(),
-            head_busy: false,
+            snapshot_busy: false,
             status,
-            standstill: Standstill::new(plan.lease_us),
+            standstill: PauseDetector::new(plan.lease_us),
             led: Ballot::ZERO,
             sessions,
             failed: None,
@@ -314,7 +317,7 @@ fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
         client_address: client_address(id),
         peer_address: String::new(),
     };
-    let members = (0..plan.seats).map(member).collect();
+    let members = (0..plan.member_count).map(member).collect();
     let membership = Membership::new("simulated".to_owned(), members, NodeId(node as u8));
     let mut paxos = Settings::for_membership(&membership, plan.lease_us);
     paxos.chunk_bytes_max = plan.chunk_bytes;
@@ -326,15 +329,15 @@ fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
         paxos,
 
         store: StoreOptions {
-            layer_bytes: plan.layer_bytes,
-            layers_bytes_max: plan.layers_bytes_max,
+            memtable_bytes: plan.memtable_bytes,
+            memtables_bytes_max: plan.memtables_bytes_max,
             spill_directory: None,
             cache_bytes: if plan.seed.is_multiple_of(2) { 64 << 10 } else { 0 },
-            drain_batch_rows: 7,
+            flush_batch_rows: 7,
             ingest_rows_min: 5,
         },
         log: Options { segment_bytes: plan.segment_bytes, first_segment_bytes: 16 << 10 },
-        head_every_bytes: plan.head_every_bytes,
+        snapshot_every_bytes: plan.snapshot_every_bytes,
         versions: VersionSettings {
             highest: CLUSTER_VERSION,
             raise_after_us: Some(plan.raise_after_us),
@@ -360,8 +363,8 @@ pub enum Effect {
     Send(NodeId, NodeMessage),
     Read(ReadPurpose),
     Apply(ApplyJob),
-    Head(HeadJob),
-    Collapse(Index),
+    Snapshot(SnapshotJob),
+    Compact(Index),
     MarkLog(u16),
     Publish(Arc<Status>),
     CloseClients,
@@ -370,8 +373,8 @@ pub enum Effect {
 /// An `Environment` that records the effects of one driver step, in order.
 pub struct EffectRecorder {
     pub wall_ms: u64,
-    pub stood_still: bool,
-    pub over_bound: bool,
+    pub was_paused: bool,
+    pub is_memory_full: bool,
     /// Whether writes are throttled: after an entry of writes is proposed, the next one has to
     /// wait.
     pub throttles_writes: bool,
@@ -385,13 +388,13 @@ pub struct EffectRecorder {
 }
 
 impl Environment for EffectRecorder {
-    fn over_bound(&self) -> bool {
-        self.over_bound
+    fn is_memory_full(&self) -> bool {
+        self.is_memory_full
     }
-    fn admits_updates(&self) -> bool {
-        !self.over_bound && !self.held.get()
+    fn admits_writes(&self) -> bool {
+        !self.is_memory_full && !self.held.get()
     }
-    fn updates_proposed(&self) {
+    fn note_writes_proposed(&self) {
         self.proposed.set(true);
         self.held.set(self.throttles_writes);
     }
@@ -407,11 +410,11 @@ impl Environment for EffectRecorder {
     fn apply(&mut self, job: ApplyJob) {
         self.effects.push(Effect::Apply(job));
     }
-    fn head(&mut self, job: HeadJob) {
-        self.effects.push(Effect::Head(job));
+    fn snapshot(&mut self, job: SnapshotJob) {
+        self.effects.push(Effect::Snapshot(job));
     }
-    fn collapse_log(&mut self, below: Index) {
-        self.effects.push(Effect::Collapse(below));
+    fn compact_log(&mut self, below: Index) {
+        self.effects.push(Effect::Compact(below));
     }
     fn publish(&mut self, status: &Arc<Status>) {
         self.effects.push(Effect::Publish(status.clone()));
@@ -422,8 +425,8 @@ impl Environment for EffectRecorder {
     fn wall_ms(&self) -> u64 {
         self.wall_ms
     }
-    fn stood_still(&mut self) -> bool {
-        std::mem::take(&mut self.stood_still)
+    fn was_paused(&mut self) -> bool {
+        std::mem::take(&mut self.was_paused)
     }
     fn peer_version(&self, node: NodeId) -> Option<u16> {
         self.peer_versions[usize::from(node.0)]

@@ -5,14 +5,14 @@ use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use arakoon::keyspace::verify;
-use arakoon::node::environment::{ApplyJob, HeadJob, ReadPurpose};
-use arakoon::node::snapshot::HeadFileError;
-use arakoon::node::{HeadName, Input, NodeMessage};
+use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
+use arakoon::node::snapshot::SnapshotFileError;
+use arakoon::node::{Input, NodeMessage, SnapshotId};
 use arakoon::paxos::{Entry, Index, Message, Save};
 use arakoon::store::StoreError;
 use arakoon::transaction_log::LogError;
 
-use crate::machine::{ApplyWork, HeadWork, PendingSave};
+use crate::machine::{ApplyWork, PendingSave, SnapshotWork};
 use crate::world::{Event, World};
 
 impl World {
@@ -212,10 +212,10 @@ impl World {
             ApplyWork::Install(name) => self.install(node, name),
             ApplyWork::Freeze(position) => match process.applier.freeze(position) {
                 Some(frozen) => {
-                    process.snapshot_jobs.push_back(HeadWork::Write(Box::new(frozen)));
-                    self.begin_head(node);
+                    process.snapshot_jobs.push_back(SnapshotWork::Write(Box::new(frozen)));
+                    self.begin_snapshot(node);
                 }
-                None => self.input(node, Input::HeadFailed(position.index)),
+                None => self.input(node, Input::SnapshotFailed(position.index)),
             },
         }
         // After a store failure, the process may drop callbacks without calling them.
@@ -255,10 +255,10 @@ impl World {
         let (applied, deferred) = (process.applier.applied(), process.applier.take_deferred());
         for frozen in frozen {
             // A newer snapshot replaces one that is still queued.
-            process.snapshot_jobs.retain(|work| !matches!(work, HeadWork::Write(_)));
-            process.snapshot_jobs.push_back(HeadWork::Write(Box::new(frozen)));
+            process.snapshot_jobs.retain(|work| !matches!(work, SnapshotWork::Write(_)));
+            process.snapshot_jobs.push_back(SnapshotWork::Write(Box::new(frozen)));
         }
-        self.begin_head(node);
+        self.begin_snapshot(node);
         if new {
             self.check_applied(node, &entry);
             self.clock_ms = self.clock_ms.max(applied.stamp_ms);
@@ -295,15 +295,16 @@ impl World {
     fn acknowledge(&mut self, node: usize, entry: &Entry) {
         let completed = self.outcomes.take();
         if completed.iter().any(|(_, outcome)| matches!(outcome, Some(Ok(_)))) {
-            let holds = |seat: &u8| {
-                self.durable[usize::from(*seat)].get(&entry.index.0) == Some(&entry.ballot)
+            let holds = |member_id: &u8| {
+                self.durable[usize::from(*member_id)].get(&entry.index.0) == Some(&entry.ballot)
             };
-            let set: Vec<u8> = (0..self.plan.seats as u8).filter(holds).collect();
+            let set: Vec<u8> = (0..self.plan.member_count as u8).filter(holds).collect();
             // The quorum rule is repeated here so that the check does not depend on the code under
             // test.
             let zones = &self.plan.zones;
-            let in_zone = |zone: &String| set.iter().any(|seat| zones[usize::from(*seat)] == *zone);
-            if 2 * set.len() <= self.plan.seats || !zones.iter().all(in_zone) {
+            let in_zone =
+                |zone: &String| set.iter().any(|member_id| zones[usize::from(*member_id)] == *zone);
+            if 2 * set.len() <= self.plan.member_count || !zones.iter().all(in_zone) {
                 let what = format!("{} is durable on {set:?} only", entry.index);
                 self.violate("durable before acknowledged", what);
             }
@@ -313,101 +314,107 @@ impl World {
         }
     }
 
-    fn install(&mut self, node: usize, name: HeadName) {
-        if self.interrupt_head(node) {
+    fn install(&mut self, node: usize, name: SnapshotId) {
+        if self.interrupt_snapshot(node) {
             return;
         }
         let Some(process) = self.process(node) else { return };
-        let done = process.applier.install(&process.heads, name);
+        let done = process.applier.install(&process.snapshots, name);
         match done {
             Ok(installed) => {
                 self.note(node, "snapshot installed", (name.index.0, 0));
                 self.machines[node].lost_snapshots &= installed.is_none();
-                self.input(node, Input::HeadInstalled(installed));
+                self.input(node, Input::SnapshotInstalled(installed));
             }
             Err(error) => self.fail(node, error.to_string()),
         }
     }
 
-    pub fn queue_head(&mut self, node: usize, job: HeadJob) {
+    pub fn queue_snapshot(&mut self, node: usize, job: SnapshotJob) {
         match job {
-            HeadJob::Install(name) => return self.queue_apply_work(node, ApplyWork::Install(name)),
-            HeadJob::Write(at) => return self.queue_apply_work(node, ApplyWork::Freeze(at)),
+            SnapshotJob::Install(name) => {
+                return self.queue_apply_work(node, ApplyWork::Install(name));
+            }
+            SnapshotJob::Write(at) => return self.queue_apply_work(node, ApplyWork::Freeze(at)),
             _ => {}
         }
         let Some(process) = self.process(node) else { return };
-        process.snapshot_jobs.push_back(HeadWork::Job(job));
-        self.begin_head(node);
+        process.snapshot_jobs.push_back(SnapshotWork::Job(job));
+        self.begin_snapshot(node);
     }
 
     /// Schedules the first job in the snapshot queue, unless one is running.
-    fn begin_head(&mut self, node: usize) {
-        let (max_us, generation) = (self.plan.head_us_max, self.machines[node].generation);
+    fn begin_snapshot(&mut self, node: usize) {
+        let (max_us, generation) = (self.plan.snapshot_us_max, self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
-        if process.snapshot_jobs.is_empty() || std::mem::replace(&mut process.head_busy, true) {
+        if process.snapshot_jobs.is_empty() || std::mem::replace(&mut process.snapshot_busy, true) {
             return;
         }
         let delay_us = self.delay_us(max_us);
-        self.after(delay_us, Event::Head { node, generation });
+        self.after(delay_us, Event::Snapshot { node, generation });
     }
 
-    pub fn head_next(&mut self, node: usize) {
+    pub fn snapshot_next(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
-        process.head_busy = false;
+        process.snapshot_busy = false;
         let Some(work) = process.snapshot_jobs.pop_front() else { return };
-        if let Err(error) = self.do_head_work(node, work) {
+        if let Err(error) = self.do_snapshot_work(node, work) {
             self.fail(node, error.to_string());
         }
         self.end_if_failed(node);
-        self.begin_head(node);
+        self.begin_snapshot(node);
     }
 
-    fn do_head_work(&mut self, node: usize, work: HeadWork) -> Result<(), HeadFileError> {
-        if matches!(work, HeadWork::Job(_)) && self.interrupt_head(node) {
+    fn do_snapshot_work(
+        &mut self,
+        node: usize,
+        work: SnapshotWork,
+    ) -> Result<(), SnapshotFileError> {
+        if matches!(work, SnapshotWork::Job(_)) && self.interrupt_snapshot(node) {
             return Ok(());
         }
-        let chunk_bytes = self.plan.head_chunk_bytes;
+        let chunk_bytes = self.plan.snapshot_chunk_bytes;
         let Some(process) = self.process(node) else { return Ok(()) };
         match work {
-            HeadWork::Write(frozen) => match process.heads.write(&frozen, |_| Ok(())) {
+            SnapshotWork::Write(frozen) => match process.snapshots.write(&frozen, |_| Ok(())) {
                 Ok(info) => {
                     self.note(node, "snapshot written", (info.name.index.0, info.size.file_bytes));
                     let size = info.size;
                     self.machines[node].lost_snapshots = false;
-                    self.input(node, Input::HeadWritten { name: info.name, size });
+                    self.input(node, Input::SnapshotWritten { name: info.name, size });
                 }
-                Err(HeadFileError::Store(StoreError::Replaced)) => {
-                    self.input(node, Input::HeadFailed(frozen.position.index));
+                Err(SnapshotFileError::Store(StoreError::Replaced)) => {
+                    self.input(node, Input::SnapshotFailed(frozen.position.index));
                 }
                 // A full disk is not fatal here. The log is just not compacted.
                 Err(error) if error.is_full_disk() => {
-                    self.input(node, Input::HeadFailed(frozen.position.index));
+                    self.input(node, Input::SnapshotFailed(frozen.position.index));
                 }
                 Err(error) => return Err(error),
             },
-            HeadWork::Job(HeadJob::Serve { to, partial, offset_bytes }) => {
-                match process.heads.serve_at_most(to, partial, offset_bytes, chunk_bytes) {
+            SnapshotWork::Job(SnapshotJob::Serve { to, partial, offset_bytes }) => {
+                match process.snapshots.serve_at_most(to, partial, offset_bytes, chunk_bytes) {
                     Ok(Some(chunk)) => {
-                        self.send(node, usize::from(to.0), NodeMessage::HeadChunk(chunk));
+                        self.send(node, usize::from(to.0), NodeMessage::SnapshotChunk(chunk));
                     }
                     Ok(None) => {}
-                    Err(damaged) => self.input(node, Input::HeadDamaged(damaged.0)),
+                    Err(damaged) => self.input(node, Input::SnapshotDamaged(damaged.0)),
                 }
             }
-            HeadWork::Job(HeadJob::Release(to)) => process.heads.release(to),
-            HeadWork::Job(HeadJob::Keep(chunk)) => {
-                let kept_bytes = process.heads.keep(&chunk)?;
+            SnapshotWork::Job(SnapshotJob::Release(to)) => process.snapshots.release(to),
+            SnapshotWork::Job(SnapshotJob::Keep(chunk)) => {
+                let kept_bytes = process.snapshots.keep(&chunk)?;
                 let (name, size_bytes) = (chunk.name, chunk.size_bytes);
-                self.input(node, Input::HeadChunkKept { name, kept_bytes, size_bytes });
+                self.input(node, Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
             }
-            HeadWork::Job(HeadJob::Install(_) | HeadJob::Write(_)) => {
+            SnapshotWork::Job(SnapshotJob::Install(_) | SnapshotJob::Write(_)) => {
                 unreachable!("these jobs go to the apply queue")
             }
         }
         Ok(())
     }
 
-    pub fn collapse(&mut self, node: usize, below: Index) {
+    pub fn compact(&mut self, node: usize, below: Index) {
         let kept = self.rng.u64(..=self.plan.kept_entries_max);
         // The log thread works in order, so earlier saves are written first.
         if !self.write_queued(node) {
@@ -415,10 +422,10 @@ impl World {
         }
         let Some(process) = self.process(node) else { return };
         let safe = below.0.min(process.store.synced() + 1).saturating_sub(kept);
-        match process.log.collapse(Index(safe)) {
+        match process.log.compact(Index(safe)) {
             Ok(()) => {
                 let base = process.log.base().index;
-                self.input(node, Input::Collapsed(base));
+                self.input(node, Input::Compacted(base));
             }
             Err(error) => self.fail(node, error.to_string()),
         }
@@ -433,19 +440,19 @@ impl World {
 
     /// Runs one round of the flush thread, which does more work and runs more often when memory is
     /// filling up.
-    pub fn drain(&mut self, node: usize) {
+    pub fn flush(&mut self, node: usize) {
         let generation = self.machines[node].generation;
         let (steps, choice) = (self.rng.u8(..6), self.rng.u8(..20));
-        let bound_bytes = self.plan.layers_bytes_max;
+        let bound_bytes = self.plan.memtables_bytes_max;
         let Some(process) = self.process(node) else { return };
         let durable = process.driver.status().durable;
-        let full = process.store.undrained().memory_bytes > bound_bytes / 2;
+        let full = process.store.unflushed().memory_bytes > bound_bytes / 2;
         let done = (|| {
             if choice < 4 {
-                process.store.freeze_for_drain();
+                process.store.freeze_for_flush();
             }
             for _ in 0..if full { 100 } else { steps } {
-                process.store.drain_step(&|| durable.0)?;
+                process.store.flush_step(&|| durable.0)?;
             }
             if choice % 4 == 0 {
                 process.store.sync()?;
@@ -458,14 +465,14 @@ impl World {
         }
         self.note(node, "flushed", (steps.into(), full.into()));
         let delay_us = self.delay_us(if full { 20_000 } else { 200_000 });
-        self.after(delay_us, Event::Drain { node, generation });
+        self.after(delay_us, Event::Flush { node, generation });
     }
 
     /// Reads every row of every store, because a flipped bit is only detected on a read, and
     /// restarts the nodes where that fails. Returns true if all stores are intact.
     pub fn restart_damaged_stores(&mut self) -> bool {
         let mut whole = true;
-        for node in 0..self.plan.seats {
+        for node in 0..self.plan.member_count {
             let Some(process) = self.process(node) else { continue };
             let exported = process.store.freeze().export_rows(&[], &mut |_, _| true);
             if let Err(error) = exported {

@@ -1,4 +1,5 @@
-//! Commands that panic while they are applied, on all nodes or on one. This needs the feature `planted-bugs`.
+//! Commands that panic while they are applied, on all nodes or on one. This needs the feature
+//! `planted-bugs`.
 
 use arakoon::node::Input;
 use arakoon::paxos::Index;
@@ -38,7 +39,7 @@ impl World {
         let is_everywhere = match self.plan.panics {
             Panics::Nowhere => return,
             Panics::Everywhere => true,
-            Panics::OnFirstNode => self.plan.seats == 1,
+            Panics::OnFirstNode => self.plan.member_count == 1,
         };
         let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
         set_panics(is_poisoned && (is_everywhere || node == 0));
@@ -48,7 +49,8 @@ impl World {
         }
     }
 
-    /// Passes `--skip-failed-commands` to a node whose state is unconfirmed, once the faults have ended.
+    /// Passes `--skip-failed-commands` to a node whose state is unconfirmed, once the faults have
+    /// ended.
     pub fn permit_skips(&mut self, node: usize) {
         let is_due = self.operator_skips && self.healed;
         if let Some(process) = self.process(node).filter(|_| is_due)

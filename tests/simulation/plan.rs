@@ -98,7 +98,7 @@ pub struct Network {
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
-    pub seats: usize,
+    pub member_count: usize,
     pub zones: Vec<String>,
     pub lease_us: u64,
     pub faults_us: u64,
@@ -115,7 +115,7 @@ pub struct Plan {
     pub restart_us_max: u64,
     pub sync_us_max: u64,
     pub apply_us_max: u64,
-    pub head_us_max: u64,
+    pub snapshot_us_max: u64,
     pub stall_us_max: u64,
     pub clock_ppm_max: i64,
     /// The rate by which a time daemon speeds up or slows down the adjustable clocks, in parts per
@@ -124,11 +124,11 @@ pub struct Plan {
     /// The probability that a Prepare message is delayed by up to ten seconds.
     pub late_prepares: f64,
     pub segment_bytes: u64,
-    pub head_every_bytes: u64,
+    pub snapshot_every_bytes: u64,
     pub kept_entries_max: u64,
-    pub layer_bytes: usize,
+    pub memtable_bytes: usize,
     /// The memory limit for all memtables. Writes stall above it.
-    pub layers_bytes_max: usize,
+    pub memtables_bytes_max: usize,
     /// The longest write stall after each entry of writes, which simulates a slow engine. 0
     /// disables it.
     pub write_stall_us_max: u64,
@@ -136,9 +136,9 @@ pub struct Plan {
     pub window_bytes: usize,
     pub window_messages: usize,
     pub cache_bytes: usize,
-    pub head_chunk_bytes: usize,
+    pub snapshot_chunk_bytes: usize,
     /// The probability of a crash, disk failure or power cut at each step of a snapshot transfer.
-    pub head_interrupts: f64,
+    pub snapshot_interrupts: f64,
     /// The probability that a machine loses power just before a promise becomes durable.
     pub promise_interrupts: f64,
     /// The probability that a session reads from a view taken when its turn was scheduled, rather
@@ -167,15 +167,15 @@ pub struct Plan {
 impl Plan {
     pub fn new(seed: u64) -> Plan {
         let mut rng = Rng::with_seed(seed ^ 0x5eed_0000);
-        let seats = [3, 3, 3, 3, 3, 5, 5, 5, 5, 1][rng.usize(..10)];
-        let zones = match seats {
+        let member_count = [3, 3, 3, 3, 3, 5, 5, 5, 5, 1][rng.usize(..10)];
+        let zones = match member_count {
             3 if rng.u8(..5) == 0 => ["west", "west", "east"].map(str::to_owned).to_vec(),
             _ => Vec::new(),
         };
         let lease_us = [100_000, 200_000, 500_000, 500_000, 1_000_000, 2_000_000][rng.usize(..6)];
         let mut plan = Plan {
             seed,
-            seats,
+            member_count,
             zones,
             lease_us,
             faults_us: rng.u64(15_000_000..40_000_000),
@@ -195,23 +195,23 @@ impl Plan {
             restart_us_max: [20_000, 500_000, 5_000_000][rng.usize(..3)],
             sync_us_max: [500, 5_000, 20_000][rng.usize(..3)],
             apply_us_max: [50, 1_000, 10_000][rng.usize(..3)],
-            head_us_max: [10_000, 1_000_000][rng.usize(..2)],
+            snapshot_us_max: [10_000, 1_000_000][rng.usize(..2)],
             stall_us_max: 4_000_000,
             clock_ppm_max: [0, 250, 250][rng.usize(..3)],
             slew_ppm: [0, 100_000][(seed % 2) as usize],
             late_prepares: [0.0, 0.3][(seed / 2 % 2) as usize],
             segment_bytes: [16 << 10, 32 << 10, 64 << 10][rng.usize(..3)],
-            head_every_bytes: [8 << 10, 24 << 10, 64 << 10][rng.usize(..3)],
+            snapshot_every_bytes: [8 << 10, 24 << 10, 64 << 10][rng.usize(..3)],
             kept_entries_max: [0, 20, 400][rng.usize(..3)],
-            layer_bytes: [1 << 10, 4 << 10, 32 << 10][rng.usize(..3)],
-            layers_bytes_max: 8 << 20,
+            memtable_bytes: [1 << 10, 4 << 10, 32 << 10][rng.usize(..3)],
+            memtables_bytes_max: 8 << 20,
             write_stall_us_max: [0, 0, 0, 20_000, 500_000][(seed % 5) as usize],
             window_messages: if (seed / 2).is_multiple_of(2) { 3 } else { 256 },
             chunk_bytes: [1, 300, 4 << 10, 1 << 20][rng.usize(..4)],
             window_bytes: [500, 8 << 10, 8 << 20][rng.usize(..3)],
             cache_bytes: [0, 2 << 10, 32 << 20][rng.usize(..3)],
-            head_chunk_bytes: [700, 16 << 10, 1 << 20][rng.usize(..3)],
-            head_interrupts: [0.0, 0.02, 0.2][rng.usize(..3)],
+            snapshot_chunk_bytes: [700, 16 << 10, 1 << 20][rng.usize(..3)],
+            snapshot_interrupts: [0.0, 0.02, 0.2][rng.usize(..3)],
             promise_interrupts: [0.0, 0.0, 0.1][rng.usize(..3)],
             early_views: 0.1,
             turn_us_max: 2_000,
@@ -220,7 +220,8 @@ impl Plan {
             spills: rng.u8(..4) == 0,
             upgrades: seed % 7 == 6,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
-            // The old program does not survive a panic, and `recover` would refuse to go on after one.
+            // The old program does not survive a panic, and `recover` would refuse to go on after
+            // one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
             #[cfg(feature = "planted-bugs")]
@@ -230,7 +231,7 @@ impl Plan {
         if seed.is_multiple_of(3) || plan.spills {
             // A low limit makes the memtables fill up, so that writes stall and memtables are
             // spilled.
-            plan.layers_bytes_max = plan.layer_bytes * 8;
+            plan.memtables_bytes_max = plan.memtable_bytes * 8;
         }
         plan.choose_faults(&mut rng);
         plan
@@ -289,7 +290,7 @@ impl Plan {
 
     /// Returns the time within which a write must get a reply after it was received, on the node's
     /// clock.
-    pub fn answer_within_us(&self) -> u64 {
+    pub fn write_timeout_us(&self) -> u64 {
         (2 * self.lease_us).clamp(1_000_000, 5_000_000)
     }
 }

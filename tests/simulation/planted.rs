@@ -20,69 +20,69 @@ const SEEDS_MAX: u64 = 800;
 const BUGS: &[Bug] = &[
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
-    Bug::ScriptPassesGate,
-    Bug::OldNodeTakesNewHead,
+    Bug::ScriptBypassesVersionGate,
+    Bug::OldNodeLoadsNewSnapshot,
     Bug::RecoveredNodeJoinsOldCluster,
     Bug::RecoveryPrefersLongestLog,
     Bug::RecoveryDropsTail,
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
-    Bug::AnswersBeforeEstablished,
+    Bug::ServesBeforeEstablished,
     Bug::LateSyncTruncates,
-    Bug::DamageTakenForTornEnd,
+    Bug::CorruptionTreatedAsTornTail,
     Bug::AcceptedBeforeDisk,
     Bug::AcceptsLowerBallot,
     Bug::AdoptsOwnLog,
     Bug::PromisesDuringLease,
     Bug::ServesAfterRelease,
     Bug::NominatesWhileServing,
-    Bug::HeldUpdatesProposedLater,
+    Bug::RefusedWritesProposedLater,
     Bug::MinorityElects,
     Bug::ZoneIgnored,
-    Bug::LifeReused,
+    Bug::IncarnationReused,
     Bug::AppliesBeforeChosen,
-    Bug::RefusesWhatWasProposed,
+    Bug::ProposedWriteReportedRefused,
     Bug::LeaseEndIgnored,
     Bug::ViewOfEarlierMastership,
-    Bug::NewMasterTakesItsWallTime,
+    Bug::NewMasterJumpsToWallClock,
     Bug::ClockSlewsAtOnce,
-    Bug::ExpiryByReadersClock,
+    Bug::ExpiryUsesLocalClock,
     Bug::WatchComparedEarly,
     Bug::ReplyOfClockItemSent,
     Bug::RepliesSwapped,
     Bug::ReadOvertakesWrite,
     Bug::IndexBeforeRows,
     Bug::IndexBehindRows,
-    Bug::HeadAheadOfItsRows,
-    Bug::HeadBehindItsRows,
+    Bug::SnapshotAheadOfItsRows,
+    Bug::SnapshotBehindItsRows,
     Bug::UnansweredNotResent,
     Bug::WindowIgnored,
-    Bug::ReleaseFromAnybody,
-    Bug::HeadNameNotSynced,
+    Bug::ReleaseFromAnyNode,
+    Bug::SnapshotRenameNotSynced,
     Bug::FailedSyncRetried,
     Bug::CursorOfAnotherNode,
-    Bug::ScanMeetsNewKeys,
+    Bug::ScanReturnsNewKeys,
     Bug::OverwrittenKeyIsNew,
     Bug::RemovalHidesNewerKeys,
     Bug::RemovalSkipsRows,
     Bug::ServedTwice,
-    Bug::GoneWaiterServed,
+    Bug::DisconnectedWaiterServed,
     Bug::IdleWaiterProposed,
     Bug::WaiterTimeoutLost,
     Bug::WaiterOvertaken,
-    Bug::GivenNotPending,
-    Bug::TakenOverStays,
+    Bug::DeliveredEntryNotPending,
+    Bug::ClaimedEntryKeepsOldOwner,
     Bug::GroupSkipsEntries,
-    Bug::FirstChangeTold,
-    Bug::ReadsOfLogUntracked,
+    Bug::OnlyFirstKeyInvalidated,
+    Bug::TransactionReadsUntracked,
     Bug::RemovedStillCounted,
-    Bug::JoinedNodeLost,
+    Bug::MergedTreeNodeLost,
     Bug::ScoreInOneTree,
-    Bug::DeadCollectionStays,
-    Bug::ScriptTimeOfNode,
-    Bug::ScriptOrderOfNode,
-    Bug::ScriptSeedOfNode,
-    Bug::ScriptRoundingOfNode,
+    Bug::DeletedCollectionLeaks,
+    Bug::ScriptUsesLocalTime,
+    Bug::ScriptUsesLocalOrder,
+    Bug::ScriptUsesLocalSeed,
+    Bug::ScriptUsesLocalRounding,
     Bug::LimitKeepsWrites,
     Bug::DeferredAndRefused,
     Bug::SkipNotConfirmed,
@@ -93,7 +93,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
     // Three nodes expose the most bugs. A single node has no peers, and five nodes tolerate two
     // that forget their votes.
-    plan.seats = 3;
+    plan.member_count = 3;
     plan.window_messages = 256;
     plan.write_stall_us_max = 0;
     plan.disaster = false;
@@ -105,19 +105,20 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan.upgrades = false;
     plan.panics = crate::panics::Panics::Nowhere;
     let mut plan = match bug {
-        // A node is rolled back during the wait for the raise, and is still down when the wait ends.
+        // A node is rolled back during the wait for the raise, and is still down when the wait
+        // ends.
         Bug::GateTrustsClosedLink => {
             Plan { upgrades: true, raise_after_us: 700_000, restart_us_max: 5_000_000, ..plan }
                 .only(&[])
         }
-        Bug::GateIgnoresLearner | Bug::ScriptPassesGate | Bug::OldNodeTakesNewHead => {
+        Bug::GateIgnoresLearner | Bug::ScriptBypassesVersionGate | Bug::OldNodeLoadsNewSnapshot => {
             Plan { upgrades: true, kept_entries_max: 0, ..plan }
         }
         Bug::LimitKeepsWrites | Bug::DeferredAndRefused => {
             Plan { clients: 10, think_us: 3_000, ..plan }
         }
         Bug::SkipNotConfirmed => Plan { panics: crate::panics::Panics::OnFirstNode, ..plan },
-        Bug::WipedNodeVotes | Bug::LifeReused => {
+        Bug::WipedNodeVotes | Bug::IncarnationReused => {
             plan.restart_us_max = 20_000;
             plan.at_least(Fault::Wipe, 1.0).at_least(Fault::Partition, 1.0)
         }
@@ -130,7 +131,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.turn_us_max = 50_000;
             plan.at_least(Fault::HandOver, 3.0)
         }
-        Bug::AnswersBeforeEstablished => {
+        Bug::ServesBeforeEstablished => {
             plan.apply_us_max = 10_000;
             plan.at_least(Fault::HandOver, 2.0).at_least(Fault::Kill, 0.5)
         }
@@ -140,13 +141,13 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.network.repeat = 0.2;
             plan
         }
-        Bug::DamageTakenForTornEnd => plan.at_least(Fault::CorruptLog, 1.0),
+        Bug::CorruptionTreatedAsTornTail => plan.at_least(Fault::CorruptLog, 1.0),
         Bug::AcceptsLowerBallot
         | Bug::AdoptsOwnLog
         | Bug::MinorityElects
         | Bug::PromisesDuringLease
         | Bug::AppliesBeforeChosen
-        | Bug::RefusesWhatWasProposed => {
+        | Bug::ProposedWriteReportedRefused => {
             plan.at_least(Fault::Partition, 1.0).at_least(Fault::Pause, 1.0)
         }
         Bug::LeaseEndIgnored => {
@@ -160,7 +161,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             ])
         }
         Bug::ClockSlewsAtOnce => plan.at_least(Fault::WallJump, 1.0),
-        Bug::NewMasterTakesItsWallTime => {
+        Bug::NewMasterJumpsToWallClock => {
             plan.at_least(Fault::Kill, 1.0).at_least(Fault::WallJump, 1.0)
         }
         Bug::ServesAfterRelease => {
@@ -178,17 +179,17 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.network.late_us_max = 60_000;
             plan
         }
-        Bug::HeldUpdatesProposedLater => {
+        Bug::RefusedWritesProposedLater => {
             plan.clients = 7;
             plan.think_us = 3_000;
             plan.at_least(Fault::HandOver, 4.0)
         }
         Bug::ZoneIgnored => {
             plan.zones = ["west", "west", "east"].map(str::to_owned).to_vec();
-            plan.seats = 3;
+            plan.member_count = 3;
             plan.at_least(Fault::Partition, 1.0)
         }
-        Bug::ExpiryByReadersClock
+        Bug::ExpiryUsesLocalClock
         | Bug::WatchComparedEarly
         | Bug::ReplyOfClockItemSent
         | Bug::RepliesSwapped
@@ -210,20 +211,20 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.network.delay_us_max = 10_000;
             plan
         }
-        Bug::ReleaseFromAnybody => {
+        Bug::ReleaseFromAnyNode => {
             plan.clients = 12;
             plan.think_us = 3_000;
             plan.lease_us = 2_000_000;
             plan.only(&[(Fault::Forgery, 30.0), (Fault::Partition, 0.5)])
         }
-        Bug::HeadAheadOfItsRows | Bug::HeadBehindItsRows => {
-            plan.head_every_bytes = 8 << 10;
+        Bug::SnapshotAheadOfItsRows | Bug::SnapshotBehindItsRows => {
+            plan.snapshot_every_bytes = 8 << 10;
             plan.at_least(Fault::Wipe, 0.5)
         }
-        Bug::HeadNameNotSynced => {
-            plan.head_interrupts = 0.5;
-            plan.head_chunk_bytes = 1 << 20;
-            plan.head_every_bytes = 8 << 10;
+        Bug::SnapshotRenameNotSynced => {
+            plan.snapshot_interrupts = 0.5;
+            plan.snapshot_chunk_bytes = 1 << 20;
+            plan.snapshot_every_bytes = 8 << 10;
             plan.kept_entries_max = 0;
             plan.restart_us_max = 20_000;
             plan.only(&[(Fault::Wipe, 0.5), (Fault::PowerOne, 6.0)])
@@ -236,7 +237,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan.only(&[(Fault::HandOver, 8.0)])
         }
-        Bug::ScanMeetsNewKeys | Bug::OverwrittenKeyIsNew => {
+        Bug::ScanReturnsNewKeys | Bug::OverwrittenKeyIsNew => {
             plan.clients = 11;
             plan.think_us = 3_000;
             plan
@@ -246,38 +247,38 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan
         }
-        Bug::GoneWaiterServed => {
+        Bug::DisconnectedWaiterServed => {
             plan.clients = 7;
             plan.at_least(Fault::HandOver, 1.0)
         }
         Bug::IdleWaiterProposed | Bug::WaiterTimeoutLost | Bug::WaiterOvertaken => plan,
-        Bug::JoinedNodeLost => {
+        Bug::MergedTreeNodeLost => {
             plan.clients = 11;
             plan.think_us = 3_000;
             plan.workload.lists = 60;
             plan
         }
-        Bug::FirstChangeTold | Bug::ReadsOfLogUntracked => {
+        Bug::OnlyFirstKeyInvalidated | Bug::TransactionReadsUntracked => {
             plan.clients = 7;
             plan.caching_clients = 2;
             plan.think_us = 3_000;
             plan
         }
         Bug::ServedTwice
-        | Bug::GivenNotPending
-        | Bug::TakenOverStays
+        | Bug::DeliveredEntryNotPending
+        | Bug::ClaimedEntryKeepsOldOwner
         | Bug::GroupSkipsEntries
         | Bug::RemovedStillCounted
         | Bug::ScoreInOneTree
-        | Bug::DeadCollectionStays => {
+        | Bug::DeletedCollectionLeaks => {
             plan.clients = 11;
             plan.think_us = 3_000;
             plan
         }
-        Bug::ScriptTimeOfNode
-        | Bug::ScriptOrderOfNode
-        | Bug::ScriptSeedOfNode
-        | Bug::ScriptRoundingOfNode => plan,
+        Bug::ScriptUsesLocalTime
+        | Bug::ScriptUsesLocalOrder
+        | Bug::ScriptUsesLocalSeed
+        | Bug::ScriptUsesLocalRounding => plan,
         Bug::RecoveredNodeJoinsOldCluster
         | Bug::RecoveryPrefersLongestLog
         | Bug::RecoveryDropsTail => {
@@ -291,12 +292,12 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk
         | Bug::BallotReused
-        | Bug::LeaseFromAnswer
+        | Bug::LeaseFromReply
         | Bug::NoWaitAfterRestart
-        | Bug::BelievesEveryChosen
+        | Bug::ChosenIndexAdoptedUnchecked
         | Bug::ReleaseEndsInheritedWait
         | Bug::StuckLeaderStays
-        | Bug::LeasesBySteeredClock => plan,
+        | Bug::LeasesUseSlewedClock => plan,
     };
     plan.planted = Some(bug);
     plan

@@ -1,15 +1,17 @@
-//! Rolling upgrades: machines run programs of different cluster versions, and an operator upgrades and rolls them back.
+//! Rolling upgrades: machines run programs of different cluster versions, and an operator upgrades
+//! and rolls them back.
 //!
-//! An old program is the same code with a lower highest version. Its connections are modelled with the real
-//! `PeerVersions`: a connection opens with the first message that gets through, and closes when a process ends.
+//! An old program is the same code with a lower highest version. Its connections are modelled with
+//! the real `PeerVersions`: a connection opens with the first message that gets through, and closes
+//! when a process ends.
 
 use std::collections::BTreeSet;
 
 use arakoon::command::batch::{self, Batch, Item};
 use arakoon::keyspace::{CLUSTER_VERSION, V1, View};
-use arakoon::node::snapshot::HeadFileError;
+use arakoon::node::snapshot::SnapshotFileError;
 use arakoon::node::startup::StartError;
-use arakoon::node::{Input, Keepers, Submission};
+use arakoon::node::{Input, Submission, TrackingClients};
 use arakoon::paxos::{Entry, Incarnation, NodeId, Save, Value};
 use arakoon::peers::{CountedVersion, PeerVersions};
 use arakoon::store::MemoryEngine;
@@ -57,23 +59,27 @@ impl World {
         if !self.plan.upgrades {
             return;
         }
-        let seats = 0..self.plan.seats;
+        let member_count = 0..self.plan.member_count;
         self.machines.iter_mut().for_each(|machine| machine.version = OLD);
         self.upgrade = Some(Upgrade {
-            peers: seats.clone().map(|_| PeerVersions::new(seats.len())).collect(),
-            links: seats.clone().map(|_| seats.clone().map(|_| None).collect()).collect(),
+            peers: member_count.clone().map(|_| PeerVersions::new(member_count.len())).collect(),
+            links: member_count
+                .clone()
+                .map(|_| member_count.clone().map(|_| None).collect())
+                .collect(),
             raises: BTreeSet::new(),
         });
         self.after(1_000_000, Event::Operator);
     }
 
-    /// Takes the operator's next step. Once the faults are over, every machine gets the new program.
+    /// Takes the operator's next step. Once the faults are over, every machine gets the new
+    /// program.
     pub fn operate(&mut self) {
         if self.healed {
-            return (0..self.plan.seats)
+            return (0..self.plan.member_count)
                 .for_each(|node| self.install_program(node, CLUSTER_VERSION));
         }
-        let node = self.rng.usize(..self.plan.seats);
+        let node = self.rng.usize(..self.plan.member_count);
         let may_roll_back = self.upgrade.as_ref().is_some_and(|it| it.raises.is_empty());
         match self.rng.u8(..12) {
             0 => self.install_program(node, CLUSTER_VERSION),
@@ -115,7 +121,7 @@ impl World {
             charge: 0,
             remainder: None,
             read_at_us: machine.clock.now_us(self.now_us),
-            keepers: Keepers::default(),
+            tracking_clients: TrackingClients::default(),
             respond: Box::new(drop),
         };
         self.input(node, Input::Submission(submission));
@@ -127,7 +133,7 @@ impl World {
             Some(upgrade) => upgrade.peers[node].of(NodeId(other)),
             None => Some(CLUSTER_VERSION),
         };
-        (0..self.plan.seats as u8).map(version).collect()
+        (0..self.plan.member_count as u8).map(version).collect()
     }
 
     /// Returns whether a message can be delivered. The message opens the connection, unless one of
@@ -158,7 +164,7 @@ impl World {
         let Some(upgrade) = &mut self.upgrade else { return };
         upgrade.links.iter_mut().for_each(|links| links[node] = None);
         upgrade.links[node].fill_with(|| None);
-        upgrade.peers[node] = PeerVersions::new(self.plan.seats);
+        upgrade.peers[node] = PeerVersions::new(self.plan.member_count);
     }
 
     /// Returns the error with which the old program stops if the entry raises the cluster version.
@@ -233,5 +239,8 @@ fn an_old_program_refuses_a_newer_store_and_a_newer_snapshot() {
     assert!(matches!(started, Err(StartError::Newer { .. })), "{started:?}");
     machine.engine = MemoryEngine::new();
     let started = machine.start(plan, Incarnation(1), 0, *now_us);
-    assert!(matches!(started, Err(StartError::Head(HeadFileError::Newer { .. }))), "{started:?}");
+    assert!(
+        matches!(started, Err(StartError::Snapshot(SnapshotFileError::Newer { .. }))),
+        "{started:?}"
+    );
 }

@@ -51,7 +51,7 @@ pub enum Event {
         node: usize,
         generation: u64,
     },
-    Head {
+    Snapshot {
         node: usize,
         generation: u64,
     },
@@ -60,7 +60,7 @@ pub enum Event {
         generation: u64,
         purpose: ReadPurpose,
     },
-    Drain {
+    Flush {
         node: usize,
         generation: u64,
     },
@@ -183,7 +183,7 @@ pub struct World {
     pub clock_base: Option<(i64, i64)>,
     /// The current master's ballot, with the log clock and its boot clock in milliseconds when it
     /// was first seen.
-    pub reign_clock: Option<(Ballot, i64, i64)>,
+    pub leadership_clock: Option<(Ballot, i64, i64)>,
     /// The ballots whose leader may set the log clock from its own wall clock, because none of its
     /// electors was tracking the log clock. The value is true once that leader is established.
     pub clock_setters: std::collections::BTreeMap<Ballot, bool>,
@@ -204,7 +204,7 @@ impl World {
     pub fn new(plan: Plan) -> World {
         let mut rng = Rng::with_seed(plan.seed);
         let mut machines: Vec<Machine> =
-            (0..plan.seats).map(|node| Machine::new(node, &plan, &mut rng)).collect();
+            (0..plan.member_count).map(|node| Machine::new(node, &plan, &mut rng)).collect();
         let spilled = plan.spills.then(|| tempfile::tempdir().expect("a temporary directory"));
         if let Some(directory) = &spilled {
             machines.iter_mut().for_each(|machine| machine.spill_to(directory.path()));
@@ -215,7 +215,7 @@ impl World {
             _ => Role::Main,
         };
         let clients = (0..plan.clients + plan.stale_clients + plan.caching_clients)
-            .map(|client| Client::new(rng.usize(..plan.seats), role(client)))
+            .map(|client| Client::new(rng.usize(..plan.member_count), role(client)))
             .collect();
         let mut world = World {
             rng,
@@ -224,8 +224,8 @@ impl World {
             sequence: 0,
             current: 0,
             disaster_at: 0,
-            blocked_until_us: vec![vec![[0; CHANNELS]; plan.seats]; plan.seats],
-            durable: vec![Default::default(); plan.seats],
+            blocked_until_us: vec![vec![[0; CHANNELS]; plan.member_count]; plan.member_count],
+            durable: vec![Default::default(); plan.member_count],
             machines,
             clients,
             connections: Vec::new(),
@@ -242,7 +242,7 @@ impl World {
             applied: Vec::new(),
             clock_ms: 0,
             clock_base: None,
-            reign_clock: None,
+            leadership_clock: None,
             clock_setters: Default::default(),
             incarnations: Default::default(),
             acknowledged_since_heal: 0,
@@ -251,7 +251,7 @@ impl World {
             _spilled: spilled,
             plan,
         };
-        for node in 0..world.plan.seats {
+        for node in 0..world.plan.member_count {
             let after_us = world.rng.u64(..200_000);
             world.after(after_us, Event::Start { node, generation: 0 });
         }
@@ -377,9 +377,9 @@ impl World {
             | Event::Tick { node, generation }
             | Event::Synced { node, generation, .. }
             | Event::Apply { node, generation }
-            | Event::Head { node, generation }
+            | Event::Snapshot { node, generation }
             | Event::LogRead { node, generation, .. }
-            | Event::Drain { node, generation }
+            | Event::Flush { node, generation }
             | Event::ParkEnds { node, generation }
             | Event::Serve { node, generation, .. } => Some((*node, Some(*generation))),
             _ => None,
@@ -461,9 +461,9 @@ impl World {
             }
             Event::Synced { node, count, .. } => self.synced(node, count),
             Event::Apply { node, .. } => self.apply_next(node),
-            Event::Head { node, .. } => self.head_next(node),
+            Event::Snapshot { node, .. } => self.snapshot_next(node),
             Event::LogRead { node, purpose, .. } => self.read_log(node, purpose),
-            Event::Drain { node, .. } => self.drain(node),
+            Event::Flush { node, .. } => self.flush(node),
             Event::Start { node, generation } => {
                 if self.machines[node].generation == generation
                     && self.machines[node].process.is_none()
@@ -479,7 +479,7 @@ impl World {
                 if self.machines[node].is_frozen {
                     // The log clock stopped with the master's clock, so its rate is measured again
                     // from here.
-                    self.reign_clock = None;
+                    self.leadership_clock = None;
                     self.step(node);
                 }
             }
@@ -528,15 +528,15 @@ impl World {
         let (clock_us, wall_ms) = (machine.clock.now_us(now_us), machine.wall_ms(now_us));
         machine.is_frozen = false;
         let Some(process) = &mut machine.process else { return };
-        let stood_still = process.standstill.check(clock_us, wall_ms * 1000);
+        let was_paused = process.standstill.check(clock_us, wall_ms * 1000);
         let inputs = std::mem::take(&mut process.inbox);
-        let over_bound = process.store.undrained().is_full();
+        let is_memory_full = process.store.unflushed().is_full();
         let write_stall_us_max = self.plan.write_stall_us_max;
         let held = now_us < process.write_stall_until_us;
         let mut recorder = EffectRecorder {
             wall_ms,
-            stood_still,
-            over_bound,
+            was_paused,
+            is_memory_full,
             throttles_writes: write_stall_us_max > 0,
             held: Cell::new(held),
             proposed: Cell::new(false),
@@ -589,7 +589,7 @@ impl World {
         if let Some(index) = status.conflict {
             self.violate("one history", format!("n{} reports a conflict at {index}", node + 1));
         }
-        if let Some((index, other)) = status.head_mismatch {
+        if let Some((index, other)) = status.snapshot_mismatch {
             self.violate(
                 "snapshot hashes",
                 format!("n{} differs from {other} at {index}", node + 1),
@@ -619,7 +619,7 @@ impl World {
             machine.node != node && keeps
         };
         let tracking = self.machines.iter().filter(keeps).count();
-        if tracking + self.plan.seats / 2 >= self.plan.seats {
+        if tracking + self.plan.member_count / 2 >= self.plan.member_count {
             let what = format!("{ballot} reset the log clock although its electors knew it");
             self.violate("log clock", what);
         }
@@ -632,10 +632,10 @@ impl World {
     fn check_clock(&mut self, ballot: Ballot, stamp_ms: i64, clock_us: u64) {
         let now_ms = (self.now_us / 1000) as i64;
         let ahead_ms = stamp_ms - now_ms;
-        if self.reign_clock.is_none_or(|(of, ..)| of != ballot) {
-            self.reign_clock = Some((ballot, stamp_ms, (clock_us / 1000) as i64));
+        if self.leadership_clock.is_none_or(|(of, ..)| of != ballot) {
+            self.leadership_clock = Some((ballot, stamp_ms, (clock_us / 1000) as i64));
         }
-        let Some((_, first_ms, since_ms)) = self.reign_clock else { return };
+        let Some((_, first_ms, since_ms)) = self.leadership_clock else { return };
         let (passed_ms, advanced_ms) = ((clock_us / 1000) as i64 - since_ms, stamp_ms - first_ms);
         if (advanced_ms - passed_ms).abs() > passed_ms / 8 + 20 {
             let what =
@@ -661,8 +661,8 @@ impl World {
                 self.after(delay_us, Event::LogRead { node, generation, purpose });
             }
             Effect::Apply(job) => self.queue_apply(node, job),
-            Effect::Head(job) => self.queue_head(node, job),
-            Effect::Collapse(below) => self.collapse(node, below),
+            Effect::Snapshot(job) => self.queue_snapshot(node, job),
+            Effect::Compact(below) => self.compact(node, below),
             Effect::MarkLog(version) => self.mark_log(node, version),
             Effect::Publish(status) => {
                 if let Some(process) = self.process(node) {
@@ -705,7 +705,7 @@ impl World {
             applied.push((status.applied, status.last));
             let done = process.snapshot_jobs.is_empty()
                 && process.applying.is_empty()
-                && !process.head_busy;
+                && !process.snapshot_busy;
             if !done || status.applied != status.last || status.catch_up.is_some() {
                 return false;
             }
@@ -728,9 +728,9 @@ impl World {
                     machine.node + 1,
                     process.applier.applied(),
                     process.applying.len(),
-                    process.store.undrained().memory_bytes,
-                    process.store.undrained().is_full(),
-                    process.store.drained(),
+                    process.store.unflushed().memory_bytes,
+                    process.store.unflushed().is_full(),
+                    process.store.flushed(),
                     process.driver.replica().durable(),
                     process.snapshot_jobs.len(),
                     process.status,

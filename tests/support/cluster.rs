@@ -317,8 +317,8 @@ impl Cluster {
 
     /// Returns whether the reporting node has applied the log up to `chosen`.
     ///
-    /// The first call sets `chosen` to the master's chosen index. The target must stay fixed, because
-    /// under a write load a replica is always slightly behind the master.
+    /// The first call sets `chosen` to the master's chosen index. The target must stay fixed,
+    /// because under a write load a replica is always slightly behind the master.
     pub fn has_applied(&self, report: &Report, chosen: &mut Option<u64>) -> Option<bool> {
         let target = match *chosen {
             Some(chosen) => chosen,

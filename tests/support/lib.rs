@@ -1,11 +1,11 @@
 //! Code that several test suites share.
 //!
-//! [`ClusterConfig`] writes the config file of a cluster and [`NodeProcess`] runs one node. [`Cluster`]
-//! combines them into a cluster on loopback ports. The chaos test uses the two parts directly, because
-//! it runs each node in its own namespaces.
+//! [`ClusterConfig`] writes the config file of a cluster and [`NodeProcess`] runs one node.
+//! [`Cluster`] combines them into a cluster on loopback ports. The chaos test uses the two parts
+//! directly, because it runs each node in its own namespaces.
 //!
-//! This crate sees nodes only from the outside, through their command line and sockets. It therefore
-//! works with the programs of earlier releases too.
+//! This crate sees nodes only from the outside, through their command line and sockets. It
+//! therefore works with the programs of earlier releases too.
 
 mod client;
 mod cluster;
@@ -83,6 +83,7 @@ fn report(label: &str, reason: &str) {
     // The test runner names each thread after its test.
     let thread = std::thread::current();
     let line = format!("{label}: {}: {reason}\n", thread.name().unwrap_or("unnamed test"));
-    // The runner captures `eprintln!` and hides it when the test passes. A direct write stays visible.
+    // The runner captures `eprintln!` and hides it when the test passes. A direct write stays
+    // visible.
     std::io::stderr().write_all(line.as_bytes()).expect("write to stderr");
 }

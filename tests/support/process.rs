@@ -8,7 +8,8 @@ use std::process::{Child, Command, ExitStatus, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// Returns the program under test: `ARAKOON_PROGRAM`, or else the one that Cargo built with the tests.
+/// Returns the program under test: `ARAKOON_PROGRAM`, or else the one that Cargo built with the
+/// tests.
 pub fn program() -> PathBuf {
     let named = ["ARAKOON_PROGRAM", "CARGO_BIN_EXE_arakoon"].into_iter().find_map(path_from_env);
     named.unwrap_or_else(|| {
@@ -77,8 +78,8 @@ impl NodeProcess {
 
     /// Returns the command that runs the node with its output appended to the log file.
     ///
-    /// `wrapper` is a command prefix such as `nsenter ...`, or empty. It must `exec` the program, so
-    /// that signals reach the node itself.
+    /// `wrapper` is a command prefix such as `nsenter ...`, or empty. It must `exec` the program,
+    /// so that signals reach the node itself.
     pub fn command(&self, wrapper: &[String]) -> io::Result<Command> {
         let mut words = wrapper.iter().map(OsStr::new).chain([self.program.as_os_str()]);
         let mut command = Command::new(words.next().expect("the program is always a word"));
@@ -88,7 +89,8 @@ impl NodeProcess {
         Ok(command)
     }
 
-    /// Starts the node with a command from [`NodeProcess::command`]. Panics if it is already started.
+    /// Starts the node with a command from [`NodeProcess::command`]. Panics if it is already
+    /// started.
     pub fn start(&mut self, command: &mut Command) -> io::Result<()> {
         assert!(self.child.is_none(), "{} is already running", self.name);
         self.child = Some(command.spawn()?);
@@ -111,7 +113,8 @@ impl NodeProcess {
         self.child.as_mut().map_or(Ok(None), Child::try_wait)
     }
 
-    /// Kills the process unless it has already exited, and reaps it. The node can then be started again.
+    /// Kills the process unless it has already exited, and reaps it. The node can then be started
+    /// again.
     pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             // Neither call fails for a child of this process, and `drop` must not panic.

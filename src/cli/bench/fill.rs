@@ -8,7 +8,7 @@ use resp::encode_request;
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
-use super::load::{ANSWER_WITHIN, CONNECT_WITHIN, PAUSE_AFTER_ERROR, Refusal, Shared};
+use super::load::{CONNECT_WITHIN, PAUSE_AFTER_ERROR, REPLY_TIMEOUT, Refusal, Shared};
 use super::{BenchArgs, mix, replies};
 use crate::net::Stream;
 
@@ -62,7 +62,7 @@ async fn write(
     request: &[u8],
 ) -> Result<(), Failure> {
     let (position, address) = shared.address();
-    let answer = timeout(ANSWER_WITHIN, send(stream, &address, request)).await;
+    let answer = timeout(REPLY_TIMEOUT, send(stream, &address, request)).await;
     let text = match answer.unwrap_or_else(|_| Err(Failure::Retryable("timed out".into()))) {
         Ok(None) => return Ok(()),
         Ok(Some(text)) => text,

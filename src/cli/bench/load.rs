@@ -17,7 +17,7 @@ use super::{BenchArgs, replies};
 use crate::net::Stream;
 
 /// The timeout of a pipeline. It is longer than any timeout of the server.
-pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after a retryable error, so that errors do not dominate the load.
 pub(super) const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(5);
@@ -288,7 +288,7 @@ impl Connection {
         match connect {
             Ok(Ok(stream)) => {
                 let buffer = BytesMut::with_capacity(READ_BYTES);
-                let overdue = Box::pin(tokio::time::sleep(ANSWER_WITHIN));
+                let overdue = Box::pin(tokio::time::sleep(REPLY_TIMEOUT));
                 Some(Connection { stream, position, buffer, overdue })
             }
             _ => {
@@ -304,7 +304,7 @@ impl Connection {
         let mut done = 0;
         let mut refusal = None;
         let Connection { stream, buffer, overdue, .. } = self;
-        let deadline = tokio::time::Instant::from_std(round.sent + ANSWER_WITHIN);
+        let deadline = tokio::time::Instant::from_std(round.sent + REPLY_TIMEOUT);
         let answers = async {
             stream.send(request).await?;
             while done < kinds.len() {

@@ -35,7 +35,7 @@ enum Found {
 pub(super) struct Others {
     own: Rank,
     /// The number of members of the old cluster.
-    seats: usize,
+    member_count: usize,
     nodes: Vec<(String, Found)>,
     /// The other nodes that are running with their data and have a vote.
     voters: Vec<String>,
@@ -105,7 +105,7 @@ impl Others {
         let members = stored.iter().flat_map(|stored| &stored.members);
         let removed = members.filter(|name| config.node(name).is_none());
         nodes.extend(removed.map(|name| (name.clone(), nothing("no longer in the config"))));
-        Others { own: own.rank, seats: own.seats, nodes, voters }
+        Others { own: own.rank, member_count: own.member_count, nodes, voters }
     }
 
     /// Returns one line for each node.
@@ -134,7 +134,7 @@ impl Others {
                  writes up with --without {best}"
             ));
         }
-        if !self.voters.is_empty() && 2 * (self.voters.len() + 1) > self.seats {
+        if !self.voters.is_empty() && 2 * (self.voters.len() + 1) > self.member_count {
             let voters = self.voters.join(",");
             return Some(format!(
                 "{name} and the running nodes {voters} are a majority of the cluster: start {name} instead. To \
@@ -142,7 +142,7 @@ impl Others {
             ));
         }
         // With a majority lost, at most half of the nodes are left.
-        let may_be_more = survivors < self.seats / 2;
+        let may_be_more = survivors < self.member_count / 2;
         let unknown = self.nodes.iter().filter(|(_, found)| match found {
             Found::Unreachable => may_be_more,
             found => matches!(found, Found::Unclear(_)),
@@ -243,15 +243,19 @@ mod tests {
     fn objection(others: &[Found]) -> Option<String> {
         let Found::Log(own) = log(2, 10) else { unreachable!("`log` returns a log") };
         let nodes = (2..).zip(others).map(|(number, found)| (format!("n{number}"), found.clone()));
-        Others { own, seats: others.len() + 1, nodes: nodes.collect(), voters: Vec::new() }
+        Others { own, member_count: others.len() + 1, nodes: nodes.collect(), voters: Vec::new() }
             .objection("n1")
     }
 
     #[test]
     fn a_running_majority_is_not_recovered() {
         let Found::Log(own) = log(2, 10) else { unreachable!("`log` returns a log") };
-        let others =
-            |seats| Others { own, seats, nodes: Vec::new(), voters: vec!["n2".to_owned()] };
+        let others = |member_count| Others {
+            own,
+            member_count,
+            nodes: Vec::new(),
+            voters: vec!["n2".to_owned()],
+        };
         assert!(others(3).objection("n1").expect("two of three").contains("start n1 instead"));
         assert_eq!(others(5).objection("n1"), None);
     }

@@ -1,7 +1,7 @@
 //! Signal handling of a node.
 //!
-//! The handlers are installed before anything else. Rebuilding a store can take minutes, and the first process of a
-//! container ignores every signal for which it has no handler.
+//! The handlers are installed before anything else. Rebuilding a store can take minutes, and the
+//! first process of a container ignores every signal for which it has no handler.
 
 use anyhow::Context;
 use rustix::process;
@@ -11,7 +11,8 @@ use tokio::task::JoinHandle;
 use crate::cli::logging;
 use crate::node::EarlyStop;
 
-/// Receives SIGTERM and SIGINT. A signal that arrives between two calls of [`StopSignals::next`] is kept.
+/// Receives SIGTERM and SIGINT. A signal that arrives between two calls of [`StopSignals::next`] is
+/// kept.
 pub struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
@@ -35,7 +36,8 @@ impl StopSignals {
     }
 }
 
-/// While this guard exists, a stop signal ends the process. A rebuild of the store saves its progress first.
+/// While this guard exists, a stop signal ends the process. A rebuild of the store saves its
+/// progress first.
 pub struct ExitWhileLoading(JoinHandle<()>);
 
 impl ExitWhileLoading {
@@ -65,8 +67,9 @@ pub fn exit_while_loading() -> ! {
     logging::exit(0)
 }
 
-/// Ignores signals that would end the process by default. Tools send them to reopen log files or to reload a config,
-/// and a closing terminal sends SIGHUP. SIGQUIT still ends the process at once, with a core dump if those are enabled.
+/// Ignores signals that would end the process by default. Tools send them to reopen log files or to
+/// reload a config, and a closing terminal sends SIGHUP. SIGQUIT still ends the process at once,
+/// with a core dump if those are enabled.
 pub fn ignore_other_signals() -> anyhow::Result<()> {
     for (kind, name) in [
         (SignalKind::hangup(), "SIGHUP"),
@@ -80,7 +83,8 @@ pub fn ignore_other_signals() -> anyhow::Result<()> {
             }
         });
     }
-    // A write to a closed pipe or beyond the file size limit also fails with an error, which is enough.
+    // A write to a closed pipe or beyond the file size limit also fails with an error, which is
+    // enough.
     for number in [process::Signal::PIPE, process::Signal::XFSZ] {
         let kind = SignalKind::from_raw(number.as_raw());
         drop(signal(kind).with_context(|| format!("cannot handle {number:?}"))?);

@@ -18,7 +18,8 @@ pub const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Report {
     /// The decoded status.
     pub status: NodeInfo,
-    /// The fields as the node sent them. `status --json` passes them on, whichever release the node runs.
+    /// The fields as the node sent them. `status --json` passes them on, whichever release the node
+    /// runs.
     pub fields: RawFields,
 }
 
@@ -51,7 +52,8 @@ pub fn config_members(config: &Config) -> Vec<MemberInfo> {
     config.nodes.iter().map(member).collect()
 }
 
-/// Queries all members in parallel. Returns each one's report or error message, in the order of `members`.
+/// Queries all members in parallel. Returns each one's report or error message, in the order of
+/// `members`.
 pub fn fetch_all(members: &[MemberInfo]) -> Vec<Result<Report, String>> {
     let fetch = |member: &MemberInfo| {
         Report::fetch(&member.client, REPLY_TIMEOUT).map_err(|error| match error.kind() {

@@ -7,8 +7,8 @@ pub(super) fn cluster_version<'a>(nodes: impl Iterator<Item = &'a NodeInfo>) -> 
     nodes.filter_map(|node| node.versions.current).max()
 }
 
-/// Describes the cluster version, each node's highest supported version and the next upgrade. A node without a status
-/// is unreachable.
+/// Describes the cluster version, each node's highest supported version and the next upgrade. A
+/// node without a status is unreachable.
 pub(super) fn describe(nodes: &[(&str, Option<&NodeInfo>)]) -> String {
     let statuses = || nodes.iter().filter_map(|(_, status)| *status);
     let Some(version) = cluster_version(statuses()) else { return String::new() };
@@ -18,7 +18,8 @@ pub(super) fn describe(nodes: &[(&str, Option<&NodeInfo>)]) -> String {
     };
     let nodes: Vec<String> = nodes.iter().map(node).collect();
     let mut text = format!("Cluster version {version}; highest supported: {}.\n", nodes.join(", "));
-    // The master decides on the upgrade. While it runs an older release, any newer node names it as the obstacle.
+    // The master decides on the upgrade. While it runs an older release, any newer node names it as
+    // the obstacle.
     let informed = statuses().filter(|status| status.versions.current == Some(version));
     let best = informed.max_by_key(|status| (status.versions.supported, status.is_master()));
     if let Some(upgrade) = best.and_then(|status| status.versions.upgrade.as_ref()) {

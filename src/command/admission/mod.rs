@@ -115,7 +115,7 @@ impl<'a> Resolved<'a> {
                 args,
             });
         }
-        let (table_index, command) = table::find_place(name)?;
+        let (table_index, command) = table::find_with_index(name)?;
         Some(Resolved { spec: command.of_call(args), table_index, args })
     }
 
@@ -137,7 +137,7 @@ impl<'a> Resolved<'a> {
     /// Returns the index under which statistics count the call. Subcommands have their own.
     pub fn stats_index(&self) -> usize {
         let index = self.table_index;
-        table::at(index).map_or(index, |command| table::place_of_call(index, command, self.args))
+        table::at(index).map_or(index, |command| table::index_of_call(index, command, self.args))
     }
 }
 

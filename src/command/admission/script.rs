@@ -42,7 +42,7 @@ pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(),
         let text = "ERR Wrong number of args calling Redis command from script";
         return Err((Reason::Malformed, Reply::error(text)));
     }
-    if spec.has(Flag::NoScript) || spec.does(Behaviour::AnswersLater) {
+    if spec.has(Flag::NoScript) || spec.does(Behaviour::RepliesLater) {
         return Err((Reason::Forbidden, NOT_ALLOWED));
     }
     if !(mode.is_at_least)(V2) && blocks_in_v1(spec, args) {
@@ -56,7 +56,7 @@ pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(),
 /// Refuses a command or option that is newer than the cluster version, with the error that an older
 /// node gives. Scripts exist since version 1, so only later additions are affected.
 fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (Reason, Reply)> {
-    if (mode.is_at_least)(CLUSTER_VERSION) || plants(Bug::ScriptPassesGate) {
+    if (mode.is_at_least)(CLUSTER_VERSION) || plants(Bug::ScriptBypassesVersionGate) {
         return Ok(());
     }
     let is_too_new = |version| version > V1 && !(mode.is_at_least)(version);

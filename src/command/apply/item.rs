@@ -8,7 +8,7 @@
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, CountedLater, FAILED_AFTER_CHANGE, NOT_COUNTED, admit_from_log, spec_of,
+    ApplyError, Applying, FAILED_AFTER_CHANGE, NOT_COUNTED, PendingCount, admit_from_log, spec_of,
     unknown,
 };
 use crate::command::admission::Action;
@@ -71,13 +71,13 @@ impl Applying<'_> {
         &mut self,
         run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
     ) -> Result<Reply, ApplyError> {
-        let counted_later = self.counted_later.len();
+        let pending_counts = self.pending_counts.len();
         self.keyspace.begin_item();
         let verdict = run(self)?;
         let keep = verdict.is_ok() || plants(Bug::LimitKeepsWrites);
         self.held_bytes += self.keyspace.end_item(keep);
         if !keep {
-            self.counted_later.truncate(counted_later);
+            self.pending_counts.truncate(pending_counts);
         }
         Ok(verdict.unwrap_or_else(|error| error))
     }
@@ -116,7 +116,7 @@ impl Applying<'_> {
         panic_if_planted(&call.args);
         if let Some(removal) = keyspace.take_replies_later() {
             // The caller fills in the item.
-            self.counted_later.push(CountedLater { item: 0, part: self.part, removal });
+            self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
         }
         // As in Redis, a script keeps what it wrote before it raised an error.
         let must_not_fail = keyspace.changes() != changes && !is_script;

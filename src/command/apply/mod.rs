@@ -25,7 +25,7 @@ use super::scripting::LuaCall;
 use super::spec::Spec;
 
 use crate::keyspace::{
-    Changed, ClusterRecord, EventClasses, Filled, Keyspace, Published, ReadError, V2, Version,
+    Changed, ClusterRecord, EventClasses, Keyspace, Published, ReadError, ReadyKey, V2, Version,
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
@@ -45,11 +45,11 @@ pub struct Effects {
     /// not commands reply OK.
     pub replies: Vec<Reply>,
     /// The replies whose count is not known yet, in item order.
-    pub counted_later: Vec<CountedLater>,
+    pub pending_counts: Vec<PendingCount>,
     /// Whether a range removal finished, so that its count is now known.
     pub removal_ended: bool,
     /// Whether the state after this entry must be frozen and written as a snapshot.
-    pub head_requested: bool,
+    pub snapshot_requested: bool,
     /// The log clock after the entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
     /// A lower bound on when the next key expires or the next removal step is due. The master
@@ -64,11 +64,11 @@ pub struct Effects {
     /// How far the log clock is known to be ahead of real time, in milliseconds.
     pub ahead_ms: i64,
     /// Whether the entry contained a cluster record.
-    pub names_cluster: bool,
+    pub sets_cluster_record: bool,
     /// Whether the entry changed the record of skipped commands.
     pub changes_skips: bool,
     /// The keys that received elements, in order, so that blocked clients can be woken.
-    pub filled: Vec<Filled>,
+    pub filled: Vec<ReadyKey>,
     /// Whether two databases were swapped.
     pub swapped: bool,
     /// The messages and keyspace events for subscribers, in order.
@@ -83,7 +83,7 @@ pub struct Effects {
 /// A reply that is null until a range removal finishes, and then becomes the number of removed
 /// keys. See `keyspace::Removal`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CountedLater {
+pub struct PendingCount {
     /// The position in the entry of the item that the reply belongs to.
     pub item: usize,
     /// The position of the command in its transaction, or 0 outside of one.
@@ -92,7 +92,8 @@ pub struct CountedLater {
     pub removal: Version,
 }
 
-/// An entry could not be applied. Except for [`ApplyError::HalfDone`], this stops the node.
+/// An entry could not be applied. Except for [`ApplyError::FailedAfterChange`], this stops the
+/// node.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
     /// The store failed.
@@ -108,9 +109,10 @@ pub enum ApplyError {
     UnknownCommand(String),
     /// Below cluster version 2, a command returned an error after it had changed something. This
     /// happens on every node alike. Making every command undoable would slow all of them down, so
-    /// the caller instead applies the entry again to the previous rows with [`Mode::in_parts`].
+    /// the caller instead applies the entry again to the previous rows with
+    /// [`Mode::undo_each_command`].
     #[error("the command '{0}' returned an error after it had changed data")]
-    HalfDone(&'static str),
+    FailedAfterChange(&'static str),
     /// The code around the commands panicked, so there is no command to skip.
     #[error("applying entry {0} panicked outside of any command")]
     Panicked(u64),
@@ -136,9 +138,10 @@ pub struct Mode {
     pub events: EventClasses,
     /// Whether to record which keys are read, for client tracking.
     pub notes_reads: bool,
-    /// Set for the retry after [`ApplyError::HalfDone`]. A command that fails after a change is
-    /// then rolled back together with its transaction, and its client gets an error that says so.
-    pub in_parts: bool,
+    /// Set for the retry after [`ApplyError::FailedAfterChange`]. A command that fails after a
+    /// change is then rolled back together with its transaction, and its client gets an error that
+    /// says so.
+    pub undo_each_command: bool,
 }
 
 impl Mode {
@@ -146,7 +149,7 @@ impl Mode {
     pub fn read(rows: &dyn Rows, replies: Replies) -> Result<Mode, StoreError> {
         let cluster_version = ClusterRecord::read_version(rows)?;
         let events = EventClasses::read(rows)?.unwrap_or_default();
-        Ok(Mode { replies, cluster_version, events, notes_reads: false, in_parts: false })
+        Ok(Mode { replies, cluster_version, events, notes_reads: false, undo_each_command: false })
     }
 }
 
@@ -191,11 +194,11 @@ pub fn apply_batch_observed(
     on_script: &dyn Fn(Option<LuaCall>),
     progress: &Progress,
 ) -> Result<Effects, ApplyError> {
-    let Mode { replies, cluster_version, events, notes_reads, in_parts } = mode;
+    let Mode { replies, cluster_version, events, notes_reads, undo_each_command } = mode;
     let mut batch = Batch::open(batch)?;
     let mut keyspace = Keyspace::begin(rows, index, batch.stamp_ms, batch.seed)?;
-    keyspace.know_cluster(cluster_version);
-    keyspace.know_events(events);
+    keyspace.set_cluster_version(cluster_version);
+    keyspace.use_event_classes(events);
     keyspace.note_reads(notes_reads);
     let has_budgets = keyspace.is_at_least(V2);
     let mut applying = Applying {
@@ -204,14 +207,14 @@ pub fn apply_batch_observed(
         wanted: replies,
         level: 1,
         part: 0,
-        counted_later: Vec::new(),
+        pending_counts: Vec::new(),
         held_bytes: 0,
-        shared: SharedBudget::new(in_parts),
+        shared: SharedBudget::new(undo_each_command),
     };
     // A reply is larger than the smallest item, so a corrupt count must not decide the allocation.
     let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
-    let mut head_requested = false;
-    let mut names_cluster = false;
+    let mut snapshot_requested = false;
+    let mut sets_cluster_record = false;
     let mut changes_skips = false;
     let mut removal_ended = false;
     let mut expired_keys = 0;
@@ -229,8 +232,8 @@ pub fn apply_batch_observed(
             applying.keyspace.seed_scripts(script_seed);
             applying.keyspace.bound(has_budgets || level >= LEVEL_BOUNDED);
             let asked_for = matches!(item, Item::Command(_) | Item::Transaction { .. });
-            applying.keyspace.act_for(asked_for.then_some(replies.len() as u32));
-            let later = applying.counted_later.len();
+            applying.keyspace.attribute_accesses_to(asked_for.then_some(replies.len() as u32));
+            let later = applying.pending_counts.len();
             progress.running.set(Some(replies.len()));
             replies.push(match item {
                 _ if progress.skipped.contains(&replies.len()) => {
@@ -240,7 +243,7 @@ pub fn apply_batch_observed(
                 }
                 Item::ConfirmSkips { digest } => {
                     applying.keyspace.confirm_skips(digest)?;
-                    (changes_skips, head_requested) = (true, true);
+                    (changes_skips, snapshot_requested) = (true, true);
                     Reply::OK
                 }
                 Item::Command(call) if has_budgets => applying.command(&call)?,
@@ -254,17 +257,17 @@ pub fn apply_batch_observed(
                 Item::Clock { expired_keys_max } => {
                     let limit = usize::from(expired_keys_max);
                     expired_keys += applying.keyspace.delete_expired(limit)?;
-                    removal_ended |= applying.keyspace.go_on_removing(REMOVED_PER_CLOCK_MAX)?;
-                    applying.keyspace.go_on_burying()?;
+                    removal_ended |= applying.keyspace.continue_removals(REMOVED_PER_CLOCK_MAX)?;
+                    applying.keyspace.collect_garbage()?;
                     Reply::OK
                 }
-                Item::Head => {
-                    head_requested = true;
+                Item::Snapshot => {
+                    snapshot_requested = true;
                     Reply::OK
                 }
                 Item::Cluster(record) => {
                     applying.keyspace.adopt_cluster(&record)?;
-                    names_cluster = true;
+                    sets_cluster_record = true;
                     Reply::OK
                 }
                 Item::RealTime { ahead_ms } => {
@@ -274,28 +277,28 @@ pub fn apply_batch_observed(
             });
             progress.running.set(None);
             let item = replies.len() - 1;
-            applying.counted_later[later..].iter_mut().for_each(|later| later.item = item);
+            applying.pending_counts[later..].iter_mut().for_each(|later| later.item = item);
         }
     }
     let changes = applying.keyspace.changes();
     let expired_fields = applying.keyspace.expired_fields();
-    let (filled, swapped) = applying.keyspace.take_filled();
+    let (filled, swapped) = applying.keyspace.take_ready_keys();
     let published = applying.keyspace.take_published();
     let events = applying.keyspace.events();
     let changed = applying.keyspace.take_changed();
     let meta = applying.keyspace.finish();
     Ok(Effects {
         replies,
-        counted_later: applying.counted_later,
+        pending_counts: applying.pending_counts,
         removal_ended,
-        head_requested,
+        snapshot_requested,
         stamp_ms: meta.clock_ms,
         ahead_ms: meta.ahead_ms,
         earliest_deadline_ms: meta.earliest_deadline_ms(),
         expired_keys,
         expired_fields,
         changes,
-        names_cluster,
+        sets_cluster_record,
         changes_skips,
         filled,
         swapped,
@@ -346,7 +349,7 @@ impl Next {
         let Some(spec) = spec_of(call).filter(|spec| spec.is_write()) else { return };
         let free = PREFETCH_ROWS.saturating_sub(self.rows.len());
         for key in spec.keys_of(&call.args).take(free) {
-            keyspace.add_expected(&mut self.rows, call.db, key);
+            keyspace.add_to_prefetch(&mut self.rows, call.db, key);
         }
     }
 }
@@ -377,7 +380,7 @@ struct Applying<'a> {
     level: u8,
     /// The position of the running command in its transaction.
     part: usize,
-    counted_later: Vec<CountedLater>,
+    pending_counts: Vec<PendingCount>,
     /// The bytes that the finished items held, including items that were rolled back.
     held_bytes: u64,
     /// Used below cluster version 2 only.
@@ -394,7 +397,7 @@ impl Applying<'_> {
         for watch in watches {
             self.keyspace.select(watch.db);
             let found = self.keyspace.view().version(&watch.key);
-            if found.map_err(ReadError::of_unlimited)? != watch.version {
+            if found.map_err(ReadError::into_store_error)? != watch.version {
                 return Ok(false);
             }
         }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::command::batch::{
-    EXPIRED_PER_CLOCK_MAX, encode_clock, encode_command, encode_head, encode_level,
+    EXPIRED_PER_CLOCK_MAX, encode_clock, encode_command, encode_level, encode_snapshot,
     encode_transaction, seal,
 };
 use crate::command::spec::access::OVERWRITE;
@@ -47,7 +47,7 @@ fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
     let lines = ["set c 1", "halfdone a", "incr a", "MULTI incr b;halfdone b", "halfdone new"];
     let entry = batch(2, &lines);
     let torn = apply_batch(2, &entry, &mut before.clone(), Replies::Wanted);
-    assert!(matches!(torn, Err(ApplyError::HalfDone("halfdone"))), "{torn:?}");
+    assert!(matches!(torn, Err(ApplyError::FailedAfterChange("halfdone"))), "{torn:?}");
     let mut rows = before.clone();
     let events = EventClasses::NONE;
     let mode = Mode {
@@ -55,7 +55,7 @@ fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
         cluster_version: 0,
         events,
         notes_reads: false,
-        in_parts: true,
+        undo_each_command: true,
     };
     let applied = apply_batch_as(2, &entry, &mut rows, mode).unwrap();
     let refused = || Reply::error(super::FAILED_AFTER_CHANGE);
@@ -102,15 +102,15 @@ impl RowsMut for Map {
         self.0.retain(|row, _| row[..4] != space.to_be_bytes());
     }
 
-    fn begin_part(&mut self) {
+    fn begin_savepoint(&mut self) {
         self.1 = Some(self.0.clone());
     }
 
-    fn keep_part(&mut self) {
+    fn release_savepoint(&mut self) {
         self.1 = None;
     }
 
-    fn undo_part(&mut self) {
+    fn rollback_savepoint(&mut self) {
         self.0 = self.1.take().expect("a part was begun");
     }
 }
@@ -125,7 +125,7 @@ fn batch(stamp_ms: u64, lines: &[&str]) -> Bytes {
         match *line {
             "clock" => encode_clock(&mut items, EXPIRED_PER_CLOCK_MAX),
             "short clock" => encode_clock(&mut items, 1),
-            "head" => encode_head(&mut items),
+            "head" => encode_snapshot(&mut items),
             line => match line.strip_prefix("MULTI ") {
                 Some(lines) => {
                     encode_level(&mut items, if lines.contains("NOSUCH") { 1 } else { 3 });
@@ -147,7 +147,7 @@ fn replies_to_each_item_and_reports_snapshots_and_expiry_times() {
     let applied = apply_batch(1, &batch(1000, &lines), &mut rows, Replies::Wanted).unwrap();
     let replies = [Reply::OK, Reply::Integer(2), Reply::OK, Reply::bulk("2"), Reply::Integer(1)];
     assert_eq!(applied.replies, replies);
-    assert!(applied.head_requested);
+    assert!(applied.snapshot_requested);
     assert_eq!(applied.earliest_deadline_ms, Some(1050));
     let applied =
         apply_batch(2, &batch(1050, &["clock", "get a"]), &mut rows, Replies::Wanted).unwrap();

@@ -8,7 +8,7 @@
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, CountedLater, FAILED_AFTER_CHANGE, NOT_COUNTED, Replies, admit_from_log,
+    ApplyError, Applying, FAILED_AFTER_CHANGE, NOT_COUNTED, PendingCount, Replies, admit_from_log,
     spec_of, unknown,
 };
 use crate::command::admission::Action;
@@ -16,16 +16,16 @@ use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
 use crate::command::limits::in_version_1;
 use crate::command::outcome::{ASSERT_FAILED, run_read};
 use crate::command::scripting::LuaCall;
-use crate::command::size_estimate::{ENTRY_CHARGE_MAX, of_values};
+use crate::command::size_estimate::{ENTRY_ESTIMATE_MAX, of_values};
 use crate::command::spec::Spec;
-use crate::keyspace::{Allowance, ReadError};
+use crate::keyspace::{ReadError, ReadQuota};
 use crate::planted::panic_if_planted;
 
 /// The limit on the results of one transaction, in bytes.
 const TRANSACTION_RESULTS_MAX: usize = 512 << 20;
-/// The limit on the results of an entry's items of level [`LEVEL_BOUNDED`] or higher, in bytes. An item
-/// that would exceed it is refused. All nodes must use the same value.
-const RESULTS_MAX: usize = TRANSACTION_RESULTS_MAX + ENTRY_CHARGE_MAX;
+/// The limit on the results of an entry's items of level [`LEVEL_BOUNDED`] or higher, in bytes. An
+/// item that would exceed it is refused. All nodes must use the same value.
+const RESULTS_MAX: usize = TRANSACTION_RESULTS_MAX + ENTRY_ESTIMATE_MAX;
 /// The limit on the replies to the reads of one transaction, in bytes.
 const TRANSACTION_REPLY_BYTES_MAX: u64 = 64 << 20;
 /// The limit on the replies to all reads of one entry, in bytes.
@@ -44,20 +44,20 @@ const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; noth
 
 /// The budget that the items of one entry share.
 pub(super) struct SharedBudget {
-    /// Whether every command can be undone; see [`super::Mode::in_parts`].
-    in_parts: bool,
+    /// Whether every command can be undone; see [`super::Mode::undo_each_command`].
+    undo_each_command: bool,
     /// The remaining budget for the reads of all transactions. It is counted only on a node that
     /// needs the replies.
-    read_budget: Allowance,
+    read_budget: ReadQuota,
     /// The total size of the results of the items of level [`LEVEL_BOUNDED`] or higher. It is the
     /// same on every node.
     results: usize,
 }
 
 impl SharedBudget {
-    pub(super) fn new(in_parts: bool) -> SharedBudget {
-        let read_budget = Allowance { steps: ENTRY_STEPS_MAX, reply_bytes: ENTRY_REPLY_BYTES_MAX };
-        SharedBudget { in_parts, read_budget, results: 0 }
+    pub(super) fn new(undo_each_command: bool) -> SharedBudget {
+        let read_budget = ReadQuota { steps: ENTRY_STEPS_MAX, reply_bytes: ENTRY_REPLY_BYTES_MAX };
+        SharedBudget { undo_each_command, read_budget, results: 0 }
     }
 }
 
@@ -68,25 +68,25 @@ enum CommandResult {
     /// limit.
     TooLarge(usize),
     /// The command returned an error after a change, and must be rolled back.
-    HalfDone,
+    FailedAfterChange,
 }
 
 impl Applying<'_> {
     pub(super) fn command_v1(&mut self, call: &Call) -> Result<Reply, ApplyError> {
         self.part = 0;
-        if self.shared.in_parts {
-            self.keyspace.begin_part();
+        if self.shared.undo_each_command {
+            self.keyspace.begin_savepoint();
         }
-        let ran = self.run_v1(call, &mut Allowance::UNLIMITED.to_owned())?;
+        let ran = self.run_v1(call, &mut ReadQuota::UNLIMITED.to_owned())?;
         match ran {
-            CommandResult::HalfDone => self.keyspace.undo_part(),
-            _ if self.shared.in_parts => self.keyspace.keep_part(),
+            CommandResult::FailedAfterChange => self.keyspace.rollback_savepoint(),
+            _ if self.shared.undo_each_command => self.keyspace.release_savepoint(),
             _ => {}
         }
         Ok(match ran {
             CommandResult::Replied(reply) => self.if_wanted(in_version_1(reply)),
             CommandResult::TooLarge(_) => Reply::error(TRY_LATER),
-            CommandResult::HalfDone => Reply::error(FAILED_AFTER_CHANGE),
+            CommandResult::FailedAfterChange => Reply::error(FAILED_AFTER_CHANGE),
         })
     }
 
@@ -102,16 +102,16 @@ impl Applying<'_> {
             return Ok(Reply::NullArray);
         }
         let bounded = self.level >= LEVEL_BOUNDED;
-        let undoable = bounded || self.shared.in_parts || calls.iter().any(asserts);
+        let undoable = bounded || self.shared.undo_each_command || calls.iter().any(asserts);
         if undoable {
-            self.keyspace.begin_part();
+            self.keyspace.begin_savepoint();
         }
-        let mut read_budget = Allowance {
+        let mut read_budget = ReadQuota {
             steps: self.shared.read_budget.steps.min(TRANSACTION_STEPS_MAX),
             reply_bytes: self.shared.read_budget.reply_bytes.min(TRANSACTION_REPLY_BYTES_MAX),
         };
         let (before, results) = (read_budget, self.shared.results);
-        let later = self.counted_later.len();
+        let later = self.pending_counts.len();
         let mut replies = Vec::with_capacity(calls.len());
         let mut refusal = None;
         for call in calls {
@@ -133,7 +133,7 @@ impl Applying<'_> {
                     refusal = Some(Reply::error(if alone { TOO_LARGE } else { TRY_LATER }));
                     break;
                 }
-                CommandResult::HalfDone => {
+                CommandResult::FailedAfterChange => {
                     refusal = Some(Reply::error(FAILED_AFTER_CHANGE));
                     break;
                 }
@@ -142,12 +142,12 @@ impl Applying<'_> {
         self.shared.read_budget.steps -= before.steps - read_budget.steps;
         self.shared.read_budget.reply_bytes -= before.reply_bytes - read_budget.reply_bytes;
         if let Some(refusal) = refusal {
-            self.keyspace.undo_part();
-            self.counted_later.truncate(later);
+            self.keyspace.rollback_savepoint();
+            self.pending_counts.truncate(later);
             return Ok(refusal);
         }
         if undoable {
-            self.keyspace.keep_part();
+            self.keyspace.release_savepoint();
         }
         Ok(Reply::Array(replies))
     }
@@ -165,7 +165,7 @@ impl Applying<'_> {
     fn run_v1(
         &mut self,
         call: &Call,
-        read_budget: &mut Allowance,
+        read_budget: &mut ReadQuota,
     ) -> Result<CommandResult, ApplyError> {
         let admitted = match admit_from_log(call)? {
             Ok(admitted) => admitted,
@@ -179,7 +179,7 @@ impl Applying<'_> {
                 if self.level >= LEVEL_BOUNDED {
                     let view = keyspace.view();
                     let bytes =
-                        of_values(spec, &call.args, &view).map_err(ReadError::of_unlimited)?;
+                        of_values(spec, &call.args, &view).map_err(ReadError::into_store_error)?;
                     if self.shared.results + bytes > RESULTS_MAX {
                         return Ok(CommandResult::TooLarge(bytes));
                     }
@@ -203,22 +203,22 @@ impl Applying<'_> {
                 panic_if_planted(&call.args);
                 if let Some(removal) = keyspace.take_replies_later() {
                     // The caller fills in the item.
-                    self.counted_later.push(CountedLater { item: 0, part: self.part, removal });
+                    self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
                 }
                 match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {
                     false => Ok(CommandResult::Replied(reply)),
-                    true if self.shared.in_parts => Ok(CommandResult::HalfDone),
-                    true => Err(ApplyError::HalfDone(spec.name)),
+                    true if self.shared.undo_each_command => Ok(CommandResult::FailedAfterChange),
+                    true => Err(ApplyError::FailedAfterChange(spec.name)),
                 }
             }
             // An assertion decides whether its transaction commits, so every node runs it with the
             // same budget.
             Action::Read(read) if spec.is_assertion() => {
-                let mut allowance = Allowance::UNLIMITED;
+                let mut quota = ReadQuota::UNLIMITED;
                 if self.level >= LEVEL_BOUNDED {
-                    allowance.steps = ASSERTION_STEPS_MAX;
+                    quota.steps = ASSERTION_STEPS_MAX;
                 }
-                let view = keyspace.view().allowing(allowance);
+                let view = keyspace.view().with_quota(quota);
                 Ok(CommandResult::Replied(read(&view, &call.args)?))
             }
             Action::Read(_) if self.wanted == Replies::Unwanted => {
@@ -226,7 +226,7 @@ impl Applying<'_> {
             }
             Action::Read(read) => {
                 keyspace.note_read(spec.keys_of(&call.args));
-                let view = keyspace.view().allowing(*read_budget);
+                let view = keyspace.view().with_quota(*read_budget);
                 let reply = run_read(read, &view, &call.args)?;
                 *read_budget = view.left();
                 Ok(CommandResult::Replied(reply))

@@ -57,7 +57,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Atomically deletes the keys between two bounds, and returns their number.",
         complexity: "O(N) for N keys, without blocking other clients",
         more: More {
-            behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::AnswersLater],
+            behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             ..More::NONE
         },
@@ -75,7 +75,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Atomically deletes the keys with a given prefix, and returns their number.",
         complexity: "O(N) for N keys, without blocking other clients",
         more: More {
-            behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::AnswersLater],
+            behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             ..More::NONE
         },

@@ -11,8 +11,8 @@ const MEMBER_BYTES: u64 = 64;
 
 /// The union of several sets or sorted sets, for membership tests.
 ///
-/// An input that is no larger than the first is loaded once, so that many small inputs cost the sum of their sizes. A
-/// larger one is searched for each member of the first.
+/// An input that is no larger than the first is loaded once, so that many small inputs cost the sum
+/// of their sizes. A larger one is searched for each member of the first.
 pub struct Excluded<'v, 'a> {
     loaded: std::collections::HashSet<Bytes>,
     searched: Vec<Elements<'v, 'a>>,

@@ -11,7 +11,7 @@ use resp::Reply;
 use super::outcome::Failure;
 use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE};
 use super::v1_texts;
-use crate::keyspace::{Allowance, Collection, Elements, Keyspace, Type, V2, View};
+use crate::keyspace::{Collection, Elements, Keyspace, ReadQuota, Type, V2, View};
 
 /// Opens the collection at a key for reading. Returns `None` if the key does not exist, and
 /// WRONGTYPE if it holds another type.
@@ -53,13 +53,13 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
 }
 
 /// How much one write may read, and how much it may change or return, in cluster version 1.
-pub const V1_WRITE_BUDGET: Allowance = Allowance { steps: 500_000, reply_bytes: 64 << 20 };
+pub const V1_WRITE_BUDGET: ReadQuota = ReadQuota { steps: 500_000, reply_bytes: 64 << 20 };
 
-/// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster version 2 on, only
-/// the item's budget limits it.
+/// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster
+/// version 2 on, only the item's budget limits it.
 pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     let view = keyspace.view();
-    if keyspace.is_at_least(V2) { view } else { view.allowing(V1_WRITE_BUDGET) }
+    if keyspace.is_at_least(V2) { view } else { view.with_quota(V1_WRITE_BUDGET) }
 }
 
 /// The estimated overhead of one element in a reply, in bytes.
@@ -67,7 +67,7 @@ const ELEMENT_BYTES: u64 = 64;
 
 /// Limits the total size of the elements that one command changes or returns. A command that hits
 /// the limit has changed nothing, provided that it has not called `finish` on its collection.
-pub struct WorkLimit(Allowance);
+pub struct WorkLimit(ReadQuota);
 
 impl Default for WorkLimit {
     fn default() -> WorkLimit {
@@ -97,7 +97,8 @@ pub struct Popped {
 }
 
 impl Popped {
-    /// Counts an element, and fails once the reply exceeds the command's budget, or 64 MiB in cluster version 1.
+    /// Counts an element, and fails once the reply exceeds the command's budget, or 64 MiB in
+    /// cluster version 1.
     pub fn add(&mut self, collection: &Collection, bytes: usize) -> Result<(), Failure> {
         if !collection.is_at_least(V2) {
             return Ok(self.in_version_1.count(bytes)?);

@@ -1,8 +1,8 @@
 //! Shared code of the list and sorted set commands that pop from the first non-empty key, or that
 //! block until there is one.
 //!
-//! Nothing here blocks. A blocking command first runs like any other. If it returns null, the session
-//! parks the client and runs the command again when one of its keys receives an element.
+//! Nothing here blocks. A blocking command first runs like any other. If it returns null, the
+//! session parks the client and runs the command again when one of its keys receives an element.
 
 use bytes::Bytes;
 use resp::Reply;

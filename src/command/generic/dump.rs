@@ -103,7 +103,8 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     })
 }
 
-/// Returns the value in a dump, by the rules of the cluster's version. Version 0 knows strings only.
+/// Returns the value in a dump, by the rules of the cluster's version. Version 0 knows strings
+/// only.
 fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply> {
     let upgraded = is_at_least(V1);
     let wrong = || Reply::error("ERR DUMP payload version or checksum are wrong");
@@ -125,7 +126,8 @@ fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply>
     }
 }
 
-/// Returns a limit error, or Redis' error for a payload that cannot be read, followed by the reason.
+/// Returns a limit error, or Redis' error for a payload that cannot be read, followed by the
+/// reason.
 fn decode_error_reply(error: DecodeError) -> Reply {
     let reason = match error {
         DecodeError::Format => "the payload is truncated or malformed".to_owned(),

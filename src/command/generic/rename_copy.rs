@@ -207,7 +207,7 @@ fn move_key(keyspace: &mut Keyspace, (key, to_db): (&Bytes, u8)) -> Outcome {
     check_copy(keyspace, key, &stored)?;
     keyspace.put_copy(key, from_db, &stored, None)?;
     keyspace.select(from_db);
-    keyspace.delete_quietly(key, &stored.header)?;
+    keyspace.delete_without_event(key, &stored.header)?;
     keyspace.notify(EventClass::Generic, "move_from", key);
     keyspace.select(to_db);
     keyspace.notify(EventClass::Generic, "move_to", key);

@@ -3,9 +3,9 @@
 //! A key that exists throughout a scan is returned exactly once, and every scan terminates,
 //! whatever the client writes meanwhile. Both follow from one rule: **a scan covers only the keys
 //! that existed when it began.** A key's header records the version at which the key was created,
-//! and an overwrite keeps it ([`Header::born`]). The scan skips keys that were created later, for
-//! example by RENAME, so a client that renames each key to a higher name never sees it twice. Rows
-//! written in cluster version 0 lack that record. A scan that began in that version still
+//! and an overwrite keeps it ([`Header::created`]). The scan skips keys that were created later,
+//! for example by RENAME, so a client that renames each key to a higher name never sees it twice.
+//! Rows written in cluster version 0 lack that record. A scan that began in that version still
 //! terminates, because it stops after what was then the last key.
 //!
 //! One page examines a bounded number of rows, and may be empty.
@@ -18,7 +18,7 @@
 //! is a number. The session maps between the two. The handler here takes and returns an encoded
 //! `Position`, so it depends only on its arguments and the keyspace, and can run in a transaction.
 //!
-//! [`Header::born`]: crate::keyspace::Header::born
+//! [`Header::created`]: crate::keyspace::Header::born
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use resp::Reply;
@@ -164,7 +164,9 @@ fn scan(view: &View, args: &[Bytes]) -> Outcome {
         if examined == call.count {
             return false;
         }
-        if place.since.is_some_and(|since| header.born > since) && !plants(Bug::ScanMeetsNewKeys) {
+        if place.since.is_some_and(|since| header.created > since)
+            && !plants(Bug::ScanReturnsNewKeys)
+        {
             return true;
         }
         examined += 1;

@@ -95,7 +95,8 @@ impl Point {
         defined(self.distance_or_nan(other))
     }
 
-    /// Like [`Point::distance`], but rounding can make the result NaN for opposite points, as in cluster version 1.
+    /// Like [`Point::distance`], but rounding can make the result NaN for opposite points, as in
+    /// cluster version 1.
     pub fn distance_or_nan(self, other: Point) -> f64 {
         let [longitude, other_longitude] = [self.longitude, other.longitude].map(radians);
         let [latitude, other_latitude] = [self.latitude, other.latitude].map(radians);

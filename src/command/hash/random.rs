@@ -54,7 +54,7 @@ fn sample_by_rejection(
         if distinct && !tried.insert(position) {
             continue;
         }
-        if let Some(found) = hash.at_place(position)? {
+        if let Some(found) = hash.stored_at(position)? {
             visit(found)?;
             left -= 1;
         }

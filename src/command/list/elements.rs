@@ -219,7 +219,8 @@ fn lrem(keyspace: &mut Keyspace, (args, count): (&[Bytes], i64)) -> Outcome {
     Ok(Reply::Integer(removed as i64))
 }
 
-/// Removes the first `count` occurrences of an element, the last ones if `count` is negative, or all if it is 0.
+/// Removes the first `count` occurrences of an element, the last ones if `count` is negative, or
+/// all if it is 0.
 fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Result<u64, Failure> {
     let length = list.count();
     if count == 0 {

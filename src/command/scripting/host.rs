@@ -19,7 +19,7 @@ use crate::command::parse::{
 };
 use crate::command::spec::{Behaviour, Spec};
 use crate::command::v1_texts;
-use crate::keyspace::{Allowance, Keyspace, LogClock, ScriptLimits, V2, View};
+use crate::keyspace::{Keyspace, LogClock, ReadQuota, ScriptLimits, V2, View};
 use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
@@ -69,7 +69,7 @@ fn session_reply(command: Connection, args: &[Bytes], clock: LogClock) -> Reply 
         },
         // The clock does not advance while the script runs.
         (Connection::Time, _) => {
-            let now_ms = clock.real_ms(clock.now_ms) + noise(Bug::ScriptTimeOfNode);
+            let now_ms = clock.real_ms(clock.now_ms) + noise(Bug::ScriptUsesLocalTime);
             let parts = [now_ms / 1000, now_ms % 1000 * 1000];
             Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
         }
@@ -170,7 +170,8 @@ impl<'k, 'a> FromLog<'k, 'a> {
         self.failure.take()
     }
 
-    /// Runs a command. From cluster version 2 on, a limit error stops the script, so that all of it is undone.
+    /// Runs a command. From cluster version 2 on, a limit error stops the script, so that all of it
+    /// is undone.
     fn run_within_limits(&mut self, call: Admitted) -> Result<Reply, Failure> {
         if !self.keyspace.is_at_least(V2) {
             return self.run(call).map(in_version_1);
@@ -199,7 +200,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 self.keyspace.note_read(spec.keys_of(args));
                 let (steps, reply_bytes) =
                     (self.limits.instructions / STEP_COST, self.limits.memory_bytes);
-                let view = self.keyspace.view().allowing(Allowance { steps, reply_bytes });
+                let view = self.keyspace.view().with_quota(ReadQuota { steps, reply_bytes });
                 view.reseed(self.seed);
                 let reply =
                     view.for_script(self.commands, || read_for_script(spec, read, &view, args))?;
@@ -321,7 +322,7 @@ impl<'v, 'a> OnView<'v, 'a> {
             None => run(self.view),
         };
         // A reply that the script keeps counts as Lua memory, not against the view's budget.
-        self.view.allow(Allowance { reply_bytes, ..self.view.left() });
+        self.view.allow(ReadQuota { reply_bytes, ..self.view.left() });
         match self.view.exceeded().map_or(result, |what| Err(Failure::Exceeded(what))) {
             Ok(Some(reply)) | Err(Failure::Refused(reply)) => Ok(reply),
             Ok(None) => Err(self.stop(StopReason::Writes)),
@@ -393,7 +394,8 @@ impl Host for OnView<'_, '_> {
         self.view.seed()
     }
 
-    /// From cluster version 2 on, a limit error stops the script, as it does when the script runs from the log.
+    /// From cluster version 2 on, a limit error stops the script, as it does when the script runs
+    /// from the log.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
         match self.run(args)? {
             reply if self.view.is_at_least(V2) && is_limit_error(&reply) => {

@@ -152,7 +152,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "sha1 ...",
         summary: "Returns for each SHA1 whether that script is cached.",
         complexity: "O(N) for N given hashes",
-        more: More { behaviours: &[Behaviour::AsksForScripts], ..More::NONE },
+        more: More { behaviours: &[Behaviour::ChecksScriptsExist], ..More::NONE },
     },
     Spec {
         name: "script|flush",
@@ -166,7 +166,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "[ASYNC | SYNC]",
         summary: "Empties the script cache on all nodes.",
         complexity: "O(N) for N cached scripts",
-        more: More { behaviours: &[Behaviour::ForgetsScripts], ..More::NONE },
+        more: More { behaviours: &[Behaviour::FlushesScripts], ..More::NONE },
     },
     Spec {
         name: "script|kill",
@@ -239,7 +239,7 @@ fn script_text(args: &[Bytes]) -> Result<&Bytes, Reply> {
 
 fn load(keyspace: &mut Keyspace, script: &Bytes) -> Outcome {
     let name = lua::name_of(script);
-    keyspace.keep_script(&name, script)?;
+    keyspace.store_script(&name, script)?;
     Ok(Reply::bulk(name.to_vec()))
 }
 
@@ -261,7 +261,7 @@ fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
 }
 
 fn flush(keyspace: &mut Keyspace, (): ()) -> Outcome {
-    keyspace.forget_scripts()?;
+    keyspace.delete_scripts()?;
     Ok(Reply::OK)
 }
 

@@ -8,7 +8,7 @@ use resp::Reply;
 use super::host::{FromLog, OnView, STEP_COST, StopReason};
 use crate::command::limits::ENTRY_STEPS_MAX;
 use crate::command::outcome::{Failure, Outcome};
-use crate::keyspace::{Allowance, Budget, Exceeded, Keyspace, ScriptLimits, V2, View};
+use crate::keyspace::{Budget, Exceeded, Keyspace, ReadQuota, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
 /// The number of Lua instructions that count as one step of a view's budget. That many of the
@@ -53,7 +53,7 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
             ended.map_err(|stop| (stop, host.take_failure())).inspect(|_| host.finish())
         })
     };
-    let ended = match with_engine(|engine| attempt(engine, whole.cautious())) {
+    let ended = match with_engine(|engine| attempt(engine, whole.conservative())) {
         Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
         ended => ended,
     };
@@ -133,7 +133,7 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     });
     // Reduce the view's budget for later scripts in the same transaction.
     let steps = view.left().steps.min(steps.saturating_sub(used / INSTRUCTIONS_PER_STEP));
-    view.allow(Allowance { steps, ..view.left() });
+    view.allow(ReadQuota { steps, ..view.left() });
     if ended.is_err() {
         view.take_published();
     }
@@ -160,25 +160,26 @@ pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
     Ok(run_on_view(view, job)?.expect("the writes of a read-only script are refused"))
 }
 
-/// Runs a read-only script in a transaction that writes. Hitting a limit rolls that transaction back, so the outcome
-/// must not depend on the state of this thread's engine; see [`Limits::cautious`].
+/// Runs a read-only script in a transaction that writes. Hitting a limit rolls that transaction
+/// back, so the outcome must not depend on the state of this thread's engine; see
+/// [`Limits::conservative`].
 fn run_read_only_from_log(view: &View, budget: &Budget, job: &Job) -> Outcome {
     let limits = view.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
     let first_step = prepare_budget(budget, job, limits);
-    let (checkpoint, allowance) = (budget.checkpoint(), view.left());
+    let (checkpoint, quota) = (budget.checkpoint(), view.left());
     let attempt = |engine: &mut Engine, lua_limits| {
         let mut host = OnView::new(view, true, limits.written_bytes);
         let ended = engine.run(job.program, job.keys, job.arguments, lua_limits, &mut host);
         if ended.is_err() {
             budget.restore(&checkpoint);
-            view.allow(allowance);
+            view.allow(quota);
         }
         ended
             .map(|reply| (reply, engine.instructions_used()))
             .map_err(|stop| (stop, host.stop_reason()))
     };
-    let ended = match with_engine(|engine| attempt(engine, whole.cautious())) {
+    let ended = match with_engine(|engine| attempt(engine, whole.conservative())) {
         Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
         ended => ended,
     };

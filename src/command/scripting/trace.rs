@@ -1,4 +1,5 @@
-//! Records the commands that scripts call on this thread, for MONITOR. Nothing that a script does depends on it.
+//! Records the commands that scripts call on this thread, for MONITOR. Nothing that a script does
+//! depends on it.
 
 use std::cell::RefCell;
 

@@ -95,11 +95,11 @@ fn change(args: &[Bytes]) -> Result<Change, Reply> {
 
 fn apply(keyspace: &mut Keyspace, change: Change) -> Outcome {
     match change {
-        Change::Events(classes) => keyspace.want_events(classes),
+        Change::Events(classes) => keyspace.store_event_classes(classes),
         Change::ScriptLimit(field, number) => {
             let mut limits = keyspace.script_limits()?;
             *field(&mut limits) = number;
-            keyspace.limit_scripts(limits);
+            keyspace.set_script_limits(limits);
         }
     }
     Ok(Reply::OK)

@@ -221,7 +221,8 @@ impl Input<'_, '_> {
             Type::Set => self.elements.get(member)?.map(|_| 1.0),
             _ => self.elements.score(member)?,
         };
-        // Redis passes the NaN of infinity times zero on to the aggregate, except for the first input.
+        // Redis passes the NaN of infinity times zero on to the aggregate, except for the first
+        // input.
         let keeps_nan = self.elements.view().is_at_least(V2);
         Ok(score.map(|score| if keeps_nan { score * self.weight } else { self.weigh(score) }))
     }
@@ -273,7 +274,8 @@ fn combine(
     }
     let follows_redis = view.is_at_least(V2);
     if follows_redis && operation != Operation::Difference {
-        // Floating-point sums depend on their order. Redis adds from the smallest input to the largest.
+        // Floating-point sums depend on their order. Redis adds from the smallest input to the
+        // largest.
         inputs.sort_by_key(|input| input.as_ref().map_or(0, |input| input.elements.count()));
     }
     let mut members: Vec<(Bytes, f64)> = Vec::new();

@@ -52,7 +52,7 @@ pub enum Behaviour {
     /// for.
     HasCursor,
     /// The reply may be known only after a later entry, so the session must wait for it.
-    AnswersLater,
+    RepliesLater,
     /// The first argument is the source of a script.
     RunsScript,
     /// The first argument is the SHA1 of a script.
@@ -61,7 +61,7 @@ pub enum Behaviour {
     RunsFunction,
     /// The command reports which scripts exist. The session adds those that only this node has
     /// cached.
-    AsksForScripts,
+    ChecksScriptsExist,
     /// The session fills the first field of the reply with the function that is running on this
     /// node.
     ShowsRunningFunction,
@@ -72,7 +72,7 @@ pub enum Behaviour {
     /// The command only deletes data, although its key specs do not say so.
     Deletes,
     /// The command empties the script cache.
-    ForgetsScripts,
+    FlushesScripts,
     /// The command needs cluster version 1, although other commands of its group do not.
     NeedsV1,
     /// The command lets one transaction write the same key name in two databases.

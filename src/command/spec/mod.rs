@@ -286,7 +286,7 @@ impl Spec {
 
     /// Returns the item level that a node must support to apply this call; see [`batch`].
     pub fn level(&self, args: &[Bytes]) -> u8 {
-        match self.is_bounded(args) || self.does(Behaviour::AnswersLater) || self.runs_lua() {
+        match self.is_bounded(args) || self.does(Behaviour::RepliesLater) || self.runs_lua() {
             true => batch::LEVEL_BOUNDED,
             false => (self.more.level)(args),
         }

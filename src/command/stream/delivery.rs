@@ -9,8 +9,8 @@ use crate::keyspace::{ITEM_BYTES_MAX, Keyspace, Limit, V2};
 /// A command stops delivering after the entry that brings its total to this size. All nodes must
 /// use the same value.
 const DELIVERY_BYTES: usize = 64 << 20;
-/// Up to this size each further stream of an XREADGROUP still delivers one entry, so that a backlog in the first
-/// stream does not starve the others.
+/// Up to this size each further stream of an XREADGROUP still delivers one entry, so that a backlog
+/// in the first stream does not starve the others.
 const FIRST_ENTRIES_BYTES: usize = 2 * DELIVERY_BYTES;
 /// The estimated overhead of each part of a reply, in bytes.
 const PART_BYTES: usize = 64;
@@ -21,8 +21,8 @@ pub(super) enum Delivery {
     Refusing(WorkLimit),
     /// Later versions end the command early. The next command can read the remaining entries.
     Stopping { bytes: usize },
-    /// In a transaction or script, a later command may delete what this one was asked to return. It therefore
-    /// delivers everything, or fails at the item's budget and rolls the item back.
+    /// In a transaction or script, a later command may delete what this one was asked to return. It
+    /// therefore delivers everything, or fails at the item's budget and rolls the item back.
     Complete { bytes_left: u64 },
 }
 

@@ -51,8 +51,9 @@ fn counter(view: &View, count: u64) -> u64 {
     if view.is_at_least(V2) { count.min(COUNTER_MAX) } else { count }
 }
 
-/// Returns the size of a stream's records, each with 64 bytes of overhead. It can be far above the dump's, which has the
-/// field names once for many entries, and a consumer's name once for all its pending entries.
+/// Returns the size of a stream's records, each with 64 bytes of overhead. It can be far above the
+/// dump's, which has the field names once for many entries, and a consumer's name once for all its
+/// pending entries.
 fn expanded_bytes(value: &rdb::Stream) -> usize {
     let consumers = value.groups.iter().flat_map(|group| &group.consumers);
     let names = consumers.flat_map(|it| std::iter::repeat_n(it.name.len(), 1 + it.pending.len()));
@@ -109,7 +110,7 @@ pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(
     for (number, group) in (0..).zip(&value.groups) {
         put_group(&mut stream, number, group, &mut count_work)?;
     }
-    stream.tell_groups();
+    stream.wake_all_readers();
     Ok(stream.finish()?)
 }
 

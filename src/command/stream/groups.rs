@@ -210,7 +210,8 @@ impl<'a> SetGroup<'a> {
         Ok(call)
     }
 
-    /// Returns ENTRIESREAD. From cluster version 2 on, a group cannot have read more entries than were added.
+    /// Returns ENTRIESREAD. From cluster version 2 on, a group cannot have read more entries than
+    /// were added.
     fn entries_read(&self, stream: &Collection, state: &StreamState) -> Option<u64> {
         self.read.map(|read| if stream.is_at_least(V2) { read.min(state.added) } else { read })
     }
@@ -270,7 +271,7 @@ fn set_id(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     let state = stream.state()?;
     let (last, read) = (call.last.unwrap_or(state.last), call.entries_read(&stream, &state));
     stream.put_group(call.group, StreamGroup { last, read, ..group })?;
-    stream.tell_groups();
+    stream.wake_all_readers();
     stream.finish_as("xgroup-setid")?;
     Ok(Reply::OK)
 }
@@ -279,7 +280,7 @@ fn destroy(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let mut stream = stream(keyspace, &args[2])?.ok_or(NO_STREAM)?;
     let Some(group) = stream.group(&args[3])? else { return Ok(Reply::Integer(0)) };
     stream.delete_group(&args[3], group)?;
-    stream.tell_groups();
+    stream.wake_all_readers();
     stream.finish_as("xgroup-destroy")?;
     Ok(Reply::Integer(1))
 }
@@ -311,7 +312,8 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(deleted as i64))
 }
 
-/// Deletes a consumer's pending entries by the rules of cluster version 1, and returns their number.
+/// Deletes a consumer's pending entries by the rules of cluster version 1, and returns their
+/// number.
 fn delete_pending_singly(
     stream: &mut Collection,
     group: StreamGroup,

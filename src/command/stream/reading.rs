@@ -65,7 +65,8 @@ const SEEN_EVERY_MS: u64 = 50;
 /// The same interval for a call with BLOCK, which idle consumers repeat indefinitely.
 const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
-/// A consumer's history is looked up in batches of this many entries, since few of them may fit the reply.
+/// A consumer's history is looked up in batches of this many entries, since few of them may fit the
+/// reply.
 const HISTORY_BATCH: usize = 1024;
 
 /// The position from which a stream is read.
@@ -425,7 +426,7 @@ impl Reader<'_, '_, '_, '_> {
                 None => self.stream.read_with(&state, self.group, *id)?,
             };
             self.group.last = *id;
-            let is_forgotten = plants(Bug::GivenNotPending)
+            let is_forgotten = plants(Bug::DeliveredEntryNotPending)
                 && entries.len() > 1
                 && entries.last().is_some_and(|(last, _)| last == id);
             if self.call.no_ack || in_bulk || is_forgotten {

@@ -34,8 +34,8 @@ const ENTRIES_PER_NODE: u64 = 100;
 /// The number of nodes that one call with `~` deletes at most, unless it has a LIMIT.
 const NODES_MAX: u64 = 100;
 
-/// With ACKED, XADD and approximate trimming stop after this many entries that a group still needs, so that a stuck
-/// consumer does not slow down every call.
+/// With ACKED, XADD and approximate trimming stop after this many entries that a group still needs,
+/// so that a stuck consumer does not slow down every call.
 pub(super) const SKIPPED_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

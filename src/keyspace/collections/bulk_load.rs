@@ -35,7 +35,8 @@ impl Collection<'_, '_> {
         self.is_at_least(V2) && self.count == 0 && elements > ONE_BY_ONE_MAX
     }
 
-    /// Builds one of the trees, which must be empty or missing, from the elements that `fill` pushes.
+    /// Builds one of the trees, which must be empty or missing, from the elements that `fill`
+    /// pushes.
     pub(in crate::keyspace) fn build(
         &mut self,
         tree: usize,

@@ -15,7 +15,8 @@ use crate::keyspace::V2;
 use crate::keyspace::tree::{Action, Keep, Layout, NodeList, Seek, hash_order};
 use crate::store::StoreError;
 
-/// Up to this many elements are removed one by one, which also merges short nodes and counts bytes exactly.
+/// Up to this many elements are removed one by one, which also merges short nodes and counts bytes
+/// exactly.
 const ONE_BY_ONE_MAX: u64 = 16;
 /// A sorted set rebuilds its member index if at most one member in this many remains.
 const REBUILD_RATIO: u64 = 8;
@@ -58,7 +59,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Removes those elements at these ranks of a tree that `keep` rejects, and returns their number.
+    /// Removes those elements at these ranks of a tree that `keep` rejects, and returns their
+    /// number.
     pub(in crate::keyspace) fn retain(
         &mut self,
         tree: usize,
@@ -89,7 +91,8 @@ impl Collection<'_, '_> {
         self.remove_range(0, SEQUENCE, ranks)
     }
 
-    /// Removes the elements at these ranks of a list that equal `element`, and returns their number.
+    /// Removes the elements at these ranks of a list that equal `element`, and returns their
+    /// number.
     pub fn remove_equal(&mut self, ranks: Range<u64>, element: &[u8]) -> Result<u64, StoreError> {
         self.retain(0, SEQUENCE, ranks, &mut |found, _| found != element)
     }
@@ -121,7 +124,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Replaces the member index with one of the members that remain. A sorted set in a single leaf has none.
+    /// Replaces the member index with one of the members that remain. A sorted set in a single leaf
+    /// has none.
     pub(super) fn rebuild_member_index(&mut self) -> Result<(), StoreError> {
         self.stale = None;
         self.cache.flush(&mut self.keyspace.rows);

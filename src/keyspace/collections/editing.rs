@@ -103,8 +103,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.keyspace.is_at_least(version)
     }
 
-    /// Fails unless the command's budget can hold this many more bytes, in addition to the changed nodes. Those stay in
-    /// the cache until `finish`, where the budget cannot see them.
+    /// Fails unless the command's budget can hold this many more bytes, in addition to the changed
+    /// nodes. Those stay in the cache until `finish`, where the budget cannot see them.
     pub fn reserve(&self, bytes: u64) -> Result<(), StoreError> {
         let budget = &self.keyspace.rows.budget;
         budget.reserve(self.cache.bytes() as u64 + bytes);
@@ -390,7 +390,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         }
         let version = keyspace.version;
         let deadline_ms = old.filter(|_| !replaces).map_or(0, |old| old.deadline_ms);
-        let header = Header { kind, version, born: version, deadline_ms, size: count, fields };
+        let header = Header { kind, version, created: version, deadline_ms, size: count, fields };
         match replaces {
             true => keyspace.put(key, header, &content.encode(), old.as_ref())?,
             false => keyspace.put_row(key, header, &content.encode(), old.as_ref()),

@@ -111,7 +111,7 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the stored field at this rank, or `None` if it has expired.
-    pub fn at_place(&self, place: u64) -> Result<Option<Found>, ReadError> {
+    pub fn stored_at(&self, place: u64) -> Result<Option<Found>, ReadError> {
         self.view().spend(1)?;
         let mut at = None;
         self.first().scan(place, false, &mut |found| {

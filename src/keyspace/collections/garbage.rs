@@ -46,7 +46,7 @@ impl Keyspace<'_> {
     pub(super) fn free_subtrees(&mut self, location: Location, nodes: &NodeList) {
         if nodes.0.len() <= AT_ONCE_MAX && nodes.0.iter().all(|(level, _)| *level == 0) {
             nodes.0.iter().for_each(|(_, node)| self.rows.delete(&location.row(*node)));
-        } else if !plants(Bug::DeadCollectionStays) {
+        } else if !plants(Bug::DeletedCollectionLeaks) {
             self.meta.garbage.push(&mut self.rows, &Task::Delete(location, nodes.clone()));
         }
     }
@@ -58,7 +58,7 @@ impl Keyspace<'_> {
     }
 
     /// Runs one bounded step of garbage collection if one is due, starting with the oldest task.
-    pub fn go_on_burying(&mut self) -> Result<(), StoreError> {
+    pub fn collect_garbage(&mut self) -> Result<(), StoreError> {
         let clock_ms = self.meta.clock_ms;
         if self.meta.garbage.due_ms().is_none_or(|due_ms| clock_ms < due_ms) {
             return Ok(());

@@ -27,7 +27,7 @@ pub struct Elements<'v, 'a> {
 pub(in crate::keyspace) struct Expired {
     /// The number of fields that have expired on the log clock, and are therefore absent.
     pub gone: u64,
-    /// Whether further fields have expired at the view's current time. See [`View::met_due`].
+    /// Whether further fields have expired at the view's current time. See [`View::saw_due_key`].
     pub due: bool,
 }
 

@@ -6,8 +6,8 @@
 //! outside that range is valid. An entry inside it is valid only if the score tree has its element.
 //!
 //! Clock entries purge the index in bounded steps, which they take from the garbage queue
-//! (`garbage.rs`). A purge changes neither the key's version nor its members. While more than half of
-//! an index is stale, each insertion purges a few entries as well, so that the index cannot keep
+//! (`garbage.rs`). A purge changes neither the key's version nor its members. While more than half
+//! of an index is stale, each insertion purges a few entries as well, so that the index cannot keep
 //! growing when clients are faster than clock entries.
 
 use std::ops::Range;
@@ -92,7 +92,8 @@ impl Collection<'_, '_> {
             self.retain(1, HASHED_PAIRS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
         // The size estimate does not include stale entries.
         self.bytes = bytes;
-        // The next pass starts right away. Otherwise insertions would keep moving the end of this one.
+        // The next pass starts right away. Otherwise insertions would keep moving the end of this
+        // one.
         let next_rank = if ranks.end < entries { ranks.end - removed } else { 0 };
         self.stale = Some(StaleMembers { next_rank, ..stale });
         self.reduce_stale(removed);

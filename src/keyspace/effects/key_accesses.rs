@@ -12,7 +12,7 @@ pub(in crate::keyspace) struct ReadBytes(usize);
 
 impl ReadBytes {
     pub(super) fn admit(&mut self, key: &[u8]) -> bool {
-        self.0 += size_of::<Touched>() + key.len();
+        self.0 += size_of::<KeyAccess>() + key.len();
         !self.is_exceeded()
     }
 
@@ -23,7 +23,7 @@ impl ReadBytes {
 
 /// One access to a key, in any logical database.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Touched {
+pub struct KeyAccess {
     /// The key.
     pub key: Bytes,
     /// The position of the item that accessed the key. `None` if no client caused it, as when a key
@@ -37,7 +37,7 @@ pub struct Touched {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changed {
     /// The accesses in order. A key can occur several times.
-    pub keys: Vec<Touched>,
+    pub keys: Vec<KeyAccess>,
     /// Whether unlisted keys may have changed too, for example because a database was flushed.
     pub all: bool,
 }
@@ -56,7 +56,7 @@ impl Changed {
 #[derive(Default)]
 pub(in crate::keyspace) struct AccessRecorder {
     pub changed: Changed,
-    /// See [`Touched::item`].
+    /// See [`KeyAccess::item`].
     pub(super) item: Option<u32>,
     /// Whether reads are recorded as well as changes.
     pub(super) notes_reads: bool,

@@ -1,4 +1,5 @@
-//! The effects that an entry reports besides its replies: messages, keyspace events and key accesses.
+//! The effects that an entry reports besides its replies: messages, keyspace events and key
+//! accesses.
 
 pub(super) mod key_accesses;
 pub(super) mod key_events;

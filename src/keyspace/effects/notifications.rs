@@ -12,7 +12,7 @@ use crate::store::RowsMut;
 
 impl Keyspace<'_> {
     /// Sets the enabled event classes for this entry, without writing the replicated setting.
-    pub fn know_events(&mut self, classes: EventClasses) {
+    pub fn use_event_classes(&mut self, classes: EventClasses) {
         self.events = classes;
     }
 
@@ -22,7 +22,7 @@ impl Keyspace<'_> {
     }
 
     /// Writes the replicated setting, which enables these event classes on all nodes.
-    pub fn want_events(&mut self, classes: EventClasses) {
+    pub fn store_event_classes(&mut self, classes: EventClasses) {
         self.rows.put(&ROW, classes.to_string().into());
         self.events = classes;
     }

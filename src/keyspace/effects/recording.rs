@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::key_accesses::{AccessRecorder, Changed, Touched};
+use super::key_accesses::{AccessRecorder, Changed, KeyAccess};
 use super::key_events::Published;
 use super::messages::ChannelMessage;
 use crate::keyspace::{Keyspace, View};
@@ -26,13 +26,13 @@ impl Keyspace<'_> {
     }
 
     /// Attributes the following key accesses to this item.
-    pub fn act_for(&mut self, item: Option<u32>) {
+    pub fn attribute_accesses_to(&mut self, item: Option<u32>) {
         self.accesses.item = item;
     }
 
     pub(in crate::keyspace) fn note_changed(&mut self, key: &[u8]) {
         let (key, item) = (Bytes::copy_from_slice(key), self.accesses.item);
-        self.accesses.changed.keys.push(Touched { key, item, read: false });
+        self.accesses.changed.keys.push(KeyAccess { key, item, read: false });
     }
 
     pub(in crate::keyspace) fn note_all_changed(&mut self) {
@@ -41,9 +41,9 @@ impl Keyspace<'_> {
 
     /// Records that a command read these keys.
     pub fn note_read<'k>(&mut self, keys: impl Iterator<Item = &'k Bytes>) {
-        if self.accesses.notes_reads && !plants(Bug::ReadsOfLogUntracked) {
+        if self.accesses.notes_reads && !plants(Bug::TransactionReadsUntracked) {
             let item = self.accesses.item;
-            let touched = |key: &Bytes| Touched { key: key.clone(), item, read: true };
+            let touched = |key: &Bytes| KeyAccess { key: key.clone(), item, read: true };
             let AccessRecorder { changed, read_bytes, .. } = &mut self.accesses;
             changed.keys.extend(keys.take_while(|key| read_bytes.admit(key)).map(touched));
             changed.all |= read_bytes.is_exceeded();

@@ -82,7 +82,7 @@ impl Keyspace<'_> {
             // This range stays empty, because a new expiry time is always after the log clock,
             // which never goes back.
             let last = deadline_row(space, *deadline_ms, key);
-            self.rows.stays_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
+            self.rows.declare_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
         }
         Ok((expired.len(), next_ms))
     }

@@ -106,7 +106,7 @@ pub struct Header {
     pub version: Version,
     /// The version at which the key was created. Overwriting the key keeps it, so it is never after
     /// `version`. In rows written under cluster version 0, it equals `version`.
-    pub born: Version,
+    pub created: Version,
     /// The expiry time in ms since the epoch, or 0 for none. The key is absent once the log clock
     /// reaches it.
     pub deadline_ms: u64,
@@ -136,9 +136,9 @@ impl Header {
 
     /// Returns the length of the encoded header.
     pub fn bytes(&self) -> usize {
-        let born = if self.is_overwritten() { CREATED_BYTES } else { 0 };
+        let created = if self.is_overwritten() { CREATED_BYTES } else { 0 };
         let fields = if self.fields_expire() { FIELD_DEADLINES_BYTES } else { 0 };
-        HEADER_BYTES + born + fields
+        HEADER_BYTES + created + fields
     }
 
     fn fields_expire(&self) -> bool {
@@ -146,7 +146,7 @@ impl Header {
     }
 
     fn is_overwritten(&self) -> bool {
-        self.born != self.version
+        self.created != self.version
     }
 
     fn write(&self, content: &[u8], row: &mut BytesMut) {
@@ -158,8 +158,8 @@ impl Header {
         row.put_u64(self.deadline_ms);
         row.put_u64(self.size);
         if self.is_overwritten() {
-            row.put_u64(self.born.index);
-            row.put_u32(self.born.place);
+            row.put_u64(self.created.index);
+            row.put_u32(self.created.place);
         }
         if self.fields_expire() {
             row.put_u64(self.fields.first_ms);
@@ -184,7 +184,7 @@ impl Header {
         let place = u32::from_be_bytes([header[9], header[10], header[11], header[12]]);
         let version = Version { index: u64_at(1), place };
         let mut rest = &row[HEADER_BYTES..];
-        let born = match header[0] & OVERWRITTEN {
+        let created = match header[0] & OVERWRITTEN {
             0 => version,
             _ if rest.len() < CREATED_BYTES => return Err(damaged()),
             _ => Version { index: rest.get_u64(), place: rest.get_u32() },
@@ -198,7 +198,7 @@ impl Header {
                 counted_ms: rest.get_u64(),
             },
         };
-        Ok(Header { kind, version, born, deadline_ms: u64_at(13), size: u64_at(21), fields })
+        Ok(Header { kind, version, created, deadline_ms: u64_at(13), size: u64_at(21), fields })
     }
 
     /// Returns when the key disappears: at its own expiry time or when its last field expires,

@@ -14,7 +14,7 @@ const SAMPLES: usize = 16;
 /// It reads a few adjacent rows of the expiry index, then skips ahead to 1.5 times their TTL, and
 /// repeats. Each skipped interval is assumed to be as dense as the sample before it. The total
 /// number of skipped keys is known exactly.
-pub fn mean_lifetime_ms(
+pub fn mean_ttl_ms(
     rows: &(impl Rows + ?Sized),
     database: &Database,
     now_ms: u64,
@@ -80,7 +80,7 @@ mod tests {
                 set(keyspace, format!("{key}").as_bytes(), b"", 1000 + ttl_ms);
             }
         });
-        mean_lifetime_ms(&rows, &meta.databases[0], 1000).unwrap()
+        mean_ttl_ms(&rows, &meta.databases[0], 1000).unwrap()
     }
 
     #[test]

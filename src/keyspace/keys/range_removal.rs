@@ -73,7 +73,7 @@ impl Keyspace<'_> {
             for (key, header) in found.rows {
                 let hidden = hiding_removal(&self.removals, space, &key, &header).is_some();
                 if !hidden && !header.gone_at(self.meta.clock_ms) {
-                    self.delete_quietly(&key, &header)?;
+                    self.delete_without_event(&key, &header)?;
                     removed += 1;
                 }
             }
@@ -111,7 +111,7 @@ impl Keyspace<'_> {
 
     /// Deletes at most `limit` rows of the oldest unfinished removal, and drops the records of
     /// removals that finished long ago. Returns whether this step finished the removal.
-    pub fn go_on_removing(&mut self, limit: usize) -> Result<bool, StoreError> {
+    pub fn continue_removals(&mut self, limit: usize) -> Result<bool, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let is_obsolete = |removal: &mut Removal| {
             removal.finished_ms != 0 && removal.finished_ms.saturating_add(KEPT_MS) <= clock_ms
@@ -154,8 +154,8 @@ impl Keyspace<'_> {
             self.removals.remove(position);
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
-            // Waiting clients judge progress by the latest step of the unfinished removals, so the next one
-            // takes over this step's time.
+            // Waiting clients judge progress by the latest step of the unfinished removals, so the
+            // next one takes over this step's time.
             let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
             if let Some(next) = next.filter(|_| self.is_at_least(V2)) {
                 self.removals[next].stepped_ms = clock_ms;

@@ -1,11 +1,12 @@
 //! The work and memory that one command or transaction may use while it is applied.
 //!
-//! Every row that an item reads or writes passes through [`Budget`], so no command has to meter itself to be bounded.
-//! The counts depend only on the item and on the rows, never on other items of the entry or on a cache. All nodes
-//! therefore stop an item at the same point. The constants are part of cluster version 2.
+//! Every row that an item reads or writes passes through [`Budget`], so no command has to meter
+//! itself to be bounded. The counts depend only on the item and on the rows, never on other items
+//! of the entry or on a cache. All nodes therefore stop an item at the same point. The constants
+//! are part of cluster version 2.
 //!
-//! Exceeding a limit is sticky: every later read fails with [`StoreError::OverBudget`], which unwinds the command, and
-//! the caller rolls the item back.
+//! Exceeding a limit is sticky: every later read fails with [`StoreError::OverBudget`], which
+//! unwinds the command, and the caller rolls the item back.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -64,7 +65,8 @@ pub struct Budget {
     is_in_script: Cell<bool>,
     /// The rows that the running transaction has deleted, recorded only if it scans keys.
     deleted_rows: Option<BTreeSet<Vec<u8>>>,
-    /// The size of the latest write to each row, by the row's hash. The entry keeps only that write in memory.
+    /// The size of the latest write to each row, by the row's hash. The entry keeps only that write
+    /// in memory.
     row_bytes: foldhash::HashMap<u64, u64>,
 }
 
@@ -92,7 +94,8 @@ impl Budget {
         self.usage.take().map_or(0, |usage| usage.bytes)
     }
 
-    /// Marks the running item as a transaction. `scans` says whether one of its commands scans keys.
+    /// Marks the running item as a transaction. `scans` says whether one of its commands scans
+    /// keys.
     pub(in crate::keyspace) fn begin_transaction(&mut self, scans: bool) {
         (self.is_transaction, self.deleted_rows) = (true, scans.then(BTreeSet::new));
     }
@@ -102,8 +105,8 @@ impl Budget {
         self.is_in_script.set(is_script);
     }
 
-    /// Whether the running command is part of a transaction or script, whose later commands may rely on its
-    /// complete result.
+    /// Whether the running command is part of a transaction or script, whose later commands may
+    /// rely on its complete result.
     pub fn is_in_compound_item(&self) -> bool {
         self.is_enforced() && (self.is_transaction || self.is_in_script.get())
     }
@@ -137,8 +140,8 @@ impl Budget {
         self.exceeded.get()
     }
 
-    /// Records that a script of the running item was stopped at a limit. Its error text cannot show that, because a
-    /// script can return any text.
+    /// Records that a script of the running item was stopped at a limit. Its error text cannot show
+    /// that, because a script can return any text.
     pub fn note_stopped_script(&self) {
         self.has_stopped_script.set(true);
     }
@@ -201,8 +204,9 @@ impl Budget {
         }
     }
 
-    /// Counts a row that is set to a value of `value_bytes`, or deleted. This is the one guard on the size of rows.
-    /// A deletion always passes it, because earlier cluster versions could write larger rows.
+    /// Counts a row that is set to a value of `value_bytes`, or deleted. This is the one guard on
+    /// the size of rows. A deletion always passes it, because earlier cluster versions could write
+    /// larger rows.
     pub(super) fn write_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
         let Some(usage) = self.usage.get() else { return };
         if let (Some(deleted), None) = (&mut self.deleted_rows, value_bytes) {
@@ -229,12 +233,14 @@ impl Budget {
         self.usage.set(checkpoint.usage);
     }
 
-    /// Starts a separate record of written rows for work that may be undone without a trace. Returns the record so far.
+    /// Starts a separate record of written rows for work that may be undone without a trace.
+    /// Returns the record so far.
     pub(in crate::keyspace) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
         std::mem::take(&mut self.row_bytes)
     }
 
-    /// Continues with the record from [`Budget::suspend_rows`], and adds the rows written meanwhile if they were `kept`.
+    /// Continues with the record from [`Budget::suspend_rows`], and adds the rows written meanwhile
+    /// if they were `kept`.
     pub(in crate::keyspace) fn resume_rows(
         &mut self,
         earlier: foldhash::HashMap<u64, u64>,

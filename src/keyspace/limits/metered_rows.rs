@@ -104,23 +104,23 @@ impl RowsMut for MeteredRows<'_> {
         self.unmetered.expect(rows);
     }
 
-    fn stays_empty(&mut self, first: Bytes, last: Bytes) {
-        self.unmetered.stays_empty(first, last);
+    fn declare_empty(&mut self, first: Bytes, last: Bytes) {
+        self.unmetered.declare_empty(first, last);
     }
 
     fn retire_space(&mut self, space: u32) {
         self.unmetered.retire_space(space);
     }
 
-    fn begin_part(&mut self) {
-        self.unmetered.begin_part();
+    fn begin_savepoint(&mut self) {
+        self.unmetered.begin_savepoint();
     }
 
-    fn keep_part(&mut self) {
-        self.unmetered.keep_part();
+    fn release_savepoint(&mut self) {
+        self.unmetered.release_savepoint();
     }
 
-    fn undo_part(&mut self) {
-        self.unmetered.undo_part();
+    fn rollback_savepoint(&mut self) {
+        self.unmetered.rollback_savepoint();
     }
 }

@@ -8,7 +8,7 @@ use crate::store::StoreError;
 
 /// The work and reply bytes that reads on a view may still use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Allowance {
+pub struct ReadQuota {
     /// A step is one row read and takes about a microsecond. A long value, pattern or table counts
     /// as several steps.
     pub steps: u64,
@@ -16,12 +16,12 @@ pub struct Allowance {
     pub reply_bytes: u64,
 }
 
-impl Allowance {
+impl ReadQuota {
     /// A quota without limits.
-    pub const UNLIMITED: Allowance = Allowance { steps: u64::MAX, reply_bytes: u64::MAX };
+    pub const UNLIMITED: ReadQuota = ReadQuota { steps: u64::MAX, reply_bytes: u64::MAX };
 }
 
-/// The part of an [`Allowance`] that a read exceeded.
+/// The part of an [`ReadQuota`] that a read exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exceeded {
     /// The read needs too many steps.
@@ -53,7 +53,7 @@ pub enum ReadError {
 
 impl ReadError {
     /// Converts the error of a view that is limited only by the budget of the running item.
-    pub fn of_unlimited(self) -> StoreError {
+    pub fn into_store_error(self) -> StoreError {
         match self {
             ReadError::Store(error) => error,
             ReadError::Exceeded(_) => StoreError::OverBudget,

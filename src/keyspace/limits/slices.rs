@@ -7,8 +7,8 @@ use bytes::Bytes;
 /// A value of up to this size may be kept in memory by a small slice of it.
 const SHARED_BYTES_MAX: usize = 4 << 10;
 
-/// Returns a part of a value. A small part of a large value is copied: a slice would keep the whole value in memory,
-/// while budgets count only the part.
+/// Returns a part of a value. A small part of a large value is copied: a slice would keep the whole
+/// value in memory, while budgets count only the part.
 pub fn part_of(value: &Bytes, range: Range<usize>) -> Bytes {
     match value.len() > SHARED_BYTES_MAX && range.len() < value.len() / 2 {
         true => Bytes::copy_from_slice(&value[range]),

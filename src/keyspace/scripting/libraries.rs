@@ -117,7 +117,7 @@ impl Keyspace<'_> {
 
     /// Removes a library and its functions, if it exists.
     pub fn delete_library(&mut self, name: &[u8]) -> Result<(), StoreError> {
-        let functions = self.view().functions().map_err(ReadError::of_unlimited)?;
+        let functions = self.view().functions().map_err(ReadError::into_store_error)?;
         for (_, function) in functions.iter().filter(|(library, _)| library == name) {
             self.rows.delete(&function_row(&function.name));
         }
@@ -128,7 +128,7 @@ impl Keyspace<'_> {
     /// Removes all libraries.
     pub fn delete_libraries(&mut self) -> Result<(), StoreError> {
         for tag in [LIBRARY, FUNCTION] {
-            let names = self.view().all_of(tag).map_err(ReadError::of_unlimited)?;
+            let names = self.view().all_of(tag).map_err(ReadError::into_store_error)?;
             names.iter().for_each(|(name, _)| self.rows.delete(&row(tag, name)));
         }
         Ok(())

@@ -71,7 +71,7 @@ impl Keyspace<'_> {
     }
 
     /// Sets the script limits on all nodes.
-    pub fn limit_scripts(&mut self, limits: ScriptLimits) {
+    pub fn set_script_limits(&mut self, limits: ScriptLimits) {
         let numbers = [limits.instructions, limits.memory_bytes, limits.written_bytes];
         self.rows.put(&ROW, numbers.map(u64::to_be_bytes).concat().into());
     }

@@ -46,14 +46,15 @@ impl View<'_> {
         self.script.command.get() > 0
     }
 
-    /// Records that a write command was tried on this view, so the result must not come from a stale state.
+    /// Records that a write command was tried on this view, so the result must not come from a
+    /// stale state.
     pub fn note_write(&self) {
-        self.script.met_write.set(true);
+        self.script.saw_write.set(true);
     }
 
     /// See [`View::note_write`].
-    pub fn met_write(&self) -> bool {
-        self.script.met_write.get()
+    pub fn saw_write(&self) -> bool {
+        self.script.saw_write.get()
     }
 
     /// Sets the flag that stops the next script on this view once it is true.
@@ -83,15 +84,15 @@ impl Keyspace<'_> {
         let touched = self.accesses.changed.keys.len();
         let (checkpoint, written) =
             (self.rows.budget.checkpoint(), self.rows.budget.suspend_rows());
-        self.begin_part();
+        self.begin_savepoint();
         self.rows.script_writes = Some(ScriptWrites::default());
         let result = run(self);
         self.rows.script_writes = None;
         self.rows.budget.resume_rows(written, result.is_ok());
         if result.is_ok() {
-            self.keep_part();
+            self.release_savepoint();
         } else {
-            self.undo_part();
+            self.rollback_savepoint();
             self.rows.budget.restore(&checkpoint);
             self.accesses.changed.keys.truncate(touched);
             (self.version, self.collections, self.expired_fields) = counters;
@@ -142,7 +143,7 @@ impl Keyspace<'_> {
     }
 
     /// Stores a script under its SHA-1, unless it is already stored.
-    pub fn keep_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
+    pub fn store_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
         let row = row(name);
         if self.rows.get(&row)?.is_none() {
             let count = script_count(&self.rows)? + 1;
@@ -153,7 +154,7 @@ impl Keyspace<'_> {
     }
 
     /// Deletes all stored scripts.
-    pub fn forget_scripts(&mut self) -> Result<(), StoreError> {
+    pub fn delete_scripts(&mut self) -> Result<(), StoreError> {
         let mut names = Vec::new();
         self.rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, _| {
             names.push(row.to_vec());

@@ -49,7 +49,8 @@ impl Collection<'_, '_> {
         self.cut_records(self.ranks_of(prefix)?)
     }
 
-    /// Cuts adjacent records of one kind out of the tree of groups. The first one's size is the estimate for each.
+    /// Cuts adjacent records of one kind out of the tree of groups. The first one's size is the
+    /// estimate for each.
     pub(super) fn cut_records(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         if self.is_at_least(V2) && !ranks.is_empty() {
             let mut each = 0;
@@ -74,7 +75,8 @@ impl Collection<'_, '_> {
         self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
     }
 
-    /// Fills a stream that has no entries. Each entry is given by its [`StreamId::number`], and these must ascend.
+    /// Fills a stream that has no entries. Each entry is given by its [`StreamId::number`], and
+    /// these must ascend.
     pub fn load_entries(&mut self, entries: &[(u128, Vec<Bytes>)]) -> Result<(), StoreError> {
         let mut all = entries.iter().map(|(id, fields)| (StreamId::of_number(*id), fields));
         if !self.loads_in_bulk(entries.len()) {
@@ -112,7 +114,7 @@ impl Collection<'_, '_> {
     }
 
     /// Wakes all clients that are blocked on this stream, even if it has no new entries.
-    pub fn tell_groups(&mut self) {
+    pub fn wake_all_readers(&mut self) {
         self.appended = u64::MAX;
     }
 
@@ -172,7 +174,9 @@ impl Collection<'_, '_> {
     ) -> Result<(), StoreError> {
         let Pending { id, consumer, .. } = pending;
         let is_other = |before: &&Pending| before.consumer != consumer;
-        if let Some(before) = before.filter(is_other).filter(|_| !plants(Bug::TakenOverStays)) {
+        if let Some(before) =
+            before.filter(is_other).filter(|_| !plants(Bug::ClaimedEntryKeepsOldOwner))
+        {
             self.remove_element(&group.pending_of_name(&before.consumer, *id))?;
         }
         self.put_element(GROUPS, &group.pending_of_name(consumer, *id), &[])?;

@@ -1,4 +1,5 @@
-//! A group's `entries-read` and `lag`, from cluster version 2 on. The rules give the same results as Redis 8.
+//! A group's `entries-read` and `lag`, from cluster version 2 on. The rules give the same results
+//! as Redis 8.
 
 use super::{COUNTER_MAX, StreamGroup, StreamId, StreamState};
 
@@ -12,7 +13,8 @@ pub struct Counters {
 }
 
 impl Counters {
-    /// Returns how many entries the group has yet to read, or `None` if deletions make that unknown.
+    /// Returns how many entries the group has yet to read, or `None` if deletions make that
+    /// unknown.
     pub(super) fn lag(&self, group: StreamGroup) -> Option<u64> {
         let Some(first) = self.first else { return Some(0) };
         if group.last < first && self.state.deleted < first {

@@ -13,7 +13,8 @@ pub(super) const CONSUMER: u8 = b'c';
 pub(super) const PENDING: u8 = b'p';
 pub(super) const PENDING_OF: u8 = b'q';
 
-/// The highest count of entries or deliveries. Replies and dumps hold these counts as signed numbers.
+/// The highest count of entries or deliveries. Replies and dumps hold these counts as signed
+/// numbers.
 pub const COUNTER_MAX: u64 = i64::MAX as u64;
 
 /// The id of a stream entry.

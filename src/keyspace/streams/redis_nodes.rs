@@ -19,8 +19,8 @@ const NODE_BYTES_MAX: usize = 4096;
 const NODE_OVERHEAD_BYTES: usize = 7 + 2 + 2 + 2;
 
 impl Collection<'_, '_> {
-    /// Returns how many of the oldest entries, at most `most`, make up whole nodes. `added` counts all entries that the
-    /// stream ever had. Only a few nodes are read, however many there are.
+    /// Returns how many of the oldest entries, at most `most`, make up whole nodes. `added` counts
+    /// all entries that the stream ever had. Only a few nodes are read, however many there are.
     pub fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
         let trimmed = added.saturating_sub(self.entries()) % NODE_ENTRIES_MAX;
         let Some(mut end) = self.node_length(0, most, trimmed)? else { return Ok(0) };
@@ -34,8 +34,9 @@ impl Collection<'_, '_> {
         Ok(end)
     }
 
-    /// Returns the length of the node that starts at this rank, unless it is above `most`. If its entries are so small
-    /// that nodes end by their count, `trimmed` entries of it are already gone.
+    /// Returns the length of the node that starts at this rank, unless it is above `most`. If its
+    /// entries are so small that nodes end by their count, `trimmed` entries of it are already
+    /// gone.
     fn node_length(&self, start: u64, most: u64, trimmed: u64) -> Result<Option<u64>, StoreError> {
         if most == 0 {
             return Ok(None);
@@ -72,7 +73,8 @@ fn strings(fields: &[u8]) -> impl Iterator<Item = &[u8]> {
     ranges.map(|range| &fields[range])
 }
 
-/// Returns an entry's size in a listpack. Its field names are left out if they are those of the node's first entry.
+/// Returns an entry's size in a listpack. Its field names are left out if they are those of the
+/// node's first entry.
 fn entry_bytes(id: StreamId, fields: &[u8], first_id: StreamId, first_fields: &[u8]) -> usize {
     let names = |fields| strings(fields).step_by(2);
     let body: usize = match names(fields).eq(names(first_fields)) {

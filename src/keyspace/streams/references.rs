@@ -12,7 +12,8 @@ use crate::store::StoreError;
 
 /// The most pending ids of each group that trimming holds at a time.
 const BATCH_MAX: usize = 16_384;
-/// A pass over the leaves is faster than cuts between the needed entries if at least one entry in this many is needed.
+/// A pass over the leaves is faster than cuts between the needed entries if at least one entry in
+/// this many is needed.
 const PASS_RATIO: u64 = 256;
 /// Up to this many adjacent entries are deleted one by one, which is faster than cutting the tree.
 const ONE_BY_ONE_MAX: u64 = 8;
@@ -173,7 +174,8 @@ impl Collection<'_, '_> {
         Ok(most - left)
     }
 
-    /// Removes the first `most` entries at these ranks whose ids are not in `needed`, which is sorted.
+    /// Removes the first `most` entries at these ranks whose ids are not in `needed`, which is
+    /// sorted.
     fn remove_all_but(
         &mut self,
         ranks: Range<u64>,

@@ -56,7 +56,7 @@ fn in_version<R>(
 ) -> R {
     let mut result = None;
     change(rows, index, 10, |keyspace: &mut Keyspace| {
-        keyspace.know_cluster(version);
+        keyspace.set_cluster_version(version);
         let stored = keyspace.find(KEY).unwrap();
         let mut stream = keyspace.collection(KEY, Type::Stream, stored.as_ref()).unwrap();
         result = Some(run(&mut stream));

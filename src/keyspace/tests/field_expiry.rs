@@ -196,9 +196,9 @@ fn apply(keyspace: &mut Keyspace, action: &Action, value: &[u8]) {
         }
         Action::Swap => keyspace.swap_databases(0, 1),
         Action::Undone(action) => {
-            keyspace.begin_part();
+            keyspace.begin_savepoint();
             apply(keyspace, action, value);
-            keyspace.undo_part();
+            keyspace.rollback_savepoint();
         }
         Action::Clock => (),
     }
@@ -385,7 +385,7 @@ fn compare(seed: u64, steps: u64, checks_every: u64, fields_max: u64, deleted_at
         expire(&mut model, clock_ms, &strings);
         for rows in [&mut eager, &mut lazy] {
             change(rows, index, clock_ms, |keyspace| {
-                keyspace.know_cluster(CLUSTER_VERSION);
+                keyspace.set_cluster_version(CLUSTER_VERSION);
                 keyspace.bound(true);
                 apply(keyspace, &action, &value);
             });
@@ -393,7 +393,7 @@ fn compare(seed: u64, steps: u64, checks_every: u64, fields_max: u64, deleted_at
         apply_to_model(&mut model, &action, &value, clock_ms);
         // Expiry runs in a separate entry, which the lazy keyspace does not apply.
         change(&mut eager, index, clock_ms, |keyspace| {
-            keyspace.know_cluster(CLUSTER_VERSION);
+            keyspace.set_cluster_version(CLUSTER_VERSION);
             keyspace.delete_expired(deleted_at_once).unwrap();
         });
         if index % checks_every != 0 {
@@ -420,8 +420,8 @@ fn finish(rows: &mut Map, index: u64, clock_ms: u64, deleted_at_once: usize) {
     for round in 0..3000 {
         let meta = change(rows, index + round, clock_ms + 10 * round, |keyspace| {
             keyspace.delete_expired(deleted_at_once).unwrap();
-            keyspace.go_on_removing(100).unwrap();
-            keyspace.go_on_burying().unwrap();
+            keyspace.continue_removals(100).unwrap();
+            keyspace.collect_garbage().unwrap();
         });
         if meta.earliest_deadline_ms().is_none() {
             break;

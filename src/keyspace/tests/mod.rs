@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use crate::keyspace::row_keys::TAG_DEADLINE;
-use crate::keyspace::{Allowance, Exceeded, KeyRange, Keyspace, Meta, ReadError, Version, View};
+use crate::keyspace::{Exceeded, KeyRange, Keyspace, Meta, ReadError, ReadQuota, Version, View};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// In-memory rows, with a copy for each open savepoint.
@@ -52,15 +52,15 @@ impl RowsMut for Map {
         self.0.retain(|row, _| row[..4] != space.to_be_bytes());
     }
 
-    fn begin_part(&mut self) {
+    fn begin_savepoint(&mut self) {
         self.1.push(self.0.clone());
     }
 
-    fn keep_part(&mut self) {
+    fn release_savepoint(&mut self) {
         self.1.pop();
     }
 
-    fn undo_part(&mut self) {
+    fn rollback_savepoint(&mut self) {
         self.0 = self.1.pop().expect("a savepoint is open");
     }
 }
@@ -88,13 +88,13 @@ fn a_key_is_absent_from_its_expiry_time_on() {
     for (now_ms, there, due) in [(10, true, false), (19, true, false), (20, true, true)] {
         let view = View::open(&rows, 0, now_ms, 0).unwrap();
         assert_eq!(view.find(b"a").unwrap().is_some(), there, "at {now_ms}");
-        assert_eq!(view.met_due(), due, "at {now_ms}");
+        assert_eq!(view.saw_due_key(), due, "at {now_ms}");
     }
     change(&mut rows, 2, 20, |_| ());
     let view = View::open(&rows, 0, 20, 0).unwrap();
     assert!(view.find(b"a").unwrap().is_none());
     assert_eq!(view.version(b"a").unwrap(), Version::ABSENT);
-    assert!(!view.met_due());
+    assert!(!view.saw_due_key());
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn an_exceeded_quota_does_not_affect_the_next_read() {
     let mut rows = Map::default();
     change(&mut rows, 1, 10, |keyspace| set(keyspace, b"a", b"1", 0));
     let view = View::open(&rows, 0, 10, 0).unwrap();
-    let view = view.allowing(Allowance { steps: 100, reply_bytes: 100 });
+    let view = view.with_quota(ReadQuota { steps: 100, reply_bytes: 100 });
     assert!(matches!(view.answer(1000), Err(ReadError::Exceeded(Exceeded::ReplyBytes))));
     let scan = || view.scan(&KeyRange::all(), false, &mut |_, _, _| true);
     assert!(matches!(scan(), Err(ReadError::Exceeded(Exceeded::ReplyBytes))));
@@ -172,7 +172,7 @@ fn exceeded_steps_take_precedence_over_exceeded_reply_bytes() {
     let mut rows = Map::default();
     change(&mut rows, 1, 10, |keyspace| set(keyspace, b"a", b"1", 0));
     let view = View::open(&rows, 0, 10, 0).unwrap();
-    let view = view.allowing(Allowance { steps: 1, reply_bytes: 1 });
+    let view = view.with_quota(ReadQuota { steps: 1, reply_bytes: 1 });
     for steps_first in [true, false] {
         let spend = || assert!(view.spend(2).is_err());
         if steps_first {

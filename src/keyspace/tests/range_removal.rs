@@ -52,7 +52,7 @@ fn a_small_range_is_deleted_at_once_and_a_large_one_in_steps() {
     let mut entries = 0;
     while Removal::finished(&rows, version).unwrap() == Some(None) {
         change(&mut rows, 4 + entries, 20 + 10 * entries, |keyspace| {
-            keyspace.go_on_removing(700).unwrap();
+            keyspace.continue_removals(700).unwrap();
         });
         entries += 1;
     }
@@ -63,7 +63,7 @@ fn a_small_range_is_deleted_at_once_and_a_large_one_in_steps() {
     assert_eq!(meta.earliest_deadline_ms(), Some(60_050), "the count is kept for a minute");
 
     let meta = change(&mut rows, 9, 60_050, |keyspace| {
-        keyspace.go_on_removing(700).unwrap();
+        keyspace.continue_removals(700).unwrap();
     });
     assert_eq!(meta.removals, 0);
     assert_eq!(Removal::finished(&rows, version).unwrap(), None);
@@ -101,7 +101,7 @@ fn a_step_is_bounded_in_bytes() {
     });
     for index in 3..9 {
         change(&mut rows, index, index * 10, |keyspace| {
-            keyspace.go_on_removing(250).unwrap();
+            keyspace.continue_removals(250).unwrap();
         });
         keys.push(Meta::read(&rows).unwrap().databases[0].keys);
     }
@@ -122,7 +122,7 @@ fn a_removal_ends_while_newer_keys_keep_coming() {
                 set(keyspace, format!("{key:02}{index:04}").as_bytes(), b"new", 0);
                 set(keyspace, format!("9{index:04}{key:02}").as_bytes(), b"new", 0);
             }
-            keyspace.go_on_removing(10).unwrap();
+            keyspace.continue_removals(10).unwrap();
         });
         entries += 1;
         assert!(entries < 100, "the removal does not finish");
@@ -140,7 +140,7 @@ fn finished_removals_do_not_slow_reads_and_their_number_is_bounded() {
         versions.push(remove_all(&mut rows, 3 * round + 2, 10 + 20 * round));
         let clock_ms = 20 + 20 * round;
         let meta = change(&mut rows, 3 * round + 3, clock_ms, |keyspace| {
-            keyspace.go_on_removing(250).unwrap();
+            keyspace.continue_removals(250).unwrap();
         });
         assert_eq!((meta.removals, meta.earliest_deadline_ms()), (0, None));
         assert_eq!(Removal::finished(&rows, versions[round as usize]).unwrap(), Some(Some(3)));
@@ -171,11 +171,11 @@ fn a_rollback_leaves_no_trace() {
     fill(&mut rows, 1, 1500);
     let before = (rows.0.clone(), Meta::read(&rows).unwrap());
     let meta = change(&mut rows, 2, 10, |keyspace| {
-        keyspace.begin_part();
+        keyspace.begin_savepoint();
         set(keyspace, b"a", b"1", 20);
         keyspace.remove_range(KeyRange::all(), 1000).unwrap();
         keyspace.flush_all();
-        keyspace.undo_part();
+        keyspace.rollback_savepoint();
         assert_eq!(keyspace.changes(), 0);
     });
     assert_eq!((&rows.0, meta), (&before.0, before.1));
@@ -197,7 +197,7 @@ fn two_removals_in_a_flushed_database_count_each_key_once() {
     change(&mut rows, 4, 10, |keyspace| keyspace.flush_all());
     for index in 5..20 {
         change(&mut rows, index, index * 10, |keyspace| {
-            keyspace.go_on_removing(2).unwrap();
+            keyspace.continue_removals(2).unwrap();
         });
     }
     let counts = versions.iter().map(|version| Removal::finished(&rows, *version).unwrap());
@@ -297,13 +297,13 @@ fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(V
             model.swap(0, 1);
         }
         Action::Undo(ref action) => {
-            keyspace.begin_part();
+            keyspace.begin_savepoint();
             act(keyspace, &mut model.clone(), action);
-            keyspace.undo_part();
+            keyspace.rollback_savepoint();
         }
         Action::Clock { .. } => {
             keyspace.delete_expired(2).unwrap();
-            keyspace.go_on_removing(2).unwrap();
+            keyspace.continue_removals(2).unwrap();
         }
     }
     None

@@ -29,7 +29,7 @@ impl Node {
     fn apply(&mut self, run: impl FnOnce(&mut Keyspace)) -> Meta {
         self.index += 1;
         change(&mut self.rows, self.index, 10 * self.index, |keyspace| {
-            keyspace.know_cluster(V2);
+            keyspace.set_cluster_version(V2);
             run(keyspace);
         })
     }
@@ -47,7 +47,7 @@ impl Node {
     /// Applies a clock entry, which clients must not notice. Returns whether garbage remains.
     fn collect(&mut self) -> bool {
         let meta = self.apply(|keyspace| {
-            keyspace.go_on_burying().unwrap();
+            keyspace.collect_garbage().unwrap();
             assert_eq!((keyspace.changes(), keyspace.take_changed()), (0, Changed::default()));
         });
         meta.earliest_deadline_ms().is_some()
@@ -226,7 +226,7 @@ fn a_range_removal_and_each_purge_step_touch_few_rows() {
     assert_eq!(node.stale_entries(key), 1000);
     for _ in 0..10 {
         node.apply(|keyspace| {
-            keyspace.go_on_burying().unwrap();
+            keyspace.collect_garbage().unwrap();
             assert!(keyspace.steps() < 1000, "{} steps", keyspace.steps());
         });
     }

@@ -181,7 +181,8 @@ impl Separator {
         Separator { bytes, is_truncated: false }
     }
 
-    /// Truncates the separator if it is longer than [`SEPARATOR_BYTES_MAX`], and frees its spare memory.
+    /// Truncates the separator if it is longer than [`SEPARATOR_BYTES_MAX`], and frees its spare
+    /// memory.
     pub fn truncate(&mut self) {
         self.is_truncated |= self.bytes.len() > SEPARATOR_BYTES_MAX;
         self.bytes.truncate(SEPARATOR_BYTES_MAX);

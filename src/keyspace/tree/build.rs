@@ -101,7 +101,8 @@ impl<'c> Builder<'c> {
     }
 }
 
-/// Returns how many of these children go into the next branch. Two always do, so that each level is smaller.
+/// Returns how many of these children go into the next branch. Two always do, so that each level is
+/// smaller.
 fn branch_length(members: &[OwnedChild]) -> usize {
     let mut bytes = 0;
     let fitting = members.iter().take_while(|member| {

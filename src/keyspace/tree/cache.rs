@@ -14,7 +14,8 @@ pub struct Cache {
     next_node: u64,
     /// Nodes with this number or a higher one are not in the store yet.
     first_new: u64,
-    /// Whether branches that are split or built get truncated separators, as from cluster version 2 on.
+    /// Whether branches that are split or built get truncated separators, as from cluster version 2
+    /// on.
     pub(super) truncates_separators: bool,
     /// The cached nodes by number. `None` marks a deleted node.
     nodes: BTreeMap<u64, Option<Data>>,

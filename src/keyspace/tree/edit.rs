@@ -279,7 +279,7 @@ impl Edit<'_> {
         }
         let right = members.remove(left + 1);
         let merged = match level {
-            1 if plants(Bug::JoinedNodeLost) => first.to_vec(),
+            1 if plants(Bug::MergedTreeNodeLost) => first.to_vec(),
             1 => [&first[..], &second].concat(),
             _ => concatenate(&first, &second, right.separator)?,
         };

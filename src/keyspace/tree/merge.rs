@@ -16,7 +16,8 @@ pub type Element = (Vec<u8>, Vec<u8>);
 const LAYOUT: Layout = Layout { order: Order::Bytes, pairs: true };
 
 impl Root {
-    /// Sets these elements in a tree of pairs in byte order. Their names must ascend, and there must be at least one.
+    /// Sets these elements in a tree of pairs in byte order. Their names must ascend, and there
+    /// must be at least one.
     pub fn merge(
         &mut self,
         elements: &[Element],

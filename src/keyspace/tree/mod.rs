@@ -69,7 +69,8 @@ use crate::store::StoreError;
 
 /// The maximum size of a node that has more than one element.
 pub const NODE_BYTES_MAX: usize = 2 << 10;
-/// A node that shrinks below this size is merged with a sibling, subject to [`MERGED_NODE_BYTES_MAX`].
+/// A node that shrinks below this size is merged with a sibling, subject to
+/// [`MERGED_NODE_BYTES_MAX`].
 const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
 /// Two nodes are merged only up to this total size, so that the result does not split again soon.
 const MERGED_NODE_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;

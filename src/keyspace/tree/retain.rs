@@ -16,8 +16,8 @@ use crate::store::{Rows, StoreError};
 pub type Keep<'f> = dyn FnMut(&[u8], &[u8]) -> bool + 'f;
 
 impl Root {
-    /// Offers the elements at these ranks to `keep`, in order, and removes those that it rejects. Fails with
-    /// [`StoreError::OverBudget`] once the cache holds more than `cached_bytes_max`.
+    /// Offers the elements at these ranks to `keep`, in order, and removes those that it rejects.
+    /// Fails with [`StoreError::OverBudget`] once the cache holds more than `cached_bytes_max`.
     pub fn retain(
         &mut self,
         layout: Layout,
@@ -77,7 +77,8 @@ impl Pass<'_, '_> {
 
     fn branch(&mut self, level: u8, branch: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         let (mut kept, mut end, at_start) = (Vec::<OwnedChild>::new(), 0, self.delta.elements);
-        // The bytes of the last kept child if it has shrunk, because the next child may be merged into it.
+        // The bytes of the last kept child if it has shrunk, because the next child may be merged
+        // into it.
         let mut shrunk_bytes = None;
         for mut child in children(&branch)? {
             let start = end;
@@ -102,7 +103,8 @@ impl Pass<'_, '_> {
                 shrunk_bytes = Some(self.merge(level - 1, last, child, &node)?);
             } else {
                 shrunk_bytes = (removed > 0).then_some(node.len());
-                // An unchanged node stays out of the cache, so that a pass holds only what it writes.
+                // An unchanged node stays out of the cache, so that a pass holds only what it
+                // writes.
                 if matches!(node, Data::Owned(_)) {
                     self.cache.put(child.node, node);
                 }
@@ -112,7 +114,8 @@ impl Pass<'_, '_> {
         Ok(if self.delta.elements == at_start { branch } else { Data::Owned(encode(&kept)) })
     }
 
-    /// Appends a child, whose bytes are `node`, to its left sibling. Returns the sibling's new size.
+    /// Appends a child, whose bytes are `node`, to its left sibling. Returns the sibling's new
+    /// size.
     fn merge(
         &mut self,
         level: u8,

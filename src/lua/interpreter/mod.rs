@@ -105,8 +105,8 @@ impl Interpreter {
         self.force.call((table, key, value))
     }
 
-    /// Wraps a function that returns its result through [`to_lua_result`], so that scripts can call it.
-    /// For any other value, returns a function that calls the current run's
+    /// Wraps a function that returns its result through [`to_lua_result`], so that scripts can call
+    /// it. For any other value, returns a function that calls the current run's
     /// [`RunContext::command`] with that value as its last argument.
     pub fn wrap(&self, inner: impl IntoLua) -> Result<Function> {
         self.wrap.call(inner)

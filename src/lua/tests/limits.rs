@@ -119,9 +119,9 @@ fn a_new_state_hits_the_memory_limit_deterministically_and_a_reused_one_earlier(
         counts.partition_point(|count| hoard(&mut Engine::new(), *count, limits).is_ok());
     assert_eq!(too_many, 4537);
     let mut used = Engine::new();
-    assert_eq!(hoard(&mut used, 100, limits.cautious()), Ok(Reply::Null));
+    assert_eq!(hoard(&mut used, 100, limits.conservative()), Ok(Reply::Null));
     assert_eq!(hoard(&mut used, too_many, LIMITS), Ok(Reply::Null));
-    assert_eq!(hoard(&mut used, too_many, limits.cautious()), Err(Stop::Memory));
+    assert_eq!(hoard(&mut used, too_many, limits.conservative()), Err(Stop::Memory));
 }
 
 #[test]

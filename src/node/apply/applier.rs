@@ -11,18 +11,18 @@ use resp::Reply;
 use super::counts::AppliedCounts;
 use super::deferred;
 use crate::command::apply::{
-    ApplyError, CountedLater, Effects, Mode, Progress, Replies, apply_batch_observed,
+    ApplyError, Effects, Mode, PendingCount, Progress, Replies, apply_batch_observed,
 };
 use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped};
 use crate::node::environment::{Applied, ApplyJob};
-use crate::node::event::{EventListener, News};
+use crate::node::event::{EventListener, NodeEvent};
 use crate::node::members_row::change_members;
-use crate::node::message::HeadName;
+use crate::node::message::SnapshotId;
 use crate::node::panics;
 use crate::node::refusal::Refusal;
-use crate::node::snapshot::{Frozen, HeadDirectory, HeadFileError, HeadInfo};
-use crate::node::submission::{Answers, Submission, Waiter};
-use crate::node::tracking::Keepers;
+use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotFileError, SnapshotInfo};
+use crate::node::submission::{Submission, SubmissionReplies, Waiter};
+use crate::node::tracking::TrackingClients;
 use crate::paxos::{Entry, Position, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{RowsMut, Store, StoreError};
@@ -36,9 +36,9 @@ pub struct Applier {
     applied: Applied,
     counts: Arc<AppliedCounts>,
     cluster_known: Option<ClusterListener>,
-    on_news: Option<EventListener>,
+    on_node_event: Option<EventListener>,
     /// The keyspace notification classes that apply until CONFIG SET stores others through the log.
-    events_at_first: EventClasses,
+    default_event_classes: EventClasses,
     /// The keyspace notification classes in effect.
     events: EventClasses,
     /// The end of the log at startup. Entries up to here are replayed without keyspace
@@ -58,27 +58,27 @@ impl Applier {
             deferred: Vec::new(),
             counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
-            on_news: None,
-            events_at_first: EventClasses::NONE,
+            on_node_event: None,
+            default_event_classes: EventClasses::NONE,
             events: EventClasses::NONE,
             replayed_until: Position::default(),
         }
     }
 
-    /// Enables keyspace notifications for entries after `replayed_until`. The classes in `default_classes` apply
-    /// unless the store has a setting of its own.
+    /// Enables keyspace notifications for entries after `replayed_until`. The classes in
+    /// `default_classes` apply unless the store has a setting of its own.
     pub fn enable_notifications(
         &mut self,
         default_classes: EventClasses,
         replayed_until: Position,
     ) -> Result<(), StoreError> {
-        (self.events_at_first, self.replayed_until) = (default_classes, replayed_until);
+        (self.default_event_classes, self.replayed_until) = (default_classes, replayed_until);
         self.read_events()
     }
 
     fn read_events(&mut self) -> Result<(), StoreError> {
         let stored = EventClasses::read(&self.store.read())?;
-        self.note_events(stored.unwrap_or(self.events_at_first));
+        self.note_events(stored.unwrap_or(self.default_event_classes));
         Ok(())
     }
 
@@ -96,13 +96,13 @@ impl Applier {
     }
 
     /// Sets the callback that receives the events of applied entries.
-    pub fn tell_news(&mut self, on_news: EventListener) {
-        self.on_news = Some(on_news);
+    pub fn set_event_listener(&mut self, on_node_event: EventListener) {
+        self.on_node_event = Some(on_node_event);
     }
 
-    fn emit(&self, event: News) {
-        if let Some(on_news) = &self.on_news {
-            on_news(event);
+    fn emit(&self, event: NodeEvent) {
+        if let Some(on_node_event) = &self.on_node_event {
+            on_node_event(event);
         }
     }
 
@@ -137,10 +137,10 @@ impl Applier {
 
     /// Freezes the current state for a snapshot. `position` must be the last applied entry. Returns
     /// `None` while the state is unconfirmed.
-    pub fn freeze(&self, position: Position) -> Option<Frozen> {
+    pub fn freeze(&self, position: Position) -> Option<FrozenState> {
         let Applied { index, stamp_ms, changes, .. } = self.applied;
         assert_eq!(index, position.index, "the store is not at the entry to freeze");
-        let frozen = || Frozen { position, stamp_ms, changes, view: self.store.freeze() };
+        let frozen = || FrozenState { position, stamp_ms, changes, view: self.store.freeze() };
         self.applied.skipped.is_none().then(frozen)
     }
 
@@ -148,18 +148,18 @@ impl Applier {
     /// snapshot is damaged, or if the store has already reached its index.
     pub fn install(
         &mut self,
-        heads: &HeadDirectory,
-        name: HeadName,
-    ) -> Result<Option<HeadInfo>, HeadFileError> {
+        snapshots: &SnapshotDirectory,
+        name: SnapshotId,
+    ) -> Result<Option<SnapshotInfo>, SnapshotFileError> {
         if name.index <= self.applied.index {
-            heads.discard(name)?;
+            snapshots.discard(name)?;
             return Ok(None);
         }
-        let Some(head) = heads.adopt(name)? else { return Ok(None) };
-        heads.load(head.name, &self.store)?;
+        let Some(snapshot) = snapshots.adopt(name)? else { return Ok(None) };
+        snapshots.load(snapshot.name, &self.store)?;
         let meta = Meta::read(&self.store.read())?;
         self.applied = Applied {
-            index: head.name.index,
+            index: snapshot.name.index,
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
@@ -172,10 +172,10 @@ impl Applier {
         };
         self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         self.read_events()?;
-        heads.note_saved(self.applied.changes);
-        self.emit(News::Changed(Changed::ALL, Keepers::default()));
-        self.emit(News::Swapped);
-        Ok(Some(head))
+        snapshots.note_saved(self.applied.changes);
+        self.emit(NodeEvent::Changed(Changed::ALL, TrackingClients::default()));
+        self.emit(NodeEvent::Swapped);
+        Ok(Some(snapshot))
     }
 
     /// Applies the entries. Each one becomes visible atomically before its clients get their
@@ -183,7 +183,7 @@ impl Applier {
     ///
     /// # Errors
     /// Every error is fatal: the node must stop.
-    pub fn apply(&mut self, job: ApplyJob) -> Result<Vec<Frozen>, ApplyError> {
+    pub fn apply(&mut self, job: ApplyJob) -> Result<Vec<FrozenState>, ApplyError> {
         let mut frozen = Vec::new();
         for (entry, mut waiters) in job.entries {
             if entry.index <= self.applied.index {
@@ -191,8 +191,9 @@ impl Applier {
             }
             assert_eq!(entry.index, self.applied.index.next(), "an entry is applied out of order");
             let wanted = wanted(&waiters);
-            let keepers = keepers(&waiters);
-            let mut effects = self.apply_entry(&entry, wanted, keepers.keep_reads())?;
+            let tracking_clients = tracking_clients(&waiters);
+            let mut effects =
+                self.apply_entry(&entry, wanted, tracking_clients.tracks_any_reads())?;
             if self.applied.skipped.is_some() {
                 // An unconfirmed state must not produce replies or events.
                 waiters.iter_mut().for_each(|waiter| waiter.answer(Err(Refusal::Uncertain)));
@@ -203,15 +204,18 @@ impl Applier {
                 (effects.changed, effects.swapped, effects.removal_ended) =
                     (Changed::ALL, true, true);
             }
-            let head_requested = effects.head_requested;
+            let snapshot_requested = effects.snapshot_requested;
             if effects.removal_ended {
-                self.emit(News::RemovalEnded);
+                self.emit(NodeEvent::RemovalEnded);
             }
             if effects.swapped {
-                self.emit(News::Swapped);
+                self.emit(NodeEvent::Swapped);
             }
             if !effects.changed.is_empty() {
-                self.emit(News::Changed(std::mem::take(&mut effects.changed), keepers));
+                self.emit(NodeEvent::Changed(
+                    std::mem::take(&mut effects.changed),
+                    tracking_clients,
+                ));
             }
             let mut published = std::mem::take(&mut effects.published);
             published.retain(|it| match it {
@@ -222,20 +226,20 @@ impl Applier {
                 }
             });
             if !published.is_empty() {
-                self.emit(News::Published(published));
+                self.emit(NodeEvent::Published(published));
             }
             let filled = std::mem::take(&mut effects.filled);
             let answers = self.distribute(effects, waiters);
             let send_replies = move || {
                 answers.into_iter().for_each(|(mut waiter, answers)| waiter.answer(Ok(answers)));
             };
-            match &self.on_news {
-                Some(on_news) if !filled.is_empty() => {
-                    on_news(News::Filled(filled, Box::new(send_replies)))
+            match &self.on_node_event {
+                Some(on_node_event) if !filled.is_empty() => {
+                    on_node_event(NodeEvent::ReadyKey(filled, Box::new(send_replies)))
                 }
                 _ => send_replies(),
             }
-            if head_requested {
+            if snapshot_requested {
                 frozen.extend(self.freeze(entry.position()));
             }
         }
@@ -253,9 +257,9 @@ impl Applier {
         let (rows, effects) = loop {
             let mut rows = self.store.entry();
             match panics::contain(|| self.run(entry, &mut rows, mode, &progress)) {
-                Ok(Err(error @ ApplyError::HalfDone(_))) if !mode.in_parts => {
+                Ok(Err(error @ ApplyError::FailedAfterChange(_))) if !mode.undo_each_command => {
                     tracing::error!(index = %entry.index, "{error}; the command is rolled back on all nodes");
-                    mode.in_parts = true;
+                    mode.undo_each_command = true;
                 }
                 Ok(effects) => break (rows, effects?),
                 Err(_) => {
@@ -266,7 +270,7 @@ impl Applier {
                         "a command panicked and is skipped; this node serves no client until the cluster has \
                          confirmed its state. Please report this bug"
                     );
-                    self.emit(News::Script(None));
+                    self.emit(NodeEvent::Script(None));
                     progress.skipped.push(item);
                 }
             }
@@ -283,22 +287,28 @@ impl Applier {
         Ok(effects)
     }
 
-    /// Gives each waiter its part of an entry's replies. A waiter with deferred items is not returned.
-    fn distribute(&mut self, effects: Effects, waiters: Vec<Waiter>) -> Vec<(Waiter, Answers)> {
+    /// Gives each waiter its part of an entry's replies. A waiter with deferred items is not
+    /// returned.
+    fn distribute(
+        &mut self,
+        effects: Effects,
+        waiters: Vec<Waiter>,
+    ) -> Vec<(Waiter, SubmissionReplies)> {
         let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
-        let Effects { mut replies, counted_later, .. } = effects;
+        let Effects { mut replies, pending_counts, .. } = effects;
         if plants(Bug::RepliesSwapped) {
             replies.reverse();
         }
-        let (mut replies, mut counted_later) =
-            (replies.into_iter(), counted_later.into_iter().peekable());
+        let (mut replies, mut pending_counts) =
+            (replies.into_iter(), pending_counts.into_iter().peekable());
         let (mut first, mut complete) = (0, Vec::with_capacity(waiters.len()));
         for waiter in waiters {
             let count = waiter.count as usize;
             let part: Vec<Reply> = replies.by_ref().take(count).collect();
-            let mut answers = Answers { replies: part, counted_later: Vec::new(), time_ms };
-            while let Some(later) = counted_later.next_if(|later| later.item < first + count) {
-                answers.counted_later.push(CountedLater { item: later.item - first, ..later });
+            let mut answers =
+                SubmissionReplies { replies: part, pending_counts: Vec::new(), time_ms };
+            while let Some(later) = pending_counts.next_if(|later| later.item < first + count) {
+                answers.pending_counts.push(PendingCount { item: later.item - first, ..later });
             }
             first += count;
             match waiter.is_finished_by(answers.replies.len()) {
@@ -311,7 +321,13 @@ impl Applier {
 
     fn mode(&self, replies: Replies, notes_reads: bool) -> Mode {
         let cluster_version = self.applied.cluster.map_or(0, |(_, version)| version);
-        Mode { replies, cluster_version, events: self.events, notes_reads, in_parts: false }
+        Mode {
+            replies,
+            cluster_version,
+            events: self.events,
+            notes_reads,
+            undo_each_command: false,
+        }
     }
 
     /// Writes the entry's changes to `rows`. The applier's own state does not change.
@@ -324,7 +340,7 @@ impl Applier {
     ) -> Result<Effects, ApplyError> {
         match &entry.value {
             Value::Batch(batch) => {
-                let on_script = |call| self.emit(News::Script(call));
+                let on_script = |call| self.emit(NodeEvent::Script(call));
                 return apply_batch_observed(
                     entry.index.0,
                     batch,
@@ -348,16 +364,16 @@ impl Applier {
         }
         Ok(Effects {
             replies: Vec::new(),
-            counted_later: Vec::new(),
+            pending_counts: Vec::new(),
             removal_ended: false,
-            head_requested: false,
+            snapshot_requested: false,
             stamp_ms: self.applied.stamp_ms,
             ahead_ms: self.applied.ahead_ms,
             earliest_deadline_ms: self.applied.earliest_deadline_ms,
             expired_keys: 0,
             expired_fields: 0,
             changes: 0,
-            names_cluster: false,
+            sets_cluster_record: false,
             changes_skips: false,
             filled: Vec::new(),
             swapped: false,
@@ -369,7 +385,7 @@ impl Applier {
 
     /// Updates the progress and the counters after an entry has become visible.
     fn note(&mut self, entry: &Entry, effects: &Effects) -> Result<(), StoreError> {
-        let cluster = match effects.names_cluster {
+        let cluster = match effects.sets_cluster_record {
             true => self.read_cluster()?,
             false => self.applied.cluster,
         };
@@ -393,16 +409,16 @@ impl Applier {
 }
 
 /// Returns the tracking clients of an entry's items.
-fn keepers(waiters: &[Waiter]) -> Keepers {
-    let (mut keepers, mut before) = (Keepers::default(), 0);
+fn tracking_clients(waiters: &[Waiter]) -> TrackingClients {
+    let (mut tracking_clients, mut before) = (TrackingClients::default(), 0);
     for waiter in waiters {
         // A client that already got UNCERTAIN needs the invalidations even with NOLOOP.
         if waiter.respond.is_some() {
-            keepers.append(before, &waiter.keepers);
+            tracking_clients.append(before, &waiter.tracking_clients);
         }
         before += waiter.count;
     }
-    keepers
+    tracking_clients
 }
 
 /// Returns whether any client still waits for the entry's replies.
@@ -421,13 +437,13 @@ mod tests {
     use crate::command::batch::{encode_command, seal};
     use crate::keyspace::View;
     use crate::paxos::{Ballot, Index};
-    use crate::store::{StoreOptions, StorePlace};
+    use crate::store::{StoreLocation, StoreOptions};
 
     /// Otherwise such an entry would stop every node, and again after each restart.
     #[test]
     fn a_command_that_fails_half_way_is_rolled_back() {
         let (store, _) =
-            Store::open(StoreOptions::default(), StorePlace::in_memory()).expect("opens");
+            Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
         let mut applier = Applier::new(store.clone(), Applied::default());
         let entry = |index: u64, lines: &[&str]| {
             let mut items = BytesMut::new();

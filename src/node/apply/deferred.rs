@@ -1,10 +1,12 @@
-//! Proposes again the commands that did not fit in their entry's budget (see `command/apply/mod.rs`).
+//! Proposes again the commands that did not fit in their entry's budget (see
+//! `command/apply/mod.rs`).
 //!
-//! The deferred items are always the end of a submission, and a connection has one submission at a time, so its
-//! commands stay in order. The client gets all replies together, once the last item has an outcome.
+//! The deferred items are always the end of a submission, and a connection has one submission at a
+//! time, so its commands stay in order. The client gets all replies together, once the last item
+//! has an outcome.
 //!
-//! The rest is proposed in pieces, each at most twice as long as what the previous entry applied. The log therefore
-//! grows linearly, even if every item uses up an entry.
+//! The rest is proposed in pieces, each at most twice as long as what the previous entry applied.
+//! The log therefore grows linearly, even if every item uses up an entry.
 
 use std::sync::Arc;
 
@@ -12,11 +14,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-use crate::command::apply::CountedLater;
+use crate::command::apply::PendingCount;
 use crate::command::batch::Items;
 use crate::command::limits::held_replies_too_large;
 use crate::node::refusal::Refusal;
-use crate::node::submission::{Answers, Outcome, Remainder, Respond, Submission, Waiter};
+use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
 
 /// The most reply bytes that a submission may buffer while its remainder is proposed. Replies are
@@ -26,25 +28,28 @@ const HELD_BYTES_MAX: usize = 512 << 20;
 
 /// Returns the next piece of an unfinished submission, given the replies `done` of the last piece.
 /// Returns `None` if the client already has its outcome. The driver sets the piece's `read_at_us`.
-pub(super) fn next_piece(waiter: Waiter, done: Answers) -> Option<Submission> {
-    let Waiter { count, items, keepers, remainder, respond } = waiter;
+pub(super) fn next_piece(waiter: Waiter, done: SubmissionReplies) -> Option<Submission> {
+    let Waiter { count, items, tracking_clients, remainder, respond } = waiter;
     let (mut rest, mut respond) = match remainder {
         Some(rest) => (rest, respond?),
         None => {
-            let answers = Arc::<Mutex<Answers>>::default();
+            let answers = Arc::<Mutex<SubmissionReplies>>::default();
             let respond = collecting(answers.clone(), count as usize, respond?);
-            (Box::new(Remainder { items, count, keepers, answers, held_bytes: 0 }), respond)
+            (
+                Box::new(Remainder { items, count, tracking_clients, answers, held_bytes: 0 }),
+                respond,
+            )
         }
     };
     let applied = done.replies.len() as u32;
     rest.items = after(&rest.items, rest.count, applied);
     rest.count -= applied;
-    rest.keepers = rest.keepers.slice(applied..u32::MAX);
+    rest.tracking_clients = rest.tracking_clients.slice(applied..u32::MAX);
     rest.held_bytes += done.replies.iter().map(Reply::memory_bytes).sum::<usize>();
     append(&mut rest.answers.lock(), done);
     if rest.held_bytes > HELD_BYTES_MAX {
         let replies = vec![held_replies_too_large(); rest.count as usize];
-        respond(Ok(Answers { replies, ..Answers::default() }));
+        respond(Ok(SubmissionReplies { replies, ..SubmissionReplies::default() }));
         return None;
     }
     if plants(Bug::DeferredAndRefused) {
@@ -53,14 +58,15 @@ pub(super) fn next_piece(waiter: Waiter, done: Answers) -> Option<Submission> {
     // If other clients used up the entry's budget, this submission's piece need not shrink.
     let count = if applied == 0 { count } else { rest.count.min(2 * applied) };
     let length = rest.items.len() - after(&rest.items, rest.count, count).len();
-    let (items, keepers) = (rest.items.slice(..length), rest.keepers.slice(0..count));
+    let (items, tracking_clients) =
+        (rest.items.slice(..length), rest.tracking_clients.slice(0..count));
     Some(Submission {
         items,
         count,
         charge: 0,
         read_at_us: 0,
         remainder: Some(rest),
-        keepers,
+        tracking_clients,
         respond,
     })
 }
@@ -69,16 +75,17 @@ fn after(items: &Bytes, count: u32, skipped: u32) -> Bytes {
     Items::new(items.clone(), count).skip(skipped).expect("a session encoded these items")
 }
 
-fn append(answers: &mut Answers, more: Answers) {
+fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     let before = answers.replies.len();
-    let moved = |later: CountedLater| CountedLater { item: later.item + before, ..later };
-    answers.counted_later.extend(more.counted_later.into_iter().map(moved));
+    let moved = |later: PendingCount| PendingCount { item: later.item + before, ..later };
+    answers.pending_counts.extend(more.pending_counts.into_iter().map(moved));
     answers.replies.extend(more.replies);
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 
-/// Returns a callback that completes `answers` to `count` replies with the last outcome, and passes them on.
-fn collecting(answers: Arc<Mutex<Answers>>, count: usize, respond: Respond) -> Respond {
+/// Returns a callback that completes `answers` to `count` replies with the last outcome, and passes
+/// them on.
+fn collecting(answers: Arc<Mutex<SubmissionReplies>>, count: usize, respond: Respond) -> Respond {
     Box::new(move |last: Outcome| {
         let mut answers = std::mem::take(&mut *answers.lock());
         match last {
@@ -107,26 +114,32 @@ mod tests {
 
     use super::*;
     use crate::command::batch::encode_command;
-    use crate::node::Keepers;
+    use crate::node::TrackingClients;
 
     /// Returns a waiter for the commands `0`, `1` and so on.
     fn waiter(count: u32) -> (Waiter, Receiver<Outcome>) {
         let (mut items, (sender, outcome)) = (BytesMut::new(), channel());
         (0..count).for_each(|number| encode_command(&mut items, 0, &[number.to_string().into()]));
         let respond: Respond = Box::new(move |it| sender.send(it).expect("the receiver is open"));
-        let (items, keepers) = (items.freeze(), Keepers::default());
-        (Waiter { count, items, keepers, remainder: None, respond: Some(respond) }, outcome)
+        let (items, tracking_clients) = (items.freeze(), TrackingClients::default());
+        (
+            Waiter { count, items, tracking_clients, remainder: None, respond: Some(respond) },
+            outcome,
+        )
     }
 
     fn proposed(piece: Submission) -> Waiter {
-        let Submission { count, items, keepers, remainder, respond, .. } = piece;
-        Waiter { count, items, keepers, remainder, respond: Some(respond) }
+        let Submission { count, items, tracking_clients, remainder, respond, .. } = piece;
+        Waiter { count, items, tracking_clients, remainder, respond: Some(respond) }
     }
 
     /// Applies the waiter's first item, which replies with its own encoding.
-    fn first_reply(waiter: &Waiter) -> Answers {
+    fn first_reply(waiter: &Waiter) -> SubmissionReplies {
         let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
-        Answers { replies: vec![Reply::Bulk(waiter.items.slice(..length))], ..Answers::default() }
+        SubmissionReplies {
+            replies: vec![Reply::Bulk(waiter.items.slice(..length))],
+            ..SubmissionReplies::default()
+        }
     }
 
     #[test]

@@ -36,16 +36,22 @@ impl WallClockReports {
         self.reports.push((node, ahead_ms, now_us));
     }
 
-    /// Returns the offset of the log clock from real time, once a majority of `seats` has agreed
-    /// for long enough on one that is far from `known_ms`. `own_ms` is the offset from this node's
-    /// wall clock.
-    pub fn look(&mut self, own_ms: i64, known_ms: i64, seats: usize, now_us: u64) -> Option<i64> {
+    /// Returns the offset of the log clock from real time, once a majority of `member_count` has
+    /// agreed for long enough on one that is far from `known_ms`. `own_ms` is the offset from this
+    /// node's wall clock.
+    pub fn look(
+        &mut self,
+        own_ms: i64,
+        known_ms: i64,
+        member_count: usize,
+        now_us: u64,
+    ) -> Option<i64> {
         self.reports.retain(|(.., at_us)| now_us <= at_us + REPORT_VALID_US);
         let others = || self.reports.iter().map(|(_, ahead_ms, _)| *ahead_ms);
         let reports = || std::iter::once(own_ms).chain(others());
         let near = |one: i64, other: i64| one.abs_diff(other) <= AGREE_WITHIN_MS.unsigned_abs();
         let by_majority =
-            reports().find(|one| 2 * reports().filter(|it| near(*it, *one)).count() > seats);
+            reports().find(|one| 2 * reports().filter(|it| near(*it, *one)).count() > member_count);
         // The master's wall clock has been corrected if it is now closer to the majority than to
         // its old error.
         let wrong_ms = self.corrected_ms.saturating_add(self.own_behind_ms);
@@ -80,8 +86,8 @@ mod tests {
     fn found(own_ms: i64, others: &[i64], known_ms: i64) -> Option<(u64, i64, i64)> {
         let mut clocks = WallClockReports::default();
         (0..10).find_map(|second| {
-            for (seat, ahead_ms) in (1..).zip(others) {
-                clocks.hear(NodeId(seat), *ahead_ms, second * SECOND_US);
+            for (member_id, ahead_ms) in (1..).zip(others) {
+                clocks.hear(NodeId(member_id), *ahead_ms, second * SECOND_US);
             }
             let ahead_ms = clocks.look(own_ms, known_ms, 3, second * SECOND_US)?;
             Some((second, ahead_ms, clocks.own_behind_ms))
@@ -108,7 +114,8 @@ mod tests {
     fn a_masters_own_error_is_remembered_until_its_clock_is_fixed() {
         let mut clocks = WallClockReports::default();
         for second in 0..=3 {
-            (1..3).for_each(|seat| clocks.hear(NodeId(seat), HOUR_MS, second * SECOND_US));
+            (1..3)
+                .for_each(|member_id| clocks.hear(NodeId(member_id), HOUR_MS, second * SECOND_US));
             let found = clocks.look(0, 0, 3, second * SECOND_US);
             assert_eq!(found, (second == 3).then_some(HOUR_MS));
         }

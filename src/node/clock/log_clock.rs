@@ -89,7 +89,7 @@ impl StampClock {
     /// clock.
     pub fn lead(&mut self, wall_ms: u64, kept_ms: u64, now_us: u64) {
         let none_synchronized =
-            !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterTakesItsWallTime));
+            !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterJumpsToWallClock));
         let known_ms = if none_synchronized { wall_ms } else { kept_ms };
         let stamp_us = self.exact_us(now_us).max(known_ms * 1000);
         *self = StampClock { stamp_us, at_us: now_us, is_synchronized: true };

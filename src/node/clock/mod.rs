@@ -15,7 +15,7 @@ pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
 pub(super) use log_clock::REPORTED_OFFSET_MS;
 pub use log_clock::{StampClock, StampFloor};
 pub(super) use pause::DisruptionMarker;
-pub use pause::Standstill;
+pub use pause::PauseDetector;
 pub use system::{
     Reading, TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, wall_ms,
 };

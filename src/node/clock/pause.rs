@@ -19,17 +19,17 @@ const SLEW_DIVISOR: u64 = 8;
 
 /// Detects pauses by comparing successive readings of the boot clock and the wall clock.
 #[derive(Debug)]
-pub struct Standstill {
+pub struct PauseDetector {
     /// Shorter pauses are ignored.
     pause_us_min: u64,
     /// The boot clock and the wall clock at the last check, in microseconds.
     last_us: Option<(u64, u64)>,
 }
 
-impl Standstill {
+impl PauseDetector {
     /// Creates a detector that ignores pauses shorter than 2% of a lease.
-    pub fn new(lease_us: u64) -> Standstill {
-        Standstill { pause_us_min: lease_us / 50, last_us: None }
+    pub fn new(lease_us: u64) -> PauseDetector {
+        PauseDetector { pause_us_min: lease_us / 50, last_us: None }
     }
 
     /// Returns whether the wall clock has jumped ahead of the boot clock since the last check.
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_forward_jump_of_the_wall_clock_is_reported_once() {
-        let mut detector = Standstill::new(500_000);
+        let mut detector = PauseDetector::new(500_000);
         assert!(!detector.check(1_000_000, 50_000_000));
         assert!(!detector.check(1_010_000, 50_011_000), "slewed by a tenth");
         assert!(!detector.check(2_010_000, 51_111_000), "slewed for a whole second");

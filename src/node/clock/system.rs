@@ -42,7 +42,7 @@ impl Reading {
     /// Returns the boot clock: the unadjusted time since boot, including suspension, plus a fixed
     /// offset.
     pub fn elapsed_us(self) -> u64 {
-        let elapsed_us = match plants(Bug::LeasesBySteeredClock) {
+        let elapsed_us = match plants(Bug::LeasesUseSlewedClock) {
             true => self.boot_us,
             false => self.raw_us + (self.boot_us - self.monotonic_us),
         };

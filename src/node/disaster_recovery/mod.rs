@@ -22,11 +22,11 @@ use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, Identity, Skipped};
 use crate::node::environment::ApplyJob;
 use crate::node::members_row::forget_members;
-use crate::node::snapshot::{Frozen, HeadDirectory, HeadInfo};
+use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
 use crate::node::startup::{OpenedNode, StartError, finish_switch, switch};
 use crate::paxos::{Ballot, DurableState, Incarnation, Index, NodeId, Position, Rank, Save, Value};
 use crate::planted::{Bug, plants};
-use crate::store::{DrainProgress, FrozenView, Store, StoreError};
+use crate::store::{FlushProgress, FrozenView, Store, StoreError};
 use crate::transaction_log::{self, LogError, Reader, TransactionLog};
 
 pub use self::salvage::{Salvaged, salvage};
@@ -75,7 +75,7 @@ pub struct Survivor {
     /// The log clock at its last write, in ms since the epoch.
     pub updated_ms: Option<u64>,
     /// The number of members in its cluster; 0 before bootstrap.
-    pub seats: usize,
+    pub member_count: usize,
 }
 
 /// The cluster that a recovery starts.
@@ -86,7 +86,7 @@ pub struct NewCluster {
     /// The members' names, by member id.
     pub members: Vec<String>,
     /// The survivor's member id in the new cluster.
-    pub seat: NodeId,
+    pub member_id: NodeId,
     /// The survivor's new incarnation; raised if the old cluster has a higher one.
     pub incarnation: Incarnation,
     /// The operator allows the cluster to start without the commands that panic during the replay.
@@ -118,32 +118,35 @@ pub fn survey(
     node_name: &str,
 ) -> Result<Option<Survivor>, StartError> {
     finish_switch(&**disk, directory)?;
-    let head = HeadDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
-    let of_head = |head: &HeadInfo, accepted| Survivor {
-        rank: Rank::new(accepted, head.position),
-        chosen: head.position.index,
-        updated_ms: Some(head.stamp_ms),
-        seats: head.members.len(),
+    let snapshot =
+        SnapshotDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
+    let of_snapshot = |snapshot: &SnapshotInfo, accepted| Survivor {
+        rank: Rank::new(accepted, snapshot.position),
+        chosen: snapshot.position.index,
+        updated_ms: Some(snapshot.stamp_ms),
+        member_count: snapshot.members.len(),
     };
     let (path, options) = (directory.join("log"), transaction_log::Options::default());
     let (log, found) =
         match TransactionLog::open(disk.clone(), &path, &options, cluster_id, node_name) {
-            Err(LogError::Empty(_)) => return Ok(head.map(|head| of_head(&head, Ballot::ZERO))),
+            Err(LogError::Empty(_)) => {
+                return Ok(snapshot.map(|snapshot| of_snapshot(&snapshot, Ballot::ZERO)));
+            }
             opened => opened?,
         };
     let (reader, accepted) = (log.reader(), found.state.accepted);
     // As at startup, a snapshot replaces a log that does not contain its last entry.
-    if let Some(head) = &head
-        && head.position.index >= found.base.index
-        && reader.position_at(head.position.index) != Some(head.position)
+    if let Some(snapshot) = &snapshot
+        && snapshot.position.index >= found.base.index
+        && reader.position_at(snapshot.position.index) != Some(snapshot.position)
     {
-        return Ok(Some(of_head(head, accepted)));
+        return Ok(Some(of_snapshot(snapshot, accepted)));
     }
     let survivor = Survivor {
         rank: Rank::new(accepted, log.last()),
         chosen: found.chosen,
-        updated_ms: last_update_ms(&reader)?.or(head.map(|head| head.stamp_ms)),
-        seats: found.state.members.len(),
+        updated_ms: last_update_ms(&reader)?.or(snapshot.map(|snapshot| snapshot.stamp_ms)),
+        member_count: found.state.members.len(),
     };
     Ok((found.last > Index(0)).then_some(survivor))
 }
@@ -187,8 +190,8 @@ pub fn recover(
     let origin = origin(&opened, cluster);
     let frozen = state_at(origin, &opened, cluster)?;
     let old = opened.log.identity().clone();
-    let heads = HeadDirectory::open(disk.clone(), &staging.join("heads"), &old.cluster_id)?;
-    heads.write(&frozen, |bytes| {
+    let snapshots = SnapshotDirectory::open(disk.clone(), &staging.join("heads"), &old.cluster_id)?;
+    snapshots.write(&frozen, |bytes| {
         progress(Progress::Written(bytes));
         Ok(())
     })?;
@@ -238,9 +241,9 @@ fn replay(
 
 /// Moves full memtables out of memory.
 fn flush_full_memtables(store: &Store, last: Index) -> Result<(), RecoverError> {
-    while store.frozen_layers() > 0 {
-        match store.drain_step(&|| last.0)? {
-            DrainProgress::NoRoom if store.undrained().is_full() => {
+    while store.frozen_memtables() > 0 {
+        match store.flush_step(&|| last.0)? {
+            FlushProgress::DiskFull if store.unflushed().is_full() => {
                 return Err(RecoverError::DiskFull);
             }
             step if step.worked() => {}
@@ -257,7 +260,7 @@ fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
     let known = state.members.iter().copied().fold(opened.log.identity().incarnation, Ord::max);
     let ballot = Ballot {
         round: state.promised.round.max(last.ballot.round) + 1,
-        node: cluster.seat,
+        node: cluster.member_id,
         incarnation: cluster.incarnation.max(Incarnation(known.0 + 1)),
     };
     Position { index: last.index.next(), ballot }
@@ -268,7 +271,7 @@ fn state_at(
     origin: Position,
     opened: &OpenedNode,
     cluster: &NewCluster,
-) -> Result<Frozen, StoreError> {
+) -> Result<FrozenState, StoreError> {
     // The version stays, because the new cluster's nodes may run an older release. The master
     // raises it once it has heard from all of them.
     let version = ClusterRecord::read_version(&opened.store.read())?;
@@ -281,5 +284,5 @@ fn state_at(
     rows.commit(origin.index.0);
     let applied = opened.applier.applied();
     let view = opened.store.freeze();
-    Ok(Frozen { position: origin, stamp_ms: applied.stamp_ms, changes: applied.changes, view })
+    Ok(FrozenState { position: origin, stamp_ms: applied.stamp_ms, changes: applied.changes, view })
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::Disk;
-use crate::node::snapshot::HeadDirectory;
+use crate::node::snapshot::SnapshotDirectory;
 use crate::node::startup::{StartError, finish_switch};
 use crate::transaction_log::{LogError, Options, PartialLog, TransactionLog};
 
@@ -30,7 +30,7 @@ pub fn salvage(
 ) -> Result<Salvaged, StartError> {
     finish_switch(&**disk, directory)?;
     let snapshot =
-        HeadDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
+        SnapshotDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
     let base_of = |disk: &Arc<dyn Disk>| {
         let path = directory.join("log");
         TransactionLog::open(disk.clone(), &path, &Options::default(), cluster_id, node_name)

@@ -9,11 +9,11 @@ use crate::keyspace::{CLUSTER_VERSION, V1, View};
 use crate::node::startup::{CLUSTER_FILE, NodeSettings, open};
 use crate::node::{EarlyStop, VersionSettings};
 use crate::paxos::{Entry, Member, Membership, Settings};
-use crate::store::{EngineChoice, MemoryEngine, MemoryFile, StoreOptions, StorePlace};
+use crate::store::{EngineChoice, MemoryEngine, MemoryFile, StoreLocation, StoreOptions};
 
 const OLD: Identity = Identity(1);
 const NEW: Identity = Identity(2);
-const LAYERS_BYTES_MAX: usize = 64 << 10;
+const MEMTABLES_BYTES_MAX: usize = 64 << 10;
 
 /// The storage that survives a restart of the process.
 #[derive(Clone)]
@@ -76,11 +76,11 @@ impl Machine {
     }
 
     fn open_on(&self, disk: &Arc<dyn Disk>) -> Result<OpenedNode, StartError> {
-        let place = StorePlace {
+        let place = StoreLocation {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
             control_file: Box::new(self.trust.clone()),
-            ..StorePlace::in_memory()
+            ..StoreLocation::in_memory()
         };
         let member = |name| Member { name, ..Member::default() };
         let members = names().into_iter().map(member).collect();
@@ -89,13 +89,13 @@ impl Machine {
             paxos: Settings::new(NodeId(0), Incarnation(0), 3, 500_000),
 
             store: StoreOptions {
-                layer_bytes: LAYERS_BYTES_MAX / 8,
-                layers_bytes_max: LAYERS_BYTES_MAX,
+                memtable_bytes: MEMTABLES_BYTES_MAX / 8,
+                memtables_bytes_max: MEMTABLES_BYTES_MAX,
                 spill_directory: self.spill_directory.clone(),
                 ..StoreOptions::with_cache(0)
             },
             log: transaction_log::Options::with_segment_bytes(16 << 10),
-            head_every_bytes: 1 << 30,
+            snapshot_every_bytes: 1 << 30,
             versions: VersionSettings { highest: CLUSTER_VERSION, raise_after_us: None },
             early_stop: EarlyStop::default(),
         };
@@ -110,7 +110,7 @@ impl Machine {
         let cluster = NewCluster {
             identity: NEW,
             members: names(),
-            seat: NodeId(0),
+            member_id: NodeId(0),
             incarnation: Incarnation(3),
             log: transaction_log::Options::with_segment_bytes(16 << 10),
             skips_failed_commands: false,
@@ -182,15 +182,15 @@ fn memory_stays_within_the_stores_bound() {
     let opened = machine.open().unwrap();
     let (store, mut most_bytes, mut replayed) = (opened.store.clone(), 0, Index(0));
     let mut progress = |progress| {
-        most_bytes = most_bytes.max(store.undrained().memory_bytes);
+        most_bytes = most_bytes.max(store.unflushed().memory_bytes);
         if let Progress::Replayed(index) = progress {
             replayed = index;
         }
     };
     machine.recover(opened, &mut progress).unwrap();
     assert_eq!(replayed, Index(400));
-    assert!(most_bytes <= LAYERS_BYTES_MAX, "{most_bytes} bytes");
-    assert_eq!(store.drained(), 300, "only chosen entries reach the engine");
+    assert!(most_bytes <= MEMTABLES_BYTES_MAX, "{most_bytes} bytes");
+    assert_eq!(store.flushed(), 300, "only chosen entries reach the engine");
     drop(store);
     machine.assert_recovered(400);
 }

@@ -5,9 +5,9 @@
 //! between, because the file holds everything that the other two need.
 
 use super::Driver;
-use crate::node::environment::{Environment, HeadJob};
-use crate::node::message::{HeadChunk, HeadName, NodeMessage};
-use crate::node::snapshot::{Fetch, HeadInfo, HeadSize};
+use crate::node::environment::{Environment, SnapshotJob};
+use crate::node::message::{NodeMessage, SnapshotChunk, SnapshotId};
+use crate::node::snapshot::{Fetch, SnapshotInfo, SnapshotSize};
 use crate::node::status::CatchUp;
 use crate::paxos::NodeId;
 
@@ -15,7 +15,7 @@ use crate::paxos::NodeId;
 pub(super) struct CatchUpState {
     fetch: Option<Fetch>,
     /// A snapshot that is installed in the store, but not yet in the log.
-    installed: Option<HeadInfo>,
+    installed: Option<SnapshotInfo>,
 }
 
 impl CatchUpState {
@@ -69,19 +69,19 @@ impl Driver {
     pub(super) fn on_chunk(
         &mut self,
         from: NodeId,
-        chunk: HeadChunk,
+        chunk: SnapshotChunk,
         environment: &mut dyn Environment,
     ) {
         let now_us = self.now_us();
         let Some(fetch) = &mut self.catch_up.fetch else { return };
         for chunk in fetch.receive(from, chunk, now_us) {
-            environment.head(HeadJob::Keep(chunk));
+            environment.snapshot(SnapshotJob::Keep(chunk));
         }
     }
 
     pub(super) fn on_chunk_stored(
         &mut self,
-        name: HeadName,
+        name: SnapshotId,
         kept_bytes: u64,
         size_bytes: u64,
         environment: &mut dyn Environment,
@@ -90,29 +90,29 @@ impl Driver {
         let Some(fetch) = &mut self.catch_up.fetch else { return };
         if fetch.kept(name, kept_bytes, now_us) {
             tracing::info!(index = %name.index, size_bytes, "snapshot received; installing it");
-            environment.head(HeadJob::Install(name));
+            environment.snapshot(SnapshotJob::Install(name));
         }
     }
 
-    pub(super) fn on_snapshot_installed(&mut self, installed: Option<HeadInfo>) {
+    pub(super) fn on_snapshot_installed(&mut self, installed: Option<SnapshotInfo>) {
         self.catch_up.fetch = None;
         let Some(installed) = installed else { return };
         let node = self.node();
         // The fetched snapshot now counts as one of this node's own.
-        self.heads.written(node, installed.name, installed.size);
+        self.snapshots.written(node, installed.name, installed.size);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
         self.dispatched = installed.position.index;
         self.catch_up.installed = Some(installed);
-        self.install_head_in_log();
+        self.install_snapshot_in_log();
     }
 
     /// Resets the log to the snapshot that the store has loaded, as soon as Paxos allows it.
-    pub(super) fn install_head_in_log(&mut self) {
+    pub(super) fn install_snapshot_in_log(&mut self) {
         let Some(installed) = &self.catch_up.installed else { return };
         let (now_us, position) = (self.now_us(), installed.position);
         if self.replica.chosen() >= position.index
-            || self.replica.head_installed(now_us, position, &installed.members)
+            || self.replica.snapshot_installed(now_us, position, &installed.members)
         {
             tracing::info!(index = %position.index, "caught up from a snapshot");
             self.catch_up.installed = None;
@@ -121,16 +121,16 @@ impl Driver {
 
     pub(super) fn on_snapshot_written(
         &mut self,
-        name: HeadName,
-        size: HeadSize,
+        name: SnapshotId,
+        size: SnapshotSize,
         environment: &mut dyn Environment,
     ) {
         let node = self.node();
-        self.heads.written(node, name, size);
+        self.snapshots.written(node, name, size);
         for other in self.others() {
-            environment.send(other, NodeMessage::HeadDigest(name));
+            environment.send(other, NodeMessage::SnapshotDigest(name));
         }
         self.log_pins.written();
-        self.collapse_log(environment);
+        self.compact_log(environment);
     }
 }

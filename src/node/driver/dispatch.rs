@@ -18,7 +18,7 @@ impl Driver {
             && !self.reading_for_apply
         {
             let bytes: usize = self.dispatched_bytes.iter().map(|(_, bytes)| bytes).sum();
-            let full = bytes > APPLY_BYTES_MAX || environment.over_bound();
+            let full = bytes > APPLY_BYTES_MAX || environment.is_memory_full();
             if full || self.catch_up.installing() || self.awaits_replacement() {
                 return;
             }
@@ -60,7 +60,7 @@ impl Driver {
         let Some((last, _)) = job.last() else { return };
         self.dispatched = last.index;
         let bytes = job.iter().map(|(entry, _)| entry.value.size_bytes()).sum();
-        self.heads.logged(bytes as u64);
+        self.snapshots.logged(bytes as u64);
         self.log_pins.logged(bytes as u64);
         self.dispatched_bytes.push_back((last.index, bytes));
         environment.apply(ApplyJob { entries: job });

@@ -9,7 +9,7 @@
 //! handover only makes the election fast.
 
 use super::Driver;
-use crate::node::environment::{Environment, HandOverOrder};
+use crate::node::environment::{Environment, HandOverRequest};
 use crate::node::message::NodeMessage;
 use crate::node::status::HandOverState;
 use crate::paxos::{Ballot, FollowerStatus, Index, NodeId};
@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT_US: u64 = 10_000_000;
 /// A handover in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HandOver {
-    order: HandOverOrder,
+    order: HandOverRequest,
     deadline_us: u64,
     /// The start of the current pause of writes, if there is one.
     paused_since_us: Option<u64>,
@@ -34,7 +34,7 @@ pub(super) struct HandOver {
 }
 
 impl Driver {
-    pub(super) fn begin_hand_over(&mut self, order: HandOverOrder) {
+    pub(super) fn begin_hand_over(&mut self, order: HandOverRequest) {
         if !self.serves() || self.hand_over.is_some() || self.stopping() {
             return;
         }
@@ -69,7 +69,7 @@ impl Driver {
     pub(super) fn on_mastership_request(&mut self, from: NodeId, ballot: Ballot) {
         if self.replica.is_leader() && ballot == self.replica.state().promised {
             let timeout_us = Some(REQUEST_TIMEOUT_US);
-            self.begin_hand_over(HandOverOrder { target: Some(from), force: false, timeout_us });
+            self.begin_hand_over(HandOverRequest { target: Some(from), force: false, timeout_us });
         }
     }
 

@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 
 use super::Driver;
-use crate::node::environment::{Environment, HeadJob};
-use crate::node::message::HeadName;
+use crate::node::environment::{Environment, SnapshotJob};
+use crate::node::message::SnapshotId;
 use crate::paxos::{Index, NodeId};
 
 /// A pin ends when its follower has been silent for this long.
@@ -32,7 +32,7 @@ pub(super) struct LogPins {
 #[derive(Debug)]
 struct Pin {
     /// The snapshot's index.
-    head: Index,
+    snapshot: Index,
     /// The follower needs the entries after this one.
     after: Index,
     requested_at_us: u64,
@@ -63,46 +63,52 @@ impl Driver {
     pub(super) fn on_snapshot_request(
         &mut self,
         from: NodeId,
-        partial: Option<HeadName>,
+        partial: Option<SnapshotId>,
         offset_bytes: u64,
         environment: &mut dyn Environment,
     ) {
         let base = self.replica.base().index;
         // A snapshot is usable only if the log continues from it.
-        let usable = |name: &HeadName| name.index >= base;
+        let usable = |name: &SnapshotId| name.index >= base;
         let partial = partial.filter(usable);
-        let Some(name) = partial.or(self.heads.newest().filter(usable)) else {
-            return self.write_own_head(environment);
+        let Some(name) = partial.or(self.snapshots.newest().filter(usable)) else {
+            return self.write_own_snapshot(environment);
         };
-        let (head, now_us) = (name.index, self.now_us());
-        let new = || Pin { head, after: head, requested_at_us: 0, logged_bytes: 0, lag: u64::MAX };
+        let (snapshot, now_us) = (name.index, self.now_us());
+        let new = || Pin {
+            snapshot,
+            after: snapshot,
+            requested_at_us: 0,
+            logged_bytes: 0,
+            lag: u64::MAX,
+        };
         let pin = self.log_pins.pins.entry(from).or_insert_with(new);
-        if pin.head != head {
+        if pin.snapshot != snapshot {
             *pin = new();
         }
-        (pin.after, pin.requested_at_us) = (head, now_us);
-        environment.head(HeadJob::Serve { to: from, partial, offset_bytes });
+        (pin.after, pin.requested_at_us) = (snapshot, now_us);
+        environment.snapshot(SnapshotJob::Serve { to: from, partial, offset_bytes });
     }
 
     pub(super) fn on_snapshot_damaged(
         &mut self,
-        name: HeadName,
+        name: SnapshotId,
         environment: &mut dyn Environment,
     ) {
-        self.heads.remove(name);
-        self.write_own_head(environment);
+        self.snapshots.remove(name);
+        self.write_own_snapshot(environment);
     }
 
     /// Writes a snapshot on this node without proposing an entry. There may be no quorum, or no
     /// cluster yet, until the node that needs the snapshot has caught up.
-    fn write_own_head(&mut self, environment: &mut dyn Environment) {
+    fn write_own_snapshot(&mut self, environment: &mut dyn Environment) {
         let position = self.replica.position_at(self.dispatched);
         if let Some(position) = position.filter(|position| position.index > Index(0))
             && self.now_us() >= self.log_pins.write_at_us
             && !self.catch_up.installing()
         {
             self.log_pins.write_at_us = u64::MAX;
-            environment.head(HeadJob::Write(position));
+            environment.snapshot(SnapshotJob::Write(position));
         }
     }
 
@@ -114,8 +120,8 @@ impl Driver {
         }
         let (now_us, chosen) = (self.now_us(), self.replica.chosen());
         let followers = self.replica.followers();
-        let newest = self.heads.newest().map_or(Index(0), |name| name.index);
-        let state_bytes = self.heads.newest_size().state_bytes;
+        let newest = self.snapshots.newest().map_or(Index(0), |name| name.index);
+        let state_bytes = self.snapshots.newest_size().state_bytes;
         let logged_bytes_max = LOGGED_BYTES_MAX.max(state_bytes.saturating_mul(STATES_LOGGED_MAX));
         let (pins, disk_nearly_full) = (&mut self.log_pins.pins, self.disk_nearly_full);
         let before = pins.len();
@@ -124,7 +130,7 @@ impl Driver {
             let matched = follower.map_or(Index(0), |follower| follower.matched);
             let silent_us = follower.map_or(u64::MAX, |follower| follower.silent_us);
             let silent = silent_us.min(now_us - pin.requested_at_us) > SILENT_US_MAX;
-            let installed = matched >= pin.head;
+            let installed = matched >= pin.snapshot;
             pin.after = pin.after.max(matched);
             let lag = chosen.0.saturating_sub(pin.after.0);
             if pin.logged_bytes > logged_bytes_max && installed && lag < pin.lag {
@@ -139,20 +145,20 @@ impl Driver {
             let needs_space = disk_nearly_full && pin.after < newest;
             let ends = caught_up || silent || too_slow || needs_space;
             if ends {
-                environment.head(HeadJob::Release(*node));
+                environment.snapshot(SnapshotJob::Release(*node));
             }
             !ends
         });
         if pins.len() < before {
-            self.collapse_log(environment);
+            self.compact_log(environment);
         }
     }
 
     /// Compacts the part of the log that neither this node's snapshots nor a pin need.
-    pub(super) fn collapse_log(&self, environment: &mut dyn Environment) {
-        if let Some(below) = self.heads.log_needed_from() {
+    pub(super) fn compact_log(&self, environment: &mut dyn Environment) {
+        if let Some(below) = self.snapshots.log_needed_from() {
             let pinned = self.log_pins.pins.values().map(|pin| pin.after.next());
-            environment.collapse_log(pinned.fold(below, Ord::min));
+            environment.compact_log(pinned.fold(below, Ord::min));
         }
     }
 }

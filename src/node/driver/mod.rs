@@ -34,9 +34,9 @@ use self::skips::SkipState;
 use crate::command::delete_only;
 use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, WallClockReports};
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
-use crate::node::message::{HeadName, NodeMessage};
+use crate::node::message::{NodeMessage, SnapshotId};
 use crate::node::refusal::Refusal;
-use crate::node::snapshot::{HeadSize, SnapshotSchedule};
+use crate::node::snapshot::{SnapshotSchedule, SnapshotSize};
 use crate::node::status::{HandOverState, Role, Status};
 use crate::node::submission::Submission;
 use crate::node::version_gate::{MemberVersions, VersionGate, VersionSettings};
@@ -45,7 +45,7 @@ use crate::paxos::{
     Settings,
 };
 
-pub use self::proposals::answer_within_us;
+pub use self::proposals::write_timeout_us;
 
 /// A node with more chosen entries left to apply does not stand for election. This is about 100 ms
 /// of work.
@@ -68,11 +68,11 @@ pub struct DriverSetup {
     /// The progress of the store.
     pub applied: Applied,
     /// This node's snapshots with their sizes, oldest first.
-    pub heads: Vec<(HeadName, HeadSize)>,
+    pub snapshots: Vec<(SnapshotId, SnapshotSize)>,
     /// The bytes of log between two snapshots.
-    pub head_every_bytes: u64,
+    pub snapshot_every_bytes: u64,
     /// The bytes of log since the newest snapshot.
-    pub log_bytes_since_head: u64,
+    pub log_bytes_since_snapshot: u64,
     /// The highest supported cluster version, and the delay before a raise.
     pub versions: VersionSettings,
     /// The seed for all random choices.
@@ -119,7 +119,7 @@ pub struct Driver {
     /// The cluster version that the log was last marked with.
     log_marked: u16,
 
-    heads: SnapshotSchedule,
+    snapshots: SnapshotSchedule,
     catch_up: CatchUpState,
     log_pins: LogPins,
     disk_nearly_full: bool,
@@ -154,7 +154,7 @@ impl Driver {
             serving_until_us: 0,
             serving_from: Index(0),
             refusal: Refusal::ClusterDown("no master is known"),
-            updates_refused: None,
+            write_refusal: None,
             stamp_floor: Default::default(),
             master: None,
             leader_silent_us: 0,
@@ -170,13 +170,13 @@ impl Driver {
             lease_until_us: 0,
             followers: Vec::new(),
             queued: 0,
-            head: None,
-            head_mismatch: None,
+            snapshot: None,
+            snapshot_mismatch: None,
             conflict: None,
             catch_up: None,
             cluster: applied.cluster,
             versions: MemberVersions::default(),
-            founding_lacks: Vec::new(),
+            bootstrap_missing: Vec::new(),
             updates_lack: Vec::new(),
             followed_until_us: 0,
             ahead_ms: applied.ahead_ms,
@@ -200,10 +200,10 @@ impl Driver {
             cluster_proposed_until_us: 0,
             version_gate: VersionGate::new(start.versions),
             log_marked: 0,
-            heads: SnapshotSchedule::new(
-                start.heads,
-                start.head_every_bytes,
-                start.log_bytes_since_head,
+            snapshots: SnapshotSchedule::new(
+                start.snapshots,
+                start.snapshot_every_bytes,
+                start.log_bytes_since_snapshot,
             ),
             catch_up: CatchUpState::default(),
             log_pins: LogPins::default(),
@@ -241,19 +241,19 @@ impl Driver {
         let to_apply = self.replica.chosen().0.saturating_sub(self.applied.index.0);
         self.replica
             .set_catching_up(to_apply > CANDIDATE_BACKLOG_MAX || self.yields_to_confirmed_nodes());
-        if environment.stood_still() {
+        if environment.was_paused() {
             self.replica.distrust_lease(self.now_us);
         }
         self.replica.tick(self.now_us);
         let waits_for_store = self.dispatched < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
-            || !environment.admits_updates();
+            || !environment.admits_writes();
         if waits_for_store && environment.store_makes_progress() {
             self.proposals.wait_for_store(self.now_us, self.replica.chosen());
         }
         self.proposals.expire(self.now_us);
         self.note_contact();
-        self.install_head_in_log();
+        self.install_snapshot_in_log();
         self.flush(environment);
         // The clock advances before any entry is stamped, because it may be far behind after a
         // pause.
@@ -367,28 +367,28 @@ impl Driver {
                 }
             }
             Input::Applied(applied) => self.on_applied(applied),
-            Input::HeadWritten { name, size } => {
+            Input::SnapshotWritten { name, size } => {
                 self.on_snapshot_written(name, size, environment);
             }
-            Input::HeadFailed(index) => {
-                self.heads.failed(index, now_us);
+            Input::SnapshotFailed(index) => {
+                self.snapshots.failed(index, now_us);
                 self.log_pins.write_failed(now_us);
             }
-            Input::HeadDamaged(name) => self.on_snapshot_damaged(name, environment),
-            Input::HeadChunkKept { name, kept_bytes, size_bytes } => {
+            Input::SnapshotDamaged(name) => self.on_snapshot_damaged(name, environment),
+            Input::SnapshotChunkStored { name, kept_bytes, size_bytes } => {
                 self.on_chunk_stored(name, kept_bytes, size_bytes, environment);
             }
-            Input::HeadInstalled(installed) => {
+            Input::SnapshotInstalled(installed) => {
                 // Only a confirmed state is ever written as a snapshot.
                 self.applied.skipped.take_if(|_| installed.is_some());
                 self.on_snapshot_installed(installed);
             }
-            Input::Collapsed(base) => self.replica.collapse(base.min(self.replica.chosen())),
+            Input::Compacted(base) => self.replica.compact(base.min(self.replica.chosen())),
             Input::DiskNearlyFull(full) => self.disk_nearly_full = full,
             Input::LogFull(full) => self.log_full = full,
             Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
-            Input::WriteHead => self.heads.want(self.replica.is_leader()),
+            Input::WriteSnapshot => self.snapshots.want(self.replica.is_leader()),
             Input::RaiseVersion(version) => self.version_gate.request(version),
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),
@@ -416,7 +416,8 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         match message {
-            // The log still looks empty while a snapshot is installed, and must not help to bootstrap an empty cluster.
+            // The log still looks empty while a snapshot is installed, and must not help to
+            // bootstrap an empty cluster.
             NodeMessage::Paxos(
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
@@ -437,11 +438,11 @@ impl Driver {
                     self.report_wall_clock(from, environment);
                 }
             }
-            NodeMessage::HeadDigest(name) => self.heads.compare(from, name),
-            NodeMessage::HeadRequest { partial, offset_bytes } => {
+            NodeMessage::SnapshotDigest(name) => self.snapshots.compare(from, name),
+            NodeMessage::SnapshotRequest { partial, offset_bytes } => {
                 self.on_snapshot_request(from, partial, offset_bytes, environment);
             }
-            NodeMessage::HeadChunk(chunk) => self.on_chunk(from, chunk, environment),
+            NodeMessage::SnapshotChunk(chunk) => self.on_chunk(from, chunk, environment),
             NodeMessage::AskForMastership { ballot } => self.on_mastership_request(from, ballot),
             NodeMessage::WallClock { ahead_ms } => {
                 self.wall_clocks.hear(from, ahead_ms, self.now_us);
@@ -512,7 +513,7 @@ impl Driver {
                 tracing::info!(%ballot, reason, "leadership ended");
                 self.clock = self.settled_clock();
                 self.lead = None;
-                self.heads.leadership_ended();
+                self.snapshots.leadership_ended();
                 self.hand_over = None;
                 self.clock_entries.leadership_ended();
                 self.publish(environment);
@@ -520,8 +521,8 @@ impl Driver {
                 self.proposals.fail(&refusal);
                 environment.close_clients();
             }
-            Event::HeadNeeded { from } => self.begin_catch_up(from, environment),
-            Event::Outlived { above } => {
+            Event::SnapshotNeeded { from } => self.begin_catch_up(from, environment),
+            Event::Superseded { above } => {
                 tracing::info!(%above, "the cluster knows a later incarnation of this node; rejoining with a new incarnation");
                 self.outlived = Some(above);
             }

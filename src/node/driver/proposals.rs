@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::command::batch;
-use crate::command::size_estimate::ENTRY_CHARGE_MAX;
+use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Submission, Waiter};
 use crate::paxos::{Index, Position, large_write_us};
@@ -39,7 +39,7 @@ pub(super) struct Proposals {
     queue: VecDeque<Submission>,
     queue_bytes: usize,
     proposed: VecDeque<Proposed>,
-    answer_within_us: u64,
+    write_timeout_us: u64,
     /// The time of the driver's current step.
     now_us: u64,
     /// The last time at which the queue, or the store that it waits for, made progress. It is in
@@ -50,7 +50,7 @@ pub(super) struct Proposals {
 }
 
 /// Returns the timeout of a submission: two leases, clamped to between 1 and 5 seconds.
-pub fn answer_within_us(lease_us: u64) -> u64 {
+pub fn write_timeout_us(lease_us: u64) -> u64 {
     (2 * lease_us).clamp(1_000_000, 5_000_000)
 }
 
@@ -61,7 +61,7 @@ impl Proposals {
             queue: VecDeque::new(),
             queue_bytes: 0,
             proposed: VecDeque::new(),
-            answer_within_us: answer_within_us(lease_us),
+            write_timeout_us: write_timeout_us(lease_us),
             now_us: 0,
             progress_us: 0,
             sealed_bytes: 0,
@@ -100,7 +100,7 @@ impl Proposals {
         let (mut bytes, mut charge, mut count, mut deadline_us) = (0, 0, 0, u64::MAX);
         while let Some(submission) = self.queue.front() {
             let full = bytes + submission.items.len() > BATCH_BYTES_MAX
-                || charge + submission.charge > ENTRY_CHARGE_MAX;
+                || charge + submission.charge > ENTRY_ESTIMATE_MAX;
             if bytes > 0 && full {
                 break;
             }
@@ -109,12 +109,12 @@ impl Proposals {
             charge += submission.charge;
             count += submission.count;
             deadline_us = deadline_us.min(self.deadline_us(&submission));
-            let Submission { keepers, respond, remainder, .. } = submission;
+            let Submission { tracking_clients, respond, remainder, .. } = submission;
             waiters.push(Waiter {
                 count: submission.count,
                 remainder,
                 items: submission.items.clone(),
-                keepers,
+                tracking_clients,
                 respond: Some(respond),
             });
             items.push(submission.items);
@@ -125,7 +125,7 @@ impl Proposals {
             (self.progress_us, self.sealed_bytes) = (self.now_us + extra_us, bytes);
             if extra_us > 0 {
                 // One sync may cover all entries in flight, so the earlier ones get the time too.
-                deadline_us = self.progress_us + self.answer_within_us;
+                deadline_us = self.progress_us + self.write_timeout_us;
                 self.proposed
                     .iter_mut()
                     .for_each(|it| it.deadline_us = it.deadline_us.max(deadline_us));
@@ -141,7 +141,7 @@ impl Proposals {
     }
 
     fn deadline_us(&self, submission: &Submission) -> u64 {
-        submission.read_at_us.max(self.progress_us) + self.answer_within_us
+        submission.read_at_us.max(self.progress_us) + self.write_timeout_us
     }
 
     /// Restarts the deadlines of the queue and of the entries up to `chosen`. The driver calls this
@@ -149,7 +149,7 @@ impl Proposals {
     pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
         self.progress_us = self.progress_us.max(now_us);
         for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
-            proposed.deadline_us = proposed.deadline_us.max(now_us + self.answer_within_us);
+            proposed.deadline_us = proposed.deadline_us.max(now_us + self.write_timeout_us);
         }
     }
 
@@ -190,7 +190,7 @@ impl Proposals {
     /// Fails all submissions when leadership ends: proposed ones with UNCERTAIN, queued ones with
     /// `refusal`.
     pub fn fail(&mut self, refusal: &Refusal) {
-        let unknown = match plants(Bug::RefusesWhatWasProposed) {
+        let unknown = match plants(Bug::ProposedWriteReportedRefused) {
             true => refusal.clone(),
             false => Refusal::Uncertain,
         };
@@ -202,7 +202,7 @@ impl Proposals {
 
     /// Refuses the submissions that have not been proposed.
     pub fn refuse_queued(&mut self, refusal: &Refusal) {
-        if plants(Bug::HeldUpdatesProposedLater) {
+        if plants(Bug::RefusedWritesProposedLater) {
             return self.refuse_and_keep(refusal);
         }
         self.queue_bytes = 0;
@@ -211,7 +211,7 @@ impl Proposals {
         }
     }
 
-    /// Implements the planted fault [`Bug::HeldUpdatesProposedLater`].
+    /// Implements the planted fault [`Bug::RefusedWritesProposedLater`].
     fn refuse_and_keep(&mut self, refusal: &Refusal) {
         for submission in &mut self.queue {
             let respond = std::mem::replace(&mut submission.respond, Box::new(|_| ()));
@@ -224,7 +224,7 @@ impl Proposals {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::Keepers;
+    use crate::node::TrackingClients;
 
     #[test]
     fn submissions_time_out_only_without_progress() {
@@ -232,7 +232,8 @@ mod tests {
         let refused = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
         let items = Bytes::from(vec![0; PROPOSED_BYTES_MAX]);
         for _ in 0..6 {
-            let (items, keepers, refused) = (items.clone(), Keepers::default(), refused.clone());
+            let (items, tracking_clients, refused) =
+                (items.clone(), TrackingClients::default(), refused.clone());
             let respond = Box::new(move |outcome: Result<_, _>| refused.lock().push(outcome.err()));
             let (count, charge, read_at_us) = (1, 0, 0);
             proposals.enqueue(Submission {
@@ -241,7 +242,7 @@ mod tests {
                 charge,
                 read_at_us,
                 remainder: None,
-                keepers,
+                tracking_clients,
                 respond,
             });
         }
@@ -272,14 +273,14 @@ mod tests {
         for charge in [100 << 20, 40 << 20, 24 << 20, 1, 0] {
             let items = Bytes::from_static(b"item");
             let respond = Box::new(|_| ());
-            let (keepers, read_at_us) = (Keepers::default(), 0);
+            let (tracking_clients, read_at_us) = (TrackingClients::default(), 0);
             let submission = Submission {
                 items,
                 count: 1,
                 charge,
                 read_at_us,
                 remainder: None,
-                keepers,
+                tracking_clients,
                 respond,
             };
             proposals.enqueue(submission);

@@ -45,7 +45,7 @@ impl Driver {
             let position =
                 self.replica.propose(Value::Batch(payload)).expect("leadership was checked above");
             self.proposals.proposed(position, waiters, deadline_us);
-            environment.updates_proposed();
+            environment.note_writes_proposed();
             self.flush(environment);
         }
         // The master's own entries would keep a graceful stop from settling.
@@ -60,15 +60,15 @@ impl Driver {
         (last - self.replica.durable().0 < UNSAVED_ENTRIES_MAX || is_large)
             && last - self.replica.chosen().0 < UNCHOSEN_ENTRIES_MAX
             && last - self.applied.index.0 < UNAPPLIED_ENTRIES_MAX
-            && environment.admits_updates()
+            && environment.admits_writes()
     }
 
     /// Returns a new offset of the log clock from real time, once a majority agrees on one.
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
         self.applied.cluster?;
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
-        let (seats, now_us) = (self.membership.count(), self.now_us);
-        let ahead_ms = self.wall_clocks.look(own_ms, known_ms, seats, now_us)?;
+        let (member_count, now_us) = (self.membership.count(), self.now_us);
+        let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;
         tracing::warn!(
             "the log clock was {} ms off real time according to a majority of wall clocks; correcting it",
             ahead_ms.abs_diff(known_ms)
@@ -80,7 +80,7 @@ impl Driver {
     /// have expired, or a snapshot request.
     fn propose_own(&mut self, environment: &mut dyn Environment) {
         let mut items = BytesMut::new();
-        let mut asks_for_head = false;
+        let mut asks_for_snapshot = false;
         let late_ms =
             self.applied.earliest_deadline_ms.and_then(|at| self.stamp_ms().checked_sub(at));
         if let Some(ahead_ms) = self.correction_ms(environment) {
@@ -91,9 +91,9 @@ impl Driver {
             batch::encode_clock(&mut items, self.clock_entries.expired_keys_max());
             let index = self.replica.last().index.next();
             self.clock_entries.proposed(index, late_ms, &self.applied, self.now_us);
-        } else if self.heads.due(self.now_us) {
-            batch::encode_head(&mut items);
-            asks_for_head = true;
+        } else if self.snapshots.due(self.now_us) {
+            batch::encode_snapshot(&mut items);
+            asks_for_snapshot = true;
         } else {
             return;
         }
@@ -101,8 +101,8 @@ impl Driver {
         let payload = batch::seal(stamp_ms, seed, 1, &[items]);
         let position =
             self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
-        if asks_for_head {
-            self.heads.proposed(position.index);
+        if asks_for_snapshot {
+            self.snapshots.proposed(position.index);
         }
         self.flush(environment);
     }

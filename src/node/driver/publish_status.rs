@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::Driver;
-use super::proposals::answer_within_us;
+use super::proposals::write_timeout_us;
 use crate::node::clock::REPORTED_OFFSET_MS;
 use crate::node::environment::Environment;
 use crate::node::refusal::Refusal;
@@ -16,7 +16,7 @@ impl Driver {
     pub(super) fn established(&self) -> bool {
         self.applied.skipped.is_none()
             && self.lead.is_some_and(|lead| {
-                self.applied.index >= lead.establish || plants(Bug::AnswersBeforeEstablished)
+                self.applied.index >= lead.establish || plants(Bug::ServesBeforeEstablished)
             })
     }
 
@@ -55,7 +55,7 @@ impl Driver {
         if self.stopping_since_us.is_some() {
             return Some(Refusal::TryAgain("the master is shutting down"));
         }
-        self.updates_refused()
+        self.write_refusal()
     }
 
     /// Records whether a leader is known and, on the leader, which unresponsive nodes block writes.
@@ -64,7 +64,7 @@ impl Driver {
         if leads {
             // A node counts as unresponsive only after the timeout of a write. Writes wait out a
             // shorter silence.
-            let span_us = answer_within_us(self.settings.lease_us);
+            let span_us = write_timeout_us(self.settings.lease_us);
             self.updates_lack = self.replica.updates_lack(span_us);
         }
         match leads || self.replica.leader().is_some() {
@@ -76,9 +76,9 @@ impl Driver {
     /// Returns the zones in which every node is unresponsive.
     fn silent_zones(&self) -> Vec<&str> {
         let zones = &self.settings.zones;
-        let silent = |seat: usize| self.updates_lack.contains(&NodeId(seat as u8));
+        let silent = |member_id: usize| self.updates_lack.contains(&NodeId(member_id as u8));
         let is_silent = |zone: &&String| {
-            zones.iter().enumerate().all(|(seat, other)| other != *zone || silent(seat))
+            zones.iter().enumerate().all(|(member_id, other)| other != *zone || silent(member_id))
         };
         let mut silent: Vec<&str> = zones.iter().filter(is_silent).map(String::as_str).collect();
         silent.sort_unstable();
@@ -86,7 +86,7 @@ impl Driver {
         silent
     }
 
-    fn updates_refused(&self) -> Option<Refusal> {
+    fn write_refusal(&self) -> Option<Refusal> {
         if !self.updates_lack.is_empty() {
             let names = |node: &NodeId| self.membership.name(*node);
             let silent: Vec<&str> = self.updates_lack.iter().map(names).collect();
@@ -124,7 +124,7 @@ impl Driver {
             false => 0,
         };
         let serving_from = match self.lead {
-            Some(lead) if !plants(Bug::AnswersBeforeEstablished) => lead.establish,
+            Some(lead) if !plants(Bug::ServesBeforeEstablished) => lead.establish,
             _ => Index(0),
         };
         // The log clock is unknown until it is synchronized with a master: it still has the value
@@ -152,7 +152,7 @@ impl Driver {
             serving_until_us,
             serving_from,
             refusal,
-            updates_refused: self.updates_refused(),
+            write_refusal: self.write_refusal(),
             stamp_floor: self.clock.floor(self.now_us),
             master: self.master(),
             leader_silent_us: self.replica.leader_silent_us(),
@@ -168,13 +168,13 @@ impl Driver {
             lease_until_us: self.replica.lease_until_us(),
             followers: self.replica.followers(),
             queued: self.proposals.queued() + self.proposals.in_flight(),
-            head: self.heads.newest(),
-            head_mismatch: self.heads.mismatch(),
+            snapshot: self.snapshots.newest(),
+            snapshot_mismatch: self.snapshots.mismatch(),
             conflict: self.replica.conflict(),
             catch_up: self.catch_up.progress(),
             cluster: self.applied.cluster,
             versions: self.version_gate.members().clone(),
-            founding_lacks: self.replica.founding_lacks(),
+            bootstrap_missing: self.replica.bootstrap_missing(),
             updates_lack: self.updates_lack.clone(),
             followed_until_us: self.followed_until_us,
             ahead_ms: self.applied.ahead_ms,

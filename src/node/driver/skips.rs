@@ -22,14 +22,15 @@ use super::Driver;
 use crate::command::batch;
 use crate::keyspace::{Skipped, V2};
 use crate::node::environment::Environment;
-use crate::node::message::{HeadName, NodeMessage};
+use crate::node::message::{NodeMessage, SnapshotId};
 use crate::paxos::{Index, NodeId, Value};
 
 /// An unconfirmed leader resigns after this many leases without progress.
 const RESIGN_AFTER_LEASES: u64 = 4;
 /// An unconfirmed node stands for election only after this many leases without a leader.
 const STAND_AFTER_LEASES: u64 = 4;
-/// A follower whose skips were rejected stops applying for this many leases, so that a snapshot can overtake it.
+/// A follower whose skips were rejected stops applying for this many leases, so that a snapshot can
+/// overtake it.
 const HALT_LEASES: u64 = 4;
 
 /// The driver's state for confirming skipped commands.
@@ -119,7 +120,7 @@ impl Driver {
         let payload = batch::seal(self.stamp_ms(), 0, 1, &[items]);
         let position =
             self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
-        self.heads.proposed(position.index);
+        self.snapshots.proposed(position.index);
         self.skips.confirmation = position.index;
         self.skips.reports.clear();
         self.flush(environment);
@@ -140,9 +141,9 @@ impl Driver {
         self.skips.reports.insert(from, digest);
         // A follower that has not reached the confirmation may still find that it agrees.
         if self.established() && self.skips.confirmation <= index && index <= self.applied.index {
-            let snapshot = self.heads.newest().filter(|name| name.index > index);
+            let snapshot = self.snapshots.newest().filter(|name| name.index > index);
             if snapshot.is_none() {
-                self.heads.want(true);
+                self.snapshots.want(true);
             }
             environment.send(from, NodeMessage::SkipsRejected { snapshot });
         }
@@ -152,7 +153,7 @@ impl Driver {
     pub(super) fn on_skips_rejected(
         &mut self,
         from: NodeId,
-        snapshot: Option<HeadName>,
+        snapshot: Option<SnapshotId>,
         environment: &mut dyn Environment,
     ) {
         if self.applied.skipped.is_none() || self.replica.leader() != Some(from) {

@@ -1,4 +1,5 @@
-//! The driver's part in cluster versions: it feeds the version gate, proposes raises and marks the log.
+//! The driver's part in cluster versions: it feeds the version gate, proposes raises and marks the
+//! log.
 
 use bytes::BytesMut;
 
@@ -20,7 +21,8 @@ impl Driver {
     /// Marks the log with the applied cluster version, and records the members' versions. It runs
     /// on every node, so that a new master does not restart the wait for a raise.
     pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
-        // Only an applied raise counts. One that is merely in the log may be truncated, and then a rollback must work.
+        // Only an applied raise counts. One that is merely in the log may be truncated, and then a
+        // rollback must work.
         if self.cluster_version() > self.log_marked {
             self.log_marked = self.cluster_version();
             environment.mark_log(self.log_marked);
@@ -55,8 +57,8 @@ impl Driver {
         self.cluster_version() >= version
     }
 
-    /// Proposes the entry that raises the cluster version, if one is due. The first such entry also gives the cluster
-    /// its identity. The caller has checked that this node leads.
+    /// Proposes the entry that raises the cluster version, if one is due. The first such entry also
+    /// gives the cluster its identity. The caller has checked that this node leads.
     pub(super) fn propose_raise(&mut self, environment: &mut dyn Environment) {
         let due = self.version_gate.due(self.cluster_version());
         let Some(version) = due.filter(|_| self.now_us >= self.cluster_proposed_until_us) else {

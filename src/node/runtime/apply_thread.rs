@@ -8,7 +8,7 @@ use super::report::timed;
 use super::shared::{StoreJob, ThreadContext};
 use crate::node::apply::Applier;
 use crate::node::environment::{Applied, ApplyJob, Input};
-use crate::node::message::HeadName;
+use crate::node::message::SnapshotId;
 
 /// Runs the jobs in order until the queue is closed.
 pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
@@ -21,7 +21,7 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
                 StoreJob::Freeze(position) => {
                     match applier.freeze(position) {
                         Some(frozen) => context.frozen.replace(frozen),
-                        None => context.inbox.push(Input::HeadFailed(position.index)),
+                        None => context.inbox.push(Input::SnapshotFailed(position.index)),
                     }
                     Ok(())
                 }
@@ -66,14 +66,14 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
 /// it dispatches, but it dispatches many entries at once, and a few bytes of log can write hundreds
 /// of megabytes.
 fn wait_for_memory(context: &ThreadContext) {
-    while context.store.undrained().is_overfull() && !context.stopping.load(Ordering::SeqCst) {
+    while context.store.unflushed().is_overfull() && !context.stopping.load(Ordering::SeqCst) {
         std::thread::sleep(Duration::from_millis(2));
     }
 }
 
-fn install(applier: &mut Applier, name: HeadName, context: &ThreadContext) -> Result<(), String> {
-    let installed = applier.install(&context.heads, name).map_err(|error| error.to_string())?;
-    context.inbox.push(Input::HeadInstalled(installed));
+fn install(applier: &mut Applier, name: SnapshotId, context: &ThreadContext) -> Result<(), String> {
+    let installed = applier.install(&context.snapshots, name).map_err(|error| error.to_string())?;
+    context.inbox.push(Input::SnapshotInstalled(installed));
     context.inbox.push(Input::Applied(applier.applied()));
     Ok(())
 }

@@ -52,7 +52,7 @@ pub(super) struct DiskUsage {
     pub free_bytes: u64,
     pub reserve_bytes: u64,
     /// The size of the changes in unflushed memtables.
-    pub undrained_bytes: u64,
+    pub unflushed_bytes: u64,
     /// The log could not prepare its next segment.
     pub lacks_segment: bool,
 }
@@ -62,7 +62,7 @@ impl DiskUsage {
     /// before writes are refused.
     pub fn is_scarce(&self) -> bool {
         let reserve_bytes = self.reserve_bytes.saturating_mul(2);
-        self.free_bytes < self.undrained_bytes.saturating_add(reserve_bytes)
+        self.free_bytes < self.unflushed_bytes.saturating_add(reserve_bytes)
     }
 }
 
@@ -70,7 +70,7 @@ impl DiskUsage {
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskWatch {
     nearly_full: Arc<AtomicBool>,
-    too_full_for_heads: Arc<AtomicBool>,
+    too_full_for_snapshots: Arc<AtomicBool>,
     scarce: Arc<AtomicBool>,
 }
 
@@ -78,15 +78,15 @@ impl DiskWatch {
     /// Updates the assessment. Returns whether the disk is nearly full, if that has changed.
     pub fn update(&self, usage: DiskUsage) -> Option<bool> {
         self.scarce.store(usage.is_scarce(), Ordering::SeqCst);
-        let DiskUsage { free_bytes, reserve_bytes, undrained_bytes, lacks_segment } = usage;
+        let DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, lacks_segment } = usage;
         let before = self.nearly_full.load(Ordering::SeqCst);
         let margin = if before { reserve_bytes / MARGIN_DIVISOR } else { 0 };
-        let needed = undrained_bytes.saturating_add(reserve_bytes).saturating_add(margin);
+        let needed = unflushed_bytes.saturating_add(reserve_bytes).saturating_add(margin);
         let now = lacks_segment || free_bytes < needed;
         self.nearly_full.store(now, Ordering::SeqCst);
         let needed_after_snapshot =
-            undrained_bytes.saturating_add(reserve_bytes / KEPT_FREE_DIVISOR);
-        self.too_full_for_heads.store(free_bytes < needed_after_snapshot, Ordering::SeqCst);
+            unflushed_bytes.saturating_add(reserve_bytes / KEPT_FREE_DIVISOR);
+        self.too_full_for_snapshots.store(free_bytes < needed_after_snapshot, Ordering::SeqCst);
         (now != before).then_some(now)
     }
 
@@ -96,8 +96,8 @@ impl DiskWatch {
     }
 
     /// Returns whether a snapshot that is being written must be cancelled to free its space.
-    pub fn is_too_full_for_heads(&self) -> bool {
-        self.too_full_for_heads.load(Ordering::SeqCst)
+    pub fn is_too_full_for_snapshots(&self) -> bool {
+        self.too_full_for_snapshots.load(Ordering::SeqCst)
     }
 }
 
@@ -114,7 +114,7 @@ mod tests {
         watch.update(DiskUsage {
             free_bytes,
             reserve_bytes: 80,
-            undrained_bytes: 100,
+            unflushed_bytes: 100,
             lacks_segment,
         })
     }
@@ -130,7 +130,7 @@ mod tests {
         let usage = DiskUsage {
             free_bytes: 1,
             reserve_bytes: all,
-            undrained_bytes: all,
+            unflushed_bytes: all,
             lacks_segment: false,
         };
         assert_eq!(watch.update(usage), Some(true));
@@ -141,7 +141,7 @@ mod tests {
         let usage = |free_bytes: u64| DiskUsage {
             free_bytes,
             reserve_bytes: 80,
-            undrained_bytes: 100,
+            unflushed_bytes: 100,
             lacks_segment: false,
         };
         assert_eq!([usage(259).is_scarce(), usage(260).is_scarce()], [true, false]);
@@ -159,13 +159,13 @@ mod tests {
     fn a_snapshot_may_use_the_reserve_but_not_the_space_for_memtables() {
         let watch = DiskWatch::default();
         look(&watch, 120, false);
-        assert!(!watch.is_too_full_for_heads());
+        assert!(!watch.is_too_full_for_snapshots());
         look(&watch, 119, false);
-        assert!(watch.is_too_full_for_heads());
+        assert!(watch.is_too_full_for_snapshots());
     }
 
     #[test]
-    fn draining_leaves_a_part_of_the_reserve() {
+    fn flushing_leaves_a_part_of_the_reserve() {
         assert_eq!([19, 20, 27].map(|free_bytes| flush_budget_bytes(free_bytes, 80)), [0, 0, 7]);
     }
 }

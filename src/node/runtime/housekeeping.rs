@@ -37,8 +37,8 @@ pub(super) fn run(
             Err(error) => return (context.fatal)(&error),
         };
         let reserve_bytes = data_directory.reserve_bytes;
-        let undrained_bytes = context.store.undrained().changes_bytes as u64;
-        let usage = DiskUsage { free_bytes, reserve_bytes, undrained_bytes, lacks_segment };
+        let unflushed_bytes = context.store.unflushed().changes_bytes as u64;
+        let usage = DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, lacks_segment };
         is_scarce = usage.is_scarce();
         if is_scarce && let Err(error) = preparer.remove_spares() {
             return (context.fatal)(&format!("the transaction log failed: {error}"));
@@ -50,10 +50,10 @@ pub(super) fn run(
                 }
                 false => "the disk has enough free space again; accepting writes",
             };
-            tracing::warn!(free_bytes, reserve_bytes, undrained_bytes, lacks_segment, "{text}");
+            tracing::warn!(free_bytes, reserve_bytes, unflushed_bytes, lacks_segment, "{text}");
             context.inbox.push(Input::DiskNearlyFull(full));
         }
-        let is_log_full = lacks_segment && preparer.is_nearly_used();
+        let is_log_full = lacks_segment && preparer.is_active_nearly_full();
         if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
             context.inbox.push(Input::LogFull(is_log_full));
         }

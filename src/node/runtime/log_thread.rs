@@ -17,7 +17,7 @@ use crate::transaction_log::{LogError, TransactionLog};
 
 enum Job {
     Save(Vec<Save>),
-    Collapse(Index),
+    Compact(Index),
     Mark(u16),
 }
 
@@ -51,9 +51,9 @@ impl LogWriter {
     }
 
     /// Queues compaction of the log below this index, keeping the tail that lagging followers need.
-    pub fn collapse(&self, below: Index) {
+    pub fn compact(&self, below: Index) {
         self.below.fetch_max(below.0, Ordering::SeqCst);
-        self.jobs.push(Job::Collapse(below));
+        self.jobs.push(Job::Compact(below));
     }
 
     /// Queues [`TransactionLog::require_cluster_version`].
@@ -66,7 +66,7 @@ impl LogWriter {
     pub fn retry_compaction(&self) {
         let below = self.below.load(Ordering::SeqCst);
         if below > 0 {
-            self.jobs.push(Job::Collapse(Index(below)));
+            self.jobs.push(Job::Compact(Index(below)));
         }
     }
 
@@ -87,19 +87,19 @@ impl LogWriter {
 
     fn work(&self, jobs: impl Iterator<Item = Job>, store: &Store) -> Result<(), LogError> {
         let mut saves = Vec::new();
-        let mut collapse = None;
+        let mut compact = None;
         let mut cluster_version = 0;
         for job in jobs {
             match job {
                 Job::Save(more) => saves.extend(more),
-                Job::Collapse(below) => collapse = collapse.max(Some(below)),
+                Job::Compact(below) => compact = compact.max(Some(below)),
                 Job::Mark(version) => cluster_version = version,
             }
         }
         let mut log = self.log.lock();
         log.require_cluster_version(cluster_version)?;
         self.append(&mut log, &saves)?;
-        collapse.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
+        compact.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
     }
 
     fn append(&self, log: &mut TransactionLog, saves: &[Save]) -> Result<(), LogError> {
@@ -129,9 +129,9 @@ impl LogWriter {
             }
         }
         if low > before.0 {
-            log.collapse(Index(low))?;
+            log.compact(Index(low))?;
             if log.base().index > before {
-                self.inbox.push(Input::Collapsed(log.base().index));
+                self.inbox.push(Input::Compacted(log.base().index));
             }
         }
         Ok(())
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
     use crate::disk::SimulatedDisk;
     use crate::paxos::{Ballot, Entry, Incarnation, SaveId, Value};
-    use crate::store::{StoreOptions, StorePlace};
+    use crate::store::{StoreLocation, StoreOptions};
     use crate::transaction_log::{Identity, Options};
 
     const ENTRIES: u64 = 100;
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn the_log_is_compacted_once_the_store_has_synced() {
-        let (store, _) = Store::open(StoreOptions::default(), StorePlace::in_memory()).unwrap();
+        let (store, _) = Store::open(StoreOptions::default(), StoreLocation::in_memory()).unwrap();
         (1..=ENTRIES).for_each(|index| store.entry().commit(index));
         let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
         let log_writer = LogWriter::new(log(), Arc::default(), fatal, 10 << 10);
@@ -184,10 +184,10 @@ mod tests {
             log_writer.log.lock().base().index.0
         };
         log_writer.retry_compaction();
-        log_writer.collapse(Index(80));
+        log_writer.compact(Index(80));
         assert_eq!(base(), 0, "the store has not synced any entry");
-        store.freeze_for_drain();
-        while store.drain_step(&|| ENTRIES).is_ok_and(|progress| progress.worked()) {}
+        store.freeze_for_flush();
+        while store.flush_step(&|| ENTRIES).is_ok_and(|progress| progress.worked()) {}
         store.sync().unwrap();
         assert_eq!(base(), 0, "no compaction was requested");
         log_writer.retry_compaction();

@@ -3,10 +3,10 @@
 //! | Thread | Work | Triggered by | Inputs to the driver |
 //! |---|---|---|---|
 //! | driver | [`Driver::step`] and the peer connections; never work for clients | the inbox and a timer | |
-//! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Collapsed` |
-//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `HeadInstalled` |
-//! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `HeadChunkKept` |
-//! | snapshot | writes snapshots at a throttled pace | `Frozen` | `HeadWritten`, `HeadFailed` |
+//! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Compacted` |
+//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled` |
+//! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
+//! | snapshot | writes snapshots at a throttled pace | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine | a timer | |
 //! | housekeeping | prepares log segments and monitors free space | a timer | `DiskNearlyFull`, `LogFull` |
 //! | engine watch | checks the health of the store's engine | a timer | |
@@ -47,7 +47,7 @@ use crate::disk::Disk;
 use crate::keyspace::EventClasses;
 use crate::node::apply::ClusterListener;
 use crate::node::clock;
-use crate::node::clock::{DisruptionMarker, Standstill};
+use crate::node::clock::{DisruptionMarker, PauseDetector};
 use crate::node::driver::Driver;
 use crate::node::environment::Input;
 use crate::node::event::EventListener;
@@ -80,9 +80,9 @@ pub struct NodeDependencies {
     /// refused below that.
     pub disk_reserve_bytes: u64,
     /// Receives the events that sessions may be waiting for.
-    pub on_news: EventListener,
+    pub on_node_event: EventListener,
     /// The keyspace notification classes that apply until CONFIG SET stores others through the log.
-    pub events_at_first: EventClasses,
+    pub default_event_classes: EventClasses,
     /// Ends the process after a fatal error.
     pub fatal: Fatal,
 }
@@ -93,7 +93,7 @@ pub enum Ended {
     /// A graceful stop is complete.
     Stopped,
     /// The cluster knows a later incarnation of this member. The node must restart above this one.
-    Outlived(Incarnation),
+    Superseded(Incarnation),
 }
 
 /// A running node.
@@ -116,11 +116,11 @@ impl Node {
         dependencies: NodeDependencies,
         runtime: &Runtime,
     ) -> std::io::Result<Node> {
-        let OpenedNode { log, heads, store, mut applier, start, .. } = opened;
+        let OpenedNode { log, snapshots, store, mut applier, start, .. } = opened;
         applier.set_cluster_listener(dependencies.cluster_known.clone());
-        applier.tell_news(dependencies.on_news.clone());
+        applier.set_event_listener(dependencies.on_node_event.clone());
         applier
-            .enable_notifications(dependencies.events_at_first, log.last())
+            .enable_notifications(dependencies.default_event_classes, log.last())
             .map_err(std::io::Error::other)?;
         let (reader, flush_reader, preparer) = (log.reader(), log.reader(), log.preparer());
         let counts = applier.counts();
@@ -138,7 +138,7 @@ impl Node {
             applied_is_awaited: Arc::new(AtomicBool::new(true)),
             log_durable,
             store: store.clone(),
-            heads,
+            snapshots,
             disk_watch: DiskWatch::default(),
             fatal,
         };
@@ -158,7 +158,7 @@ impl Node {
         let shared = context.clone();
         spawn("snapshot", Box::new(move || snapshot_thread::run(&shared)))?;
         let shared = context.clone();
-        let head_every_bytes = start.head_every_bytes;
+        let snapshot_every_bytes = start.snapshot_every_bytes;
         let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
             dependencies;
         let data_directory = DataDirectory { disk, directory, reserve_bytes };
@@ -166,7 +166,7 @@ impl Node {
         spawn(
             "flush",
             Box::new(move || {
-                flush::run(&flush_reader, head_every_bytes, &flush_directory, &shared);
+                flush::run(&flush_reader, snapshot_every_bytes, &flush_directory, &shared);
             }),
         )?;
         let shared = context.clone();
@@ -178,12 +178,12 @@ impl Node {
         let mut environment = ThreadEnvironment {
             context: context.clone(),
             handle: handle.clone(),
-            on_news: dependencies.on_news,
+            on_node_event: dependencies.on_node_event,
             last_published: Default::default(),
             outbox: outbox_mutex,
             close_clients: dependencies.close_clients,
             master: None,
-            pause_detector: Standstill::new(start.settings.lease_us),
+            pause_detector: PauseDetector::new(start.settings.lease_us),
             disruptions: DisruptionMarker::of_machine(),
             next_pause_check_us: 0,
             proposed_at_us: Cell::default(),
@@ -246,7 +246,7 @@ async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ende
     inputs.clear();
     environment.context.inbox.take(&mut inputs);
     for input in inputs {
-        if let Input::Submission(submission) = input {
+        if let Input::Submission(submission) | Input::Deferred(submission) = input {
             (submission.respond)(Err(Refusal::TryAgain("the master is shutting down")));
         }
     }
@@ -267,7 +267,7 @@ async fn drive(
         driver.step(clock::boot_us(), inputs.drain(..), environment);
         environment.context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
         if let Some(above) = driver.outlived() {
-            return Ended::Outlived(above);
+            return Ended::Superseded(above);
         }
         if driver.stopped() {
             return Ended::Stopped;

@@ -31,7 +31,7 @@ impl Outbox for Arc<PeerOutbox> {
     fn send(&self, to: NodeId, message: &NodeMessage) {
         if let Some(peers) = self.peers.get() {
             let channel = match message {
-                NodeMessage::HeadChunk(_) => Channel::Bulk,
+                NodeMessage::SnapshotChunk(_) => Channel::Bulk,
                 NodeMessage::Paxos(Message::Heartbeat { .. } | Message::HeartbeatReply { .. })
                 | NodeMessage::Stamp { .. } => Channel::Heartbeat,
                 _ => Channel::Protocol,

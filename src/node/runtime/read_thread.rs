@@ -42,20 +42,20 @@ fn read(
             context.inbox.push(Input::Read(purpose, entries));
         }
         ReadJob::Serve { to, partial, offset_bytes } => {
-            match context.heads.serve(to, partial, offset_bytes) {
-                Ok(Some(chunk)) => outbox.lock().send(to, &NodeMessage::HeadChunk(chunk)),
+            match context.snapshots.serve(to, partial, offset_bytes) {
+                Ok(Some(chunk)) => outbox.lock().send(to, &NodeMessage::SnapshotChunk(chunk)),
                 Ok(None) => {}
-                Err(damaged) => context.inbox.push(Input::HeadDamaged(damaged.0)),
+                Err(damaged) => context.inbox.push(Input::SnapshotDamaged(damaged.0)),
             }
         }
-        ReadJob::Release(node) => context.heads.release(node),
+        ReadJob::Release(node) => context.snapshots.release(node),
         ReadJob::Keep(chunk) => {
-            let kept_bytes = context.heads.keep(&chunk).map_err(|error| error.to_string())?;
+            let kept_bytes = context.snapshots.keep(&chunk).map_err(|error| error.to_string())?;
             let (name, size_bytes) = (chunk.name, chunk.size_bytes);
-            context.inbox.push(Input::HeadChunkKept { name, kept_bytes, size_bytes });
+            context.inbox.push(Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
         }
-        ReadJob::HeadWritten(name, size) => {
-            context.inbox.push(Input::HeadWritten { name, size });
+        ReadJob::SnapshotWritten(name, size) => {
+            context.inbox.push(Input::SnapshotWritten { name, size });
         }
     }
     Ok(())

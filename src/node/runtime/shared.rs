@@ -10,8 +10,8 @@ use super::log_thread::LogWriter;
 use super::report::Fatal;
 use crate::node::environment::{ApplyJob, ReadPurpose};
 use crate::node::inbox::Inbox;
-use crate::node::message::{HeadChunk, HeadName};
-use crate::node::snapshot::{Frozen, HeadDirectory, HeadSize};
+use crate::node::message::{SnapshotChunk, SnapshotId};
+use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotSize};
 use crate::paxos::{NodeId, Position};
 use crate::store::Store;
 
@@ -24,16 +24,16 @@ pub(super) const SLEEP_MAX: Duration = Duration::from_millis(100);
 
 pub(super) enum StoreJob {
     Apply(ApplyJob),
-    Install(HeadName),
+    Install(SnapshotId),
     Freeze(Position),
 }
 
 pub(super) enum ReadJob {
     Log(ReadPurpose),
-    Serve { to: NodeId, partial: Option<HeadName>, offset_bytes: u64 },
+    Serve { to: NodeId, partial: Option<SnapshotId>, offset_bytes: u64 },
     Release(NodeId),
-    Keep(HeadChunk),
-    HeadWritten(HeadName, HeadSize),
+    Keep(SnapshotChunk),
+    SnapshotWritten(SnapshotId, SnapshotSize),
 }
 
 /// The state that all threads of a node share.
@@ -43,7 +43,7 @@ pub(super) struct ThreadContext {
     pub(super) log_writer: Arc<LogWriter>,
     pub(super) store_jobs: Arc<JobQueue<StoreJob>>,
     pub(super) read_jobs: Arc<JobQueue<ReadJob>>,
-    pub(super) frozen: Arc<JobQueue<Frozen>>,
+    pub(super) frozen: Arc<JobQueue<FrozenState>>,
     pub(super) stopping: Arc<AtomicBool>,
     /// The driver is waiting for the applier's progress, and must be woken for it.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
@@ -52,7 +52,7 @@ pub(super) struct ThreadContext {
     /// replaced, the index therefore drops before the new entries can be applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
-    pub(super) heads: HeadDirectory,
+    pub(super) snapshots: SnapshotDirectory,
     pub(super) disk_watch: DiskWatch,
     pub(super) fatal: Fatal,
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::flush::memory_urgency;
 use super::shared::{ReadJob, SLEEP_MAX, ThreadContext};
 use crate::node::environment::Input;
-use crate::node::snapshot::HeadFileError;
+use crate::node::snapshot::SnapshotFileError;
 use crate::store::StoreError;
 
 /// The thread sleeps after each piece of this size, for at least [`SLEEP_MIN`].
@@ -27,43 +27,43 @@ pub(super) fn run(context: &ThreadContext) {
         let Some(frozen) = waiting.drain(..).next_back() else { continue };
         let mut next_sleep_bytes = PIECE_BYTES;
         let (mut began, mut applied) = (Instant::now(), context.store.applied());
-        let written = context.heads.write(&frozen, |done_bytes| {
+        let written = context.snapshots.write(&frozen, |done_bytes| {
             if done_bytes >= next_sleep_bytes {
                 next_sleep_bytes = done_bytes + PIECE_BYTES;
                 let before = std::mem::replace(&mut applied, context.store.applied());
                 let factor = if applied > before { SLEEP_FACTOR } else { 0.0 };
-                let urgency = memory_urgency(&context.store.undrained());
+                let urgency = memory_urgency(&context.store.unflushed());
                 let sleep = began.elapsed().mul_f64(factor * (1.0 - urgency));
                 thread::sleep(sleep.clamp(SLEEP_MIN, SLEEP_MAX));
                 began = Instant::now();
             }
             if context.stopping.load(Ordering::SeqCst) {
-                return Err(HeadFileError::Stopped);
+                return Err(SnapshotFileError::Stopped);
             }
-            match context.disk_watch.is_too_full_for_heads() {
-                true => Err(HeadFileError::NoRoom),
+            match context.disk_watch.is_too_full_for_snapshots() {
+                true => Err(SnapshotFileError::DiskFull),
                 false => Ok(()),
             }
         });
         let index = frozen.position.index;
         drop(frozen);
         match written {
-            Ok(head) => {
+            Ok(snapshot) => {
                 tracing::info!(
-                    index = %head.name.index, bytes = head.size.file_bytes,
-                    hash = head.name.short_hash(), "snapshot written"
+                    index = %snapshot.name.index, bytes = snapshot.size.file_bytes,
+                    hash = snapshot.name.short_hash(), "snapshot written"
                 );
-                context.read_jobs.push(ReadJob::HeadWritten(head.name, head.size));
+                context.read_jobs.push(ReadJob::SnapshotWritten(snapshot.name, snapshot.size));
             }
             // A snapshot from another node has replaced the state that was being written.
-            Err(HeadFileError::Store(StoreError::Replaced)) => {
-                context.inbox.push(Input::HeadFailed(index));
+            Err(SnapshotFileError::Store(StoreError::Replaced)) => {
+                context.inbox.push(Input::SnapshotFailed(index));
             }
-            Err(HeadFileError::Stopped) => {}
+            Err(SnapshotFileError::Stopped) => {}
             // Nothing depends on this snapshot yet. The leader requests another one later.
             Err(error) if error.is_full_disk() => {
                 tracing::warn!(%error, "not enough disk space for a snapshot; the log cannot be compacted until space is freed");
-                context.inbox.push(Input::HeadFailed(index));
+                context.inbox.push(Input::SnapshotFailed(index));
             }
             Err(error) => return (context.fatal)(&format!("cannot write a snapshot: {error}")),
         }

@@ -8,14 +8,14 @@ use super::flush::write_delay;
 use super::outbox::Outbox;
 use super::shared::{ReadJob, StoreJob, ThreadContext};
 use crate::node::clock;
-use crate::node::clock::{DisruptionMarker, Standstill};
-use crate::node::environment::{ApplyJob, Environment, HeadJob, ReadPurpose};
-use crate::node::event::{EventListener, News};
+use crate::node::clock::{DisruptionMarker, PauseDetector};
+use crate::node::environment::{ApplyJob, Environment, ReadPurpose, SnapshotJob};
+use crate::node::event::{EventListener, NodeEvent};
 use crate::node::handle::Handle;
-use crate::node::message::{HeadName, NodeMessage};
+use crate::node::message::{NodeMessage, SnapshotId};
 use crate::node::status::Status;
 use crate::paxos::{Index, NodeId, Save};
-use crate::store::Undrained;
+use crate::store::MemtableUsage;
 
 /// The shortest interval between two checks for a pause of the machine.
 const PAUSE_CHECK_INTERVAL_US: u64 = 1_000;
@@ -26,21 +26,21 @@ const STORE_STALLED_US: u64 = 10_000_000;
 pub(super) struct ThreadEnvironment {
     pub(super) context: ThreadContext,
     pub(super) handle: Handle,
-    pub(super) on_news: EventListener,
+    pub(super) on_node_event: EventListener,
     /// The values at the last publication, whose changes cause events: the sum of all nodes'
     /// durable indexes, the newest snapshot, and the number of failed snapshots.
-    pub(super) last_published: (u64, (Option<HeadName>, u64)),
+    pub(super) last_published: (u64, (Option<SnapshotId>, u64)),
     pub(super) outbox: Arc<parking_lot::Mutex<Box<dyn Outbox>>>,
     pub(super) close_clients: Arc<dyn Fn() + Send + Sync>,
     /// The value that was last passed to `master_changed`.
     pub(super) master: Option<NodeId>,
-    pub(super) pause_detector: Standstill,
+    pub(super) pause_detector: PauseDetector,
     pub(super) disruptions: DisruptionMarker,
     pub(super) next_pause_check_us: u64,
     /// The time at which an entry with client writes was last proposed.
     pub(super) proposed_at_us: Cell<u64>,
     /// The store's backlog, and the time at which it was last seen to change.
-    pub(super) backlog: (Undrained, u64),
+    pub(super) backlog: (MemtableUsage, u64),
     pub(super) master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
 }
 
@@ -61,20 +61,22 @@ impl Environment for ThreadEnvironment {
         self.context.store_jobs.push(StoreJob::Apply(job));
     }
 
-    fn head(&mut self, job: HeadJob) {
+    fn snapshot(&mut self, job: SnapshotJob) {
         match job {
-            HeadJob::Serve { to, partial, offset_bytes } => {
+            SnapshotJob::Serve { to, partial, offset_bytes } => {
                 self.context.read_jobs.push(ReadJob::Serve { to, partial, offset_bytes });
             }
-            HeadJob::Release(node) => self.context.read_jobs.push(ReadJob::Release(node)),
-            HeadJob::Write(position) => self.context.store_jobs.push(StoreJob::Freeze(position)),
-            HeadJob::Keep(chunk) => self.context.read_jobs.push(ReadJob::Keep(chunk)),
-            HeadJob::Install(name) => self.context.store_jobs.push(StoreJob::Install(name)),
+            SnapshotJob::Release(node) => self.context.read_jobs.push(ReadJob::Release(node)),
+            SnapshotJob::Write(position) => {
+                self.context.store_jobs.push(StoreJob::Freeze(position))
+            }
+            SnapshotJob::Keep(chunk) => self.context.read_jobs.push(ReadJob::Keep(chunk)),
+            SnapshotJob::Install(name) => self.context.store_jobs.push(StoreJob::Install(name)),
         }
     }
 
-    fn collapse_log(&mut self, below: Index) {
-        self.context.log_writer.collapse(below);
+    fn compact_log(&mut self, below: Index) {
+        self.context.log_writer.compact(below);
     }
 
     fn publish(&mut self, status: &Arc<Status>) {
@@ -83,14 +85,14 @@ impl Environment for ThreadEnvironment {
         self.handle.publish(status);
         let synced = status.followers.iter().map(|follower| follower.matched.0).sum::<u64>();
         let synced = synced.wrapping_add(status.durable.0);
-        let head = (status.head, self.context.heads.failures());
-        let (synced_before, head_before) =
-            std::mem::replace(&mut self.last_published, (synced, head));
+        let snapshot = (status.snapshot, self.context.snapshots.failures());
+        let (synced_before, snapshot_before) =
+            std::mem::replace(&mut self.last_published, (synced, snapshot));
         if synced != synced_before {
-            (self.on_news)(News::Synced);
+            (self.on_node_event)(NodeEvent::Synced);
         }
-        if head != head_before {
-            (self.on_news)(News::HeadEnded);
+        if snapshot != snapshot_before {
+            (self.on_node_event)(NodeEvent::SnapshotFinished);
         }
         if status.master != self.master {
             self.master = status.master;
@@ -102,26 +104,26 @@ impl Environment for ThreadEnvironment {
         (self.close_clients)();
     }
 
-    fn over_bound(&self) -> bool {
-        self.context.store.undrained().is_full()
+    fn is_memory_full(&self) -> bool {
+        self.context.store.unflushed().is_full()
     }
 
-    fn admits_updates(&self) -> bool {
-        let undrained = self.context.store.undrained();
-        let delay_us = write_delay(&undrained).as_micros() as u64;
+    fn admits_writes(&self) -> bool {
+        let unflushed = self.context.store.unflushed();
+        let delay_us = write_delay(&unflushed).as_micros() as u64;
         let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
-        !undrained.is_full() && (delay_us == 0 || !is_early())
+        !unflushed.is_full() && (delay_us == 0 || !is_early())
     }
 
     fn store_makes_progress(&mut self) -> bool {
-        let (undrained, now_us) = (self.context.store.undrained(), clock::boot_us());
-        if undrained != self.backlog.0 {
-            self.backlog = (undrained, now_us);
+        let (unflushed, now_us) = (self.context.store.unflushed(), clock::boot_us());
+        if unflushed != self.backlog.0 {
+            self.backlog = (unflushed, now_us);
         }
-        !undrained.is_full() || now_us < self.backlog.1 + STORE_STALLED_US
+        !unflushed.is_full() || now_us < self.backlog.1 + STORE_STALLED_US
     }
 
-    fn updates_proposed(&self) {
+    fn note_writes_proposed(&self) {
         self.proposed_at_us.set(clock::boot_us());
     }
 
@@ -137,7 +139,7 @@ impl Environment for ThreadEnvironment {
         clock::wall_ms()
     }
 
-    fn stood_still(&mut self) -> bool {
+    fn was_paused(&mut self) -> bool {
         let (boot_us, wall_us) = clock::boot_and_wall_us();
         if boot_us < self.next_pause_check_us {
             return false;

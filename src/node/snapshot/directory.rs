@@ -12,16 +12,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::error::{HeadFileError, head_at, io_at};
+use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource};
 use super::serve::Served;
 use crate::disk::{Disk, Open};
-use crate::head::{HeadBallot, HeadMeta, HeadReader, HeadWriter};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
 use crate::node::members_row::members;
-use crate::node::message::{HeadChunk, HeadName};
+use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
+use crate::snapshot::{SnapshotBallot, SnapshotMeta, SnapshotReader, SnapshotWriter};
 use crate::store::{FrozenView, Store, StoreError};
 
 /// The number of rows that are loaded between two checks for a stop request.
@@ -30,7 +30,7 @@ const WRITING: &str = "writing";
 const PART: &str = ".part";
 
 /// The frozen state from which a snapshot is written.
-pub struct Frozen {
+pub struct FrozenState {
     /// The last entry that the state includes.
     pub position: Position,
     /// The log clock at that entry.
@@ -43,7 +43,7 @@ pub struct Frozen {
 
 /// The size of a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct HeadSize {
+pub struct SnapshotSize {
     /// The size of the compressed file.
     pub file_bytes: u64,
     /// The uncompressed size of all rows.
@@ -52,9 +52,9 @@ pub struct HeadSize {
 
 /// The metadata of a snapshot on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeadInfo {
+pub struct SnapshotInfo {
     /// The snapshot's index and hash.
-    pub name: HeadName,
+    pub name: SnapshotId,
     /// The last entry that it includes.
     pub position: Position,
     /// The incarnation of each member at that entry, by member id.
@@ -62,53 +62,53 @@ pub struct HeadInfo {
     /// The log clock at that entry.
     pub stamp_ms: u64,
     /// The sizes of the file and of the state.
-    pub size: HeadSize,
+    pub size: SnapshotSize,
 }
 
 /// The snapshots of one node. Clones share their state, and may be used from several threads.
 #[derive(Clone)]
-pub struct HeadDirectory {
+pub struct SnapshotDirectory {
     pub(super) disk: Arc<dyn Disk>,
     directory: PathBuf,
     cluster_id: String,
     /// Snapshots of a cluster version above this one are not loaded.
     highest_version: u16,
     /// The complete snapshots, oldest first.
-    pub(super) heads: Arc<Mutex<Vec<HeadInfo>>>,
+    pub(super) snapshots: Arc<Mutex<Vec<SnapshotInfo>>>,
     writing: Arc<AtomicBool>,
     /// The last attempt to write a snapshot failed.
     failed: Arc<AtomicBool>,
     failures: Arc<AtomicU64>,
-    /// See [`HeadDirectory::saved_changes`].
+    /// See [`SnapshotDirectory::saved_changes`].
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
     pub(super) served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
     /// The snapshot whose last chunk each other node was sent.
-    pub(super) sent_whole: Arc<Mutex<BTreeMap<NodeId, HeadName>>>,
+    pub(super) sent_whole: Arc<Mutex<BTreeMap<NodeId, SnapshotId>>>,
 }
 
-impl HeadDirectory {
+impl SnapshotDirectory {
     /// Opens the directory, removes temporary files and lists the snapshots. An unreadable snapshot
     /// is logged and left in place.
     pub fn open(
         disk: Arc<dyn Disk>,
         directory: &Path,
         cluster_id: &str,
-    ) -> Result<HeadDirectory, HeadFileError> {
-        let at = |error| HeadFileError::Io { path: directory.to_path_buf(), error };
+    ) -> Result<SnapshotDirectory, SnapshotFileError> {
+        let at = |error| SnapshotFileError::Io { path: directory.to_path_buf(), error };
         disk.create_directory(directory).map_err(at)?;
         // The previous run may have ended between renaming a snapshot and syncing the directory.
         // The log is about to rely on that snapshot, so a power failure must no longer be able to
         // undo the rename.
-        if !plants(Bug::HeadNameNotSynced) {
+        if !plants(Bug::SnapshotRenameNotSynced) {
             disk.sync_directory(directory).map_err(at)?;
         }
-        let this = HeadDirectory {
+        let this = SnapshotDirectory {
             disk,
             directory: directory.to_path_buf(),
             cluster_id: cluster_id.to_string(),
             highest_version: CLUSTER_VERSION,
-            heads: Arc::default(),
+            snapshots: Arc::default(),
             writing: Arc::default(),
             failed: Arc::default(),
             failures: Arc::default(),
@@ -116,7 +116,7 @@ impl HeadDirectory {
             served: Arc::default(),
             sent_whole: Arc::default(),
         };
-        let mut heads = Vec::new();
+        let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
             if !name.ends_with(".head") {
                 // This file was being written or fetched when the node stopped.
@@ -124,29 +124,29 @@ impl HeadDirectory {
                 continue;
             }
             match this.read_info(&directory.join(&name)) {
-                Ok(info) => heads.push(info),
-                Err(error @ HeadFileError::Foreign { .. }) => return Err(error),
+                Ok(info) => snapshots.push(info),
+                Err(error @ SnapshotFileError::Foreign { .. }) => return Err(error),
                 Err(error) => tracing::error!(%error, "ignoring an unreadable snapshot"),
             }
         }
-        heads.sort_by_key(|head: &HeadInfo| head.name.index);
-        *this.heads.lock() = heads;
+        snapshots.sort_by_key(|snapshot: &SnapshotInfo| snapshot.name.index);
+        *this.snapshots.lock() = snapshots;
         Ok(this)
     }
 
     /// Returns the snapshots, oldest first.
-    pub fn list(&self) -> Vec<HeadInfo> {
-        self.heads.lock().clone()
+    pub fn list(&self) -> Vec<SnapshotInfo> {
+        self.snapshots.lock().clone()
     }
 
     /// Sets the highest cluster version whose snapshots are loaded.
-    pub fn supporting(self, highest_version: u16) -> HeadDirectory {
-        HeadDirectory { highest_version, ..self }
+    pub fn supporting(self, highest_version: u16) -> SnapshotDirectory {
+        SnapshotDirectory { highest_version, ..self }
     }
 
     /// Returns the snapshot with the highest index.
-    pub fn newest(&self) -> Option<HeadInfo> {
-        self.heads.lock().last().cloned()
+    pub fn newest(&self) -> Option<SnapshotInfo> {
+        self.snapshots.lock().last().cloned()
     }
 
     /// Returns whether a snapshot is being written.
@@ -170,14 +170,14 @@ impl HeadDirectory {
         self.saved.load(Ordering::Relaxed)
     }
 
-    /// See [`HeadDirectory::saved_changes`].
+    /// See [`SnapshotDirectory::saved_changes`].
     pub(in crate::node) fn note_saved(&self, changes: u64) {
         self.saved.store(changes, Ordering::Relaxed);
     }
 
     /// Returns the total size of the snapshot files.
     pub fn bytes_on_disk(&self) -> u64 {
-        self.heads.lock().iter().map(|head| head.size.file_bytes).sum()
+        self.snapshots.lock().iter().map(|snapshot| snapshot.size.file_bytes).sum()
     }
 
     /// Writes a snapshot, verifies it by reading it back, and only then gives it its final name.
@@ -185,13 +185,13 @@ impl HeadDirectory {
     /// work, or return an error to cancel it.
     pub fn write(
         &self,
-        frozen: &Frozen,
-        pace: impl FnMut(u64) -> Result<(), HeadFileError>,
-    ) -> Result<HeadInfo, HeadFileError> {
+        frozen: &FrozenState,
+        pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
+    ) -> Result<SnapshotInfo, SnapshotFileError> {
         self.writing.store(true, Ordering::Relaxed);
         let written = self.try_write(frozen, pace);
         match &written {
-            Err(HeadFileError::Stopped | HeadFileError::Store(StoreError::Replaced)) => (),
+            Err(SnapshotFileError::Stopped | SnapshotFileError::Store(StoreError::Replaced)) => (),
             written => {
                 self.failed.store(written.is_err(), Ordering::Relaxed);
                 self.failures.fetch_add(u64::from(written.is_err()), Ordering::Relaxed);
@@ -201,7 +201,7 @@ impl HeadDirectory {
             self.note_saved(frozen.changes);
         }
         self.writing.store(false, Ordering::Relaxed);
-        if written.as_ref().is_err_and(HeadFileError::is_full_disk) {
+        if written.as_ref().is_err_and(SnapshotFileError::is_full_disk) {
             self.remove_if_there(&self.directory.join(WRITING))?;
         }
         written
@@ -209,17 +209,17 @@ impl HeadDirectory {
 
     fn try_write(
         &self,
-        frozen: &Frozen,
-        mut pace: impl FnMut(u64) -> Result<(), HeadFileError>,
-    ) -> Result<HeadInfo, HeadFileError> {
+        frozen: &FrozenState,
+        mut pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
+    ) -> Result<SnapshotInfo, SnapshotFileError> {
         let path = self.directory.join(WRITING);
         let keys = Meta::read(&frozen.view)?.databases.iter().map(|database| database.keys).sum();
         let Position { index, ballot } = frozen.position;
-        let meta = HeadMeta {
+        let meta = SnapshotMeta {
             cluster_id: self.cluster_id.clone(),
-            index: index.0 + u64::from(plants(Bug::HeadAheadOfItsRows))
-                - 2 * u64::from(plants(Bug::HeadBehindItsRows)),
-            ballot: HeadBallot {
+            index: index.0 + u64::from(plants(Bug::SnapshotAheadOfItsRows))
+                - 2 * u64::from(plants(Bug::SnapshotBehindItsRows)),
+            ballot: SnapshotBallot {
                 round: ballot.round,
                 node: ballot.node.0,
                 incarnation: ballot.incarnation.0,
@@ -231,7 +231,7 @@ impl HeadDirectory {
         self.remove_if_there(&path)?;
         let file = self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
         let sink = FileSink::new(file.clone());
-        let mut writer = HeadWriter::new(sink, meta).map_err(head_at(&path))?;
+        let mut writer = SnapshotWriter::new(sink, meta).map_err(snapshot_at(&path))?;
         let mut result = Ok(());
         let mut paced = Ok(());
         let mut done_bytes = 0;
@@ -241,27 +241,27 @@ impl HeadDirectory {
             paced = pace(done_bytes);
             paced.is_ok() && result.is_ok()
         })?;
-        result.map_err(head_at(&path))?;
+        result.map_err(snapshot_at(&path))?;
         paced?;
-        writer.finish().map_err(head_at(&path))?;
+        writer.finish().map_err(snapshot_at(&path))?;
         file.sync().map_err(io_at(&path))?;
-        self.reader(&path)?.verify().map_err(head_at(&path))?;
+        self.reader(&path)?.verify().map_err(snapshot_at(&path))?;
         self.commit_file(&path)
     }
 
     /// Durably renames a verified file to its final name, and removes all but the two newest
     /// snapshots.
-    fn commit_file(&self, path: &Path) -> Result<HeadInfo, HeadFileError> {
+    fn commit_file(&self, path: &Path) -> Result<SnapshotInfo, SnapshotFileError> {
         let info = self.read_info(path)?;
         let to = self.path(info.name.index);
         self.disk.rename(path, &to).map_err(io_at(&to))?;
         self.disk.sync_directory(&self.directory).map_err(io_at(&to))?;
-        let mut heads = self.heads.lock();
-        heads.retain(|head| head.name.index != info.name.index);
-        heads.push(info.clone());
-        heads.sort_by_key(|head| head.name.index);
-        while heads.len() > 2 {
-            let oldest = heads.remove(0);
+        let mut snapshots = self.snapshots.lock();
+        snapshots.retain(|snapshot| snapshot.name.index != info.name.index);
+        snapshots.push(info.clone());
+        snapshots.sort_by_key(|snapshot| snapshot.name.index);
+        while snapshots.len() > 2 {
+            let oldest = snapshots.remove(0);
             let path = self.path(oldest.name.index);
             self.disk.remove(&path).map_err(io_at(&path))?;
         }
@@ -270,7 +270,7 @@ impl HeadDirectory {
 
     /// Stores a chunk of a snapshot that is being fetched. Returns the offset of the chunk's end,
     /// or 0 if the partial file does not exist.
-    pub fn keep(&self, chunk: &HeadChunk) -> Result<u64, HeadFileError> {
+    pub fn keep(&self, chunk: &SnapshotChunk) -> Result<u64, SnapshotFileError> {
         let path = self.part_path(chunk.name);
         if chunk.offset_bytes == 0 {
             // This also removes abandoned transfers. That is safe, because only one snapshot is
@@ -290,10 +290,10 @@ impl HeadDirectory {
 
     /// Verifies a fetched snapshot and adds it to this node's snapshots. If it is damaged or does
     /// not match `name`, removes it and returns `Ok(None)`.
-    pub fn adopt(&self, name: HeadName) -> Result<Option<HeadInfo>, HeadFileError> {
+    pub fn adopt(&self, name: SnapshotId) -> Result<Option<SnapshotInfo>, SnapshotFileError> {
         let path = self.part_path(name);
         let checked = self.reader(&path).and_then(|reader| {
-            reader.verify().map_err(head_at(&path))?;
+            reader.verify().map_err(snapshot_at(&path))?;
             self.read_info(&path)
         });
         match checked {
@@ -302,7 +302,7 @@ impl HeadDirectory {
                 file.sync().map_err(io_at(&path))?;
                 self.commit_file(&path).map(Some)
             }
-            Ok(_) | Err(HeadFileError::Head { .. } | HeadFileError::Foreign { .. }) => {
+            Ok(_) | Err(SnapshotFileError::Snapshot { .. } | SnapshotFileError::Foreign { .. }) => {
                 tracing::warn!(index = %name.index, "the fetched snapshot is damaged; fetching it again");
                 self.remove_if_there(&path)?;
                 Ok(None)
@@ -312,39 +312,39 @@ impl HeadDirectory {
     }
 
     /// Removes a fetched snapshot that is no longer needed.
-    pub fn discard(&self, name: HeadName) -> Result<(), HeadFileError> {
+    pub fn discard(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
         self.remove_if_there(&self.part_path(name))
     }
 
     /// Reads and verifies the whole of one of this node's snapshots.
-    pub fn verify(&self, name: HeadName) -> Result<(), HeadFileError> {
+    pub fn verify(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
         let path = self.path(name.index);
-        self.reader(&path)?.verify().map_err(head_at(&path))
+        self.reader(&path)?.verify().map_err(snapshot_at(&path))
     }
 
     /// Replaces the store's state with a snapshot.
-    pub fn load(&self, name: HeadName, store: &Store) -> Result<(), HeadFileError> {
+    pub fn load(&self, name: SnapshotId, store: &Store) -> Result<(), SnapshotFileError> {
         self.load_unless_stopped(name, store, &|| false)
     }
 
-    /// Like [`HeadDirectory::load`], but fails with [`HeadFileError::Stopped`] once `stops` returns
-    /// true. The store is then closed. After it is reopened, loading the same snapshot resumes
-    /// where it stopped.
+    /// Like [`SnapshotDirectory::load`], but fails with [`SnapshotFileError::Stopped`] once `stops`
+    /// returns true. The store is then closed. After it is reopened, loading the same snapshot
+    /// resumes where it stopped.
     pub fn load_unless_stopped(
         &self,
-        name: HeadName,
+        name: SnapshotId,
         store: &Store,
         stops: &dyn Fn() -> bool,
-    ) -> Result<(), HeadFileError> {
+    ) -> Result<(), SnapshotFileError> {
         let path = self.path(name.index);
         let reader = self.reader(&path)?;
         let first = reader.rows_from(ClusterRecord::ROW).and_then(|mut it| it.next().transpose());
-        if let Some((row, value)) = first.map_err(head_at(&path))?
+        if let Some((row, value)) = first.map_err(snapshot_at(&path))?
             && row == ClusterRecord::ROW
-            && !plants(Bug::OldNodeTakesNewHead)
+            && !plants(Bug::OldNodeLoadsNewSnapshot)
         {
             NewerVersion::check(ClusterRecord::version_in(&value), self.highest_version)
-                .map_err(|error| HeadFileError::Newer { path: path.clone(), error })?;
+                .map_err(|error| SnapshotFileError::Newer { path: path.clone(), error })?;
         }
         let source = [&name.index.0.to_le_bytes()[..], &name.hash].concat();
         let mut rebuild = store.rebuild_from(&source)?;
@@ -353,18 +353,18 @@ impl HeadDirectory {
             None => reader.rows(),
             Some(last) => {
                 tracing::info!("resuming the interrupted rebuild of the store");
-                reader.rows_from(last).map_err(head_at(&path))?
+                reader.rows_from(last).map_err(snapshot_at(&path))?
             }
         };
         for row in rows {
-            let (row, value) = row.map_err(head_at(&path))?;
+            let (row, value) = row.map_err(snapshot_at(&path))?;
             if loaded.as_ref() == Some(&row) {
                 continue;
             }
             rebuild.push(row, &value)?;
             if rebuild.rows() % ROWS_PER_STOP_CHECK == 0 && stops() {
                 rebuild.stop()?;
-                return Err(HeadFileError::Stopped);
+                return Err(SnapshotFileError::Stopped);
             }
             if rebuild.rows() % 1_000_000 == 0 {
                 tracing::info!(
@@ -382,26 +382,26 @@ impl HeadDirectory {
         self.directory.join(format!("{:016x}.head", index.0))
     }
 
-    fn part_path(&self, name: HeadName) -> PathBuf {
+    fn part_path(&self, name: SnapshotId) -> PathBuf {
         let hash = u64::from_be_bytes(name.hash[..8].try_into().expect("a hash has 32 bytes"));
         self.directory.join(format!("{:016x}.{hash:016x}{PART}", name.index.0))
     }
 
-    fn reader(&self, path: &Path) -> Result<HeadReader<FileSource>, HeadFileError> {
+    fn reader(&self, path: &Path) -> Result<SnapshotReader<FileSource>, SnapshotFileError> {
         let file = self.disk.open(path, Open::Read).map_err(io_at(path))?;
-        HeadReader::open(FileSource(file)).map_err(head_at(path))
+        SnapshotReader::open(FileSource(file)).map_err(snapshot_at(path))
     }
 
-    fn read_info(&self, path: &Path) -> Result<HeadInfo, HeadFileError> {
+    fn read_info(&self, path: &Path) -> Result<SnapshotInfo, SnapshotFileError> {
         let reader = self.reader(path)?;
         let (footer, meta) = (reader.footer(), &reader.footer().meta);
         if meta.cluster_id != self.cluster_id {
             let cluster_id = meta.cluster_id.clone();
-            return Err(HeadFileError::Foreign { path: path.to_path_buf(), cluster_id });
+            return Err(SnapshotFileError::Foreign { path: path.to_path_buf(), cluster_id });
         }
         let file = self.disk.open(path, Open::Read).map_err(io_at(path))?;
-        Ok(HeadInfo {
-            name: HeadName { index: Index(meta.index), hash: footer.hash },
+        Ok(SnapshotInfo {
+            name: SnapshotId { index: Index(meta.index), hash: footer.hash },
             position: Position {
                 index: Index(meta.index),
                 ballot: Ballot {
@@ -412,14 +412,14 @@ impl HeadDirectory {
             },
             members: meta.members.iter().copied().map(Incarnation).collect(),
             stamp_ms: meta.stamp_ms,
-            size: HeadSize {
+            size: SnapshotSize {
                 file_bytes: file.length().map_err(io_at(path))?,
                 state_bytes: footer.bytes,
             },
         })
     }
 
-    fn remove_parts(&self) -> Result<(), HeadFileError> {
+    fn remove_parts(&self) -> Result<(), SnapshotFileError> {
         for name in self.disk.list(&self.directory).map_err(io_at(&self.directory))? {
             if name.ends_with(PART) {
                 self.remove_if_there(&self.directory.join(name))?;
@@ -428,7 +428,7 @@ impl HeadDirectory {
         Ok(())
     }
 
-    pub(super) fn remove_if_there(&self, path: &Path) -> Result<(), HeadFileError> {
+    pub(super) fn remove_if_there(&self, path: &Path) -> Result<(), SnapshotFileError> {
         match self.disk.remove(path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_at(path)(error)),
             _ => Ok(()),

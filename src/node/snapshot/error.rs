@@ -3,20 +3,20 @@
 use std::io::{self};
 use std::path::{Path, PathBuf};
 
-use crate::head::HeadError;
 use crate::keyspace::NewerVersion;
+use crate::snapshot::SnapshotError;
 use crate::store::StoreError;
 
 /// Why a snapshot file cannot be written, read or loaded.
 #[derive(Debug, thiserror::Error)]
-pub enum HeadFileError {
+pub enum SnapshotFileError {
     /// The file is damaged or has an unknown format.
     #[error("{path}: {error}")]
-    Head {
+    Snapshot {
         /// The file.
         path: PathBuf,
         /// The problem with its content.
-        error: HeadError,
+        error: SnapshotError,
     },
     /// A file system operation failed.
     #[error("{path}: {error}")]
@@ -42,7 +42,7 @@ pub enum HeadFileError {
     Stopped,
     /// The write was cancelled because the disk is nearly full.
     #[error("the disk is nearly full")]
-    NoRoom,
+    DiskFull,
     /// The snapshot belongs to another cluster.
     #[error("{path} is a snapshot of another cluster, {cluster_id:?}")]
     Foreign {
@@ -53,26 +53,26 @@ pub enum HeadFileError {
     },
 }
 
-impl HeadFileError {
+impl SnapshotFileError {
     /// Returns whether the cause is a lack of disk space.
     pub fn is_full_disk(&self) -> bool {
         match self {
-            HeadFileError::Io { error, .. } => {
+            SnapshotFileError::Io { error, .. } => {
                 matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
             }
-            HeadFileError::NoRoom => true,
+            SnapshotFileError::DiskFull => true,
             _ => false,
         }
     }
 }
 
-pub(super) fn io_at(path: &Path) -> impl Fn(io::Error) -> HeadFileError + '_ {
-    |error| HeadFileError::Io { path: path.to_path_buf(), error }
+pub(super) fn io_at(path: &Path) -> impl Fn(io::Error) -> SnapshotFileError + '_ {
+    |error| SnapshotFileError::Io { path: path.to_path_buf(), error }
 }
 
-pub(super) fn head_at(path: &Path) -> impl Fn(HeadError) -> HeadFileError + '_ {
+pub(super) fn snapshot_at(path: &Path) -> impl Fn(SnapshotError) -> SnapshotFileError + '_ {
     |error| match error {
-        HeadError::Io(error) => HeadFileError::Io { path: path.to_path_buf(), error },
-        error => HeadFileError::Head { path: path.to_path_buf(), error },
+        SnapshotError::Io(error) => SnapshotFileError::Io { path: path.to_path_buf(), error },
+        error => SnapshotFileError::Snapshot { path: path.to_path_buf(), error },
     }
 }

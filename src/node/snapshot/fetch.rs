@@ -1,11 +1,11 @@
 //! The receiver's side of a snapshot transfer: which chunks to request, and which to keep.
 //!
-//! The receiver requests each chunk, so a lost one costs a timeout and nothing else. On a long link several
-//! requests are in flight; chunks go to the disk in order.
+//! The receiver requests each chunk, so a lost one costs a timeout and nothing else. On a long link
+//! several requests are in flight; chunks go to the disk in order.
 
 use std::collections::BTreeMap;
 
-use crate::node::message::{HeadChunk, HeadName, NodeMessage};
+use crate::node::message::{NodeMessage, SnapshotChunk, SnapshotId};
 use crate::node::status::CatchUp;
 use crate::paxos::NodeId;
 
@@ -41,10 +41,11 @@ pub(in crate::node) struct Fetch {
     slowdowns: u32,
 }
 
-/// The file being fetched. Invariant: `kept_bytes <= received_bytes <= requested_bytes <= size_bytes`.
+/// The file being fetched. Invariant: `kept_bytes <= received_bytes <= requested_bytes <=
+/// size_bytes`.
 #[derive(Debug)]
 struct File {
-    name: HeadName,
+    name: SnapshotId,
     size_bytes: u64,
     /// The sender's chunk size.
     chunk_bytes: u64,
@@ -52,7 +53,7 @@ struct File {
     received_bytes: u64,
     requested_bytes: u64,
     /// Chunks that overtook an earlier one, by offset.
-    early: BTreeMap<u64, HeadChunk>,
+    early: BTreeMap<u64, SnapshotChunk>,
 }
 
 impl Fetch {
@@ -113,7 +114,7 @@ impl Fetch {
             self.request_again(now_us);
         }
         let Some(file) = &mut self.file else {
-            let request = NodeMessage::HeadRequest { partial: None, offset_bytes: 0 };
+            let request = NodeMessage::SnapshotRequest { partial: None, offset_bytes: 0 };
             return (!std::mem::replace(&mut self.started, true)).then_some((self.from, request));
         };
         let offset_bytes = file.requested_bytes;
@@ -122,11 +123,16 @@ impl Fetch {
             return None;
         }
         file.requested_bytes = file.size_bytes.min(offset_bytes.saturating_add(file.chunk_bytes));
-        Some((self.from, NodeMessage::HeadRequest { partial: Some(file.name), offset_bytes }))
+        Some((self.from, NodeMessage::SnapshotRequest { partial: Some(file.name), offset_bytes }))
     }
 
     /// Handles a received chunk. Returns the chunks that can be written now, in order.
-    pub fn receive(&mut self, from: NodeId, chunk: HeadChunk, now_us: u64) -> Vec<HeadChunk> {
+    pub fn receive(
+        &mut self,
+        from: NodeId,
+        chunk: SnapshotChunk,
+        now_us: u64,
+    ) -> Vec<SnapshotChunk> {
         let end = chunk.offset_bytes.checked_add(chunk.bytes.len() as u64);
         let within = end.is_some_and(|end| end <= chunk.size_bytes) && !chunk.bytes.is_empty();
         if from != self.from || !within || self.is_complete() || !self.follow(&chunk, now_us) {
@@ -152,7 +158,7 @@ impl Fetch {
 
     /// Returns whether the chunk belongs to the file being fetched. The first chunk of another file
     /// switches the transfer to that file.
-    fn follow(&mut self, chunk: &HeadChunk, now_us: u64) -> bool {
+    fn follow(&mut self, chunk: &SnapshotChunk, now_us: u64) -> bool {
         let known = self.file.as_ref().map(|file| (file.name, file.size_bytes));
         if known == Some((chunk.name, chunk.size_bytes)) {
             return true;
@@ -185,7 +191,7 @@ impl Fetch {
 
     /// Records that a chunk was written and `kept_bytes` of the file are on disk. Returns whether
     /// the file is complete.
-    pub fn kept(&mut self, name: HeadName, kept_bytes: u64, now_us: u64) -> bool {
+    pub fn kept(&mut self, name: SnapshotId, kept_bytes: u64, now_us: u64) -> bool {
         let Some(file) = self.file.as_mut().filter(|file| file.name == name && self.writing > 0)
         else {
             return false;
@@ -209,15 +215,16 @@ mod tests {
     use crate::node::snapshot::serve::CHUNK_BYTES;
     use crate::paxos::Index;
 
-    /// Fetches `chunks` chunks over a link without loss. Returns the seconds taken and the chunks sent.
+    /// Fetches `chunks` chunks over a link without loss. Returns the seconds taken and the chunks
+    /// sent.
     fn transfer(chunks: u64, round_trip_us: u64, bytes_per_second: u64) -> (f64, u64) {
-        let name = HeadName { index: Index(1), hash: [1; 32] };
+        let name = SnapshotId { index: Index(1), hash: [1; 32] };
         let bytes = bytes::Bytes::from(vec![0; CHUNK_BYTES]);
         let size_bytes = chunks * CHUNK_BYTES as u64;
         let (mut fetch, mut link) = (Fetch::new(NodeId(0), 0), VecDeque::new());
         let (mut free_at_us, mut sent, mut written_bytes) = (0, 0, 0);
         for now_us in (0..1_000_000_000).step_by(1_000) {
-            while let Some((_, NodeMessage::HeadRequest { offset_bytes, .. })) =
+            while let Some((_, NodeMessage::SnapshotRequest { offset_bytes, .. })) =
                 fetch.next_request(now_us)
             {
                 free_at_us =
@@ -226,7 +233,7 @@ mod tests {
                 sent += 1;
             }
             while let Some((_, offset_bytes)) = link.pop_front_if(|(at_us, _)| *at_us <= now_us) {
-                let chunk = HeadChunk { name, size_bytes, offset_bytes, bytes: bytes.clone() };
+                let chunk = SnapshotChunk { name, size_bytes, offset_bytes, bytes: bytes.clone() };
                 for chunk in fetch.receive(NodeId(0), chunk, now_us) {
                     assert_eq!(chunk.offset_bytes, written_bytes, "chunks are written in order");
                     written_bytes += chunk.bytes.len() as u64;

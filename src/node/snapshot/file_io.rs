@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use crate::disk::DiskFile;
-use crate::head::ReadAt;
+use crate::snapshot::ReadAt;
 
 /// The size of the write buffer.
 const BUFFER_BYTES: usize = 256 << 10;

@@ -12,8 +12,8 @@ mod serve;
 #[cfg(test)]
 mod tests;
 
-pub use directory::{Frozen, HeadDirectory, HeadInfo, HeadSize};
-pub use error::HeadFileError;
+pub use directory::{FrozenState, SnapshotDirectory, SnapshotInfo, SnapshotSize};
+pub use error::SnapshotFileError;
 pub(super) use fetch::Fetch;
 pub(super) use schedule::SnapshotSchedule;
-pub use serve::DamagedHead;
+pub use serve::DamagedSnapshot;

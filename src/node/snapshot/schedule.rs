@@ -1,8 +1,8 @@
 //! Decides when a snapshot is due, and checks that all nodes' snapshots of an index have the same
 //! hash.
 
-use super::directory::HeadSize;
-use crate::node::message::HeadName;
+use super::directory::SnapshotSize;
+use crate::node::message::SnapshotId;
 use crate::paxos::{Index, NodeId};
 
 /// The number of snapshot digests that are remembered for comparison.
@@ -20,7 +20,7 @@ const INTERVAL_FACTOR_MAX: u64 = 4;
 #[derive(Debug)]
 pub(in crate::node) struct SnapshotSchedule {
     /// This node's verified snapshots, oldest first. At most two are kept.
-    local: Vec<(HeadName, HeadSize)>,
+    local: Vec<(SnapshotId, SnapshotSize)>,
     every_bytes: u64,
     since_bytes: u64,
     /// A snapshot was explicitly requested, for example by SAVE.
@@ -32,14 +32,14 @@ pub(in crate::node) struct SnapshotSchedule {
     retry_at_us: Option<u64>,
     /// The number of consecutive failures.
     failures: u32,
-    digests: Vec<(NodeId, HeadName)>,
+    digests: Vec<(NodeId, SnapshotId)>,
     /// An index, and two nodes whose snapshots of it differ.
     mismatch: Option<(Index, [NodeId; 2])>,
 }
 
 impl SnapshotSchedule {
     pub fn new(
-        local: Vec<(HeadName, HeadSize)>,
+        local: Vec<(SnapshotId, SnapshotSize)>,
         every_bytes: u64,
         since_bytes: u64,
     ) -> SnapshotSchedule {
@@ -107,17 +107,17 @@ impl SnapshotSchedule {
         self.retry_at_us = None;
     }
 
-    pub fn newest(&self) -> Option<HeadName> {
+    pub fn newest(&self) -> Option<SnapshotId> {
         self.local.last().map(|(name, _)| *name)
     }
 
     /// Returns the size of the newest snapshot.
-    pub fn newest_size(&self) -> HeadSize {
-        self.local.last().map_or(HeadSize::default(), |(_, size)| *size)
+    pub fn newest_size(&self) -> SnapshotSize {
+        self.local.last().map_or(SnapshotSize::default(), |(_, size)| *size)
     }
 
     /// Forgets a snapshot that was damaged and has been removed.
-    pub fn remove(&mut self, name: HeadName) {
+    pub fn remove(&mut self, name: SnapshotId) {
         self.local.retain(|(local, _)| *local != name);
     }
 
@@ -128,7 +128,7 @@ impl SnapshotSchedule {
         Some(self.local[older].0.index.next())
     }
 
-    pub fn written(&mut self, node: NodeId, name: HeadName, size: HeadSize) {
+    pub fn written(&mut self, node: NodeId, name: SnapshotId, size: SnapshotSize) {
         self.since_bytes = 0;
         self.outstanding.take_if(|outstanding| *outstanding <= name.index);
         self.retry_at_us = None;
@@ -144,7 +144,7 @@ impl SnapshotSchedule {
 
     /// Records a node's digest and compares it with the others of that index. Different hashes mean
     /// that the nodes' states have diverged.
-    pub fn compare(&mut self, node: NodeId, name: HeadName) {
+    pub fn compare(&mut self, node: NodeId, name: SnapshotId) {
         let known = self.digests.iter().find(|(_, known)| known.index == name.index);
         if let Some((other, known)) = known
             && known.hash != name.hash
@@ -176,18 +176,18 @@ impl SnapshotSchedule {
 mod tests {
     use super::*;
 
-    fn name(index: u64, byte: u8) -> HeadName {
-        HeadName { index: Index(index), hash: [byte; 32] }
+    fn name(index: u64, byte: u8) -> SnapshotId {
+        SnapshotId { index: Index(index), hash: [byte; 32] }
     }
 
     #[test]
     fn the_log_is_needed_after_the_older_of_two_snapshots() {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
-        schedule.written(NodeId(0), name(10, 1), HeadSize::default());
+        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), None, "one snapshot is not enough");
-        schedule.written(NodeId(0), name(20, 2), HeadSize::default());
+        schedule.written(NodeId(0), name(20, 2), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), Some(Index(11)));
-        schedule.written(NodeId(0), name(30, 3), HeadSize::default());
+        schedule.written(NodeId(0), name(30, 3), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), Some(Index(21)));
     }
 
@@ -201,12 +201,12 @@ mod tests {
             schedule.want(true);
             assert!(!schedule.due(0), "the first is still outstanding");
         }
-        schedule.written(NodeId(0), name(10, 1), HeadSize::default());
+        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
         schedule.failed(Index(19), 0);
         schedule.want(true);
         assert!(!schedule.due(0), "older snapshots do not complete the request");
 
-        schedule.written(NodeId(0), name(20, 2), HeadSize::default());
+        schedule.written(NodeId(0), name(20, 2), SnapshotSize::default());
         assert!(!schedule.due(0), "requests in the meantime are dropped");
         schedule.want(true);
         assert!(schedule.due(0));
@@ -235,7 +235,7 @@ mod tests {
             assert!(!schedule.due(later_us - 1) && schedule.due(later_us), "attempt {attempt}");
             now_us = later_us;
         }
-        schedule.written(NodeId(0), name(20, 2), HeadSize::default());
+        schedule.written(NodeId(0), name(20, 2), SnapshotSize::default());
         assert!(!schedule.due(u64::MAX), "a snapshot was written");
         schedule.proposed(Index(30));
         schedule.failed(Index(30), 0);
@@ -254,7 +254,7 @@ mod tests {
         for (state_bytes, file_bytes, enough) in
             [(50, 50, 100), (300, 100, 300), (1000, 100, 400), (9000, 1000, 500)]
         {
-            schedule.written(NodeId(0), name(10, 1), HeadSize { file_bytes, state_bytes });
+            schedule.written(NodeId(0), name(10, 1), SnapshotSize { file_bytes, state_bytes });
             schedule.logged(enough - 1);
             assert!(!schedule.due(0), "{state_bytes}");
             schedule.logged(1);
@@ -266,11 +266,11 @@ mod tests {
     fn different_hashes_at_one_index_are_reported() {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
         schedule.compare(NodeId(1), name(10, 1));
-        schedule.written(NodeId(0), name(10, 1), HeadSize::default());
+        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
         assert_eq!(schedule.mismatch(), None);
         schedule.compare(NodeId(2), name(10, 2));
         assert_eq!(schedule.mismatch(), Some((Index(10), NodeId(2))));
-        schedule.written(NodeId(0), name(20, 3), HeadSize::default());
+        schedule.written(NodeId(0), name(20, 3), SnapshotSize::default());
         schedule.compare(NodeId(1), name(20, 3));
         assert!(schedule.mismatch().is_some(), "the node that differed has not reported yet");
         schedule.compare(NodeId(2), name(20, 3));

@@ -5,27 +5,27 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::directory::{Frozen, HeadDirectory};
-use super::error::HeadFileError;
-use super::serve::DamagedHead;
+use super::directory::{FrozenState, SnapshotDirectory};
+use super::error::SnapshotFileError;
+use super::serve::DamagedSnapshot;
 use crate::disk::{Disk as _, SimulatedDisk};
-use crate::node::message::{HeadChunk, HeadName};
+use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
-use crate::store::{RowsMut, Store, StorePlace};
+use crate::store::{RowsMut, Store, StoreLocation};
 
 const DIRECTORY: &str = "/node/heads";
 
-fn open(disk: &SimulatedDisk) -> HeadDirectory {
-    HeadDirectory::open(Arc::new(disk.clone()), Path::new(DIRECTORY), "demo").unwrap()
+fn open(disk: &SimulatedDisk) -> SnapshotDirectory {
+    SnapshotDirectory::open(Arc::new(disk.clone()), Path::new(DIRECTORY), "demo").unwrap()
 }
 
-fn frozen() -> Frozen {
-    let (store, _) = Store::open(Default::default(), StorePlace::in_memory()).unwrap();
+fn frozen() -> FrozenState {
+    let (store, _) = Store::open(Default::default(), StoreLocation::in_memory()).unwrap();
     let mut rows = store.entry();
     rows.put(b"\0\0\0\x01row", Bytes::from_static(b"value"));
     rows.commit(1);
     let ballot = Ballot { round: 1, node: NodeId(0), incarnation: Incarnation(1) };
-    Frozen {
+    FrozenState {
         position: Position { index: Index(1), ballot },
         stamp_ms: 0,
         changes: 0,
@@ -38,16 +38,16 @@ fn frozen() -> Frozen {
 #[test]
 fn a_snapshot_found_at_startup_survives_a_power_failure() {
     let source = SimulatedDisk::new(1);
-    let heads = open(&source);
-    let info = heads.write(&frozen(), |_| Ok(())).unwrap();
-    let chunk = heads.serve(NodeId(1), None, 0).unwrap().unwrap();
+    let snapshots = open(&source);
+    let info = snapshots.write(&frozen(), |_| Ok(())).unwrap();
+    let chunk = snapshots.serve(NodeId(1), None, 0).unwrap().unwrap();
     let mut found_after_a_restart = 0;
     for step in 0..40 {
         let disk = SimulatedDisk::new(step);
-        let heads = open(&disk);
-        heads.keep(&chunk).unwrap();
+        let snapshots = open(&disk);
+        snapshots.keep(&chunk).unwrap();
         disk.fail_from_change(disk.changes() + step);
-        let adopted = heads.adopt(info.name).is_ok();
+        let adopted = snapshots.adopt(info.name).is_ok();
         disk.crash(false);
         let found = open(&disk).newest().is_some();
         assert!(found || !adopted, "step {step}: an adopted snapshot was lost in a crash");
@@ -69,50 +69,59 @@ fn a_snapshot_found_at_startup_survives_a_power_failure() {
 #[test]
 fn a_failed_write_is_reported_until_a_write_succeeds() {
     let disk = SimulatedDisk::new(1);
-    let heads = open(&disk);
-    assert!(!heads.last_failed());
+    let snapshots = open(&disk);
+    assert!(!snapshots.last_failed());
     disk.set_capacity(Some(0));
-    assert!(heads.write(&Frozen { changes: 7, ..frozen() }, |_| Ok(())).is_err());
-    assert!(heads.last_failed() && heads.saved_changes() == 0);
+    assert!(snapshots.write(&FrozenState { changes: 7, ..frozen() }, |_| Ok(())).is_err());
+    assert!(snapshots.last_failed() && snapshots.saved_changes() == 0);
     // A cancelled write does not change the flag.
     disk.set_capacity(None);
-    assert!(heads.write(&frozen(), |_| Err(HeadFileError::Stopped)).is_err());
-    assert!(heads.last_failed());
-    heads.write(&Frozen { changes: 7, ..frozen() }, |_| Ok(())).unwrap();
-    assert!(!heads.last_failed() && heads.saved_changes() == 7);
+    assert!(snapshots.write(&frozen(), |_| Err(SnapshotFileError::Stopped)).is_err());
+    assert!(snapshots.last_failed());
+    snapshots.write(&FrozenState { changes: 7, ..frozen() }, |_| Ok(())).unwrap();
+    assert!(!snapshots.last_failed() && snapshots.saved_changes() == 7);
 }
 
 #[test]
 fn a_partial_snapshot_is_removed_when_the_disk_becomes_nearly_full() {
     let disk = SimulatedDisk::new(1);
-    let heads = open(&disk);
-    let error = heads.write(&frozen(), |_| Err(HeadFileError::NoRoom)).unwrap_err();
-    assert!(error.is_full_disk() && heads.last_failed(), "{error}");
+    let snapshots = open(&disk);
+    let error = snapshots.write(&frozen(), |_| Err(SnapshotFileError::DiskFull)).unwrap_err();
+    assert!(error.is_full_disk() && snapshots.last_failed(), "{error}");
     let left = disk.list(Path::new(DIRECTORY)).unwrap();
     assert!(left.is_empty(), "{left:?} is left");
-    heads.write(&frozen(), |_| Ok(())).unwrap();
-    assert!(!heads.last_failed());
+    snapshots.write(&frozen(), |_| Ok(())).unwrap();
+    assert!(!snapshots.last_failed());
 }
 
 #[test]
 fn a_new_transfer_removes_the_previous_partial_file() {
     let disk = SimulatedDisk::new(1);
-    let heads = open(&disk);
-    let chunk = |index: u64, offset_bytes: u64| HeadChunk {
-        name: HeadName { index: Index(index), hash: [index as u8; 32] },
+    let snapshots = open(&disk);
+    let chunk = |index: u64, offset_bytes: u64| SnapshotChunk {
+        name: SnapshotId { index: Index(index), hash: [index as u8; 32] },
         size_bytes: 100,
         offset_bytes,
         bytes: Bytes::from_static(b"part"),
     };
     let files = || disk.list(Path::new(DIRECTORY)).unwrap().len();
-    assert_eq!((heads.keep(&chunk(1, 0)).unwrap(), files()), (4, 1));
-    assert_eq!((heads.keep(&chunk(1, 4)).unwrap(), files()), (8, 1));
-    assert_eq!((heads.keep(&chunk(2, 0)).unwrap(), files()), (4, 1), "only the newer file is left");
-    assert_eq!((heads.keep(&chunk(1, 8)).unwrap(), files()), (0, 1), "the partial file is gone");
+    assert_eq!((snapshots.keep(&chunk(1, 0)).unwrap(), files()), (4, 1));
+    assert_eq!((snapshots.keep(&chunk(1, 4)).unwrap(), files()), (8, 1));
+    assert_eq!(
+        (snapshots.keep(&chunk(2, 0)).unwrap(), files()),
+        (4, 1),
+        "only the newer file is left"
+    );
+    assert_eq!(
+        (snapshots.keep(&chunk(1, 8)).unwrap(), files()),
+        (0, 1),
+        "the partial file is gone"
+    );
 }
 
-/// Fetches a whole snapshot in small chunks; `between` runs after each. Returns whether it verified.
-fn fetch(source: &HeadDirectory, mut between: impl FnMut()) -> Result<bool, DamagedHead> {
+/// Fetches a whole snapshot in small chunks; `between` runs after each. Returns whether it
+/// verified.
+fn fetch(source: &SnapshotDirectory, mut between: impl FnMut()) -> Result<bool, DamagedSnapshot> {
     let target = open(&SimulatedDisk::new(2));
     let (mut partial, mut offset_bytes) = (None, 0);
     loop {
@@ -128,15 +137,15 @@ fn fetch(source: &HeadDirectory, mut between: impl FnMut()) -> Result<bool, Dama
 
 #[test]
 fn a_transfer_survives_the_replacement_of_its_snapshot() {
-    let heads = open(&SimulatedDisk::new(1));
-    let first = heads.write(&frozen(), |_| Ok(())).unwrap();
+    let snapshots = open(&SimulatedDisk::new(1));
+    let first = snapshots.write(&frozen(), |_| Ok(())).unwrap();
     let mut position = first.position;
     let replace = || {
         position.index = position.index.next();
-        heads.write(&Frozen { position, ..frozen() }, |_| Ok(())).unwrap();
+        snapshots.write(&FrozenState { position, ..frozen() }, |_| Ok(())).unwrap();
     };
-    assert_eq!(fetch(&heads, replace), Ok(true));
-    assert!(!heads.list().contains(&first), "it was not replaced");
+    assert_eq!(fetch(&snapshots, replace), Ok(true));
+    assert!(!snapshots.list().contains(&first), "it was not replaced");
 }
 
 #[test]
@@ -145,14 +154,14 @@ fn the_sender_finds_damage_anywhere_in_a_snapshot() {
     let info = open(&SimulatedDisk::new(1)).write(&frozen(), |_| Ok(())).unwrap();
     for offset in 0..info.size.file_bytes {
         let disk = SimulatedDisk::new(1);
-        let heads = open(&disk);
-        heads.write(&frozen(), |_| Ok(())).unwrap();
+        let snapshots = open(&disk);
+        snapshots.write(&frozen(), |_| Ok(())).unwrap();
         match offset % 4 {
             0 => assert!(disk.truncate(&path, offset)),
             _ => assert!(disk.flip_bit(&path, offset, 0)),
         }
-        let second = fetch(&heads, || ()).and_then(|_| fetch(&heads, || ()));
-        assert_eq!(second, Err(DamagedHead(info.name)), "byte {offset}");
-        assert!(heads.list().is_empty() && disk.contents(&path).is_none());
+        let second = fetch(&snapshots, || ()).and_then(|_| fetch(&snapshots, || ()));
+        assert_eq!(second, Err(DamagedSnapshot(info.name)), "byte {offset}");
+        assert!(snapshots.list().is_empty() && disk.contents(&path).is_none());
     }
 }

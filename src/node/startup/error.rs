@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::keyspace::NewerVersion;
-use crate::node::snapshot::HeadFileError;
+use crate::node::snapshot::SnapshotFileError;
 use crate::paxos::Index;
 use crate::store::StoreError;
 use crate::transaction_log::LogError;
@@ -19,7 +19,7 @@ pub enum StartError {
     Store(#[from] StoreError),
     /// A snapshot cannot be read.
     #[error(transparent)]
-    Head(#[from] HeadFileError),
+    Snapshot(#[from] SnapshotFileError),
     /// A file system operation failed.
     #[error("{path}: {error}")]
     Io {
@@ -58,7 +58,7 @@ pub enum StartError {
         "{directory}: the log starts after entry {base}, but no intact snapshot reaches that entry; \
          remove the directory and restart the node, which then copies its data from the others"
     )]
-    NoHead {
+    NoSnapshot {
         /// The node's directory.
         directory: PathBuf,
         /// The log starts after this index.

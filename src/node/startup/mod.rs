@@ -20,13 +20,13 @@ use crate::node::apply::Applier;
 use crate::node::driver::DriverSetup;
 use crate::node::environment::Applied;
 use crate::node::members_row::members;
-use crate::node::snapshot::{HeadDirectory, HeadFileError, HeadInfo};
+use crate::node::snapshot::{SnapshotDirectory, SnapshotFileError, SnapshotInfo};
 use crate::node::version_gate::VersionSettings;
 use crate::paxos::{
     DurableState, Incarnation, Index, Membership, Recovered, Save, Settings, Value,
 };
 use crate::planted::{Bug, plants};
-use crate::store::{Distrust, Opened, Store, StoreError, StoreOptions, StorePlace};
+use crate::store::{Opened, RebuildReason, Store, StoreError, StoreLocation, StoreOptions};
 use crate::transaction_log::{self, Identity, TransactionLog};
 
 pub use self::early_stop::EarlyStop;
@@ -45,7 +45,7 @@ pub struct NodeSettings {
     /// The transaction log's options.
     pub log: transaction_log::Options,
     /// The bytes of log between two snapshots.
-    pub head_every_bytes: u64,
+    pub snapshot_every_bytes: u64,
     /// The highest supported cluster version, and the delay before a raise.
     pub versions: VersionSettings,
     /// Signals a request to stop during startup.
@@ -57,7 +57,7 @@ pub struct OpenedNode {
     /// The transaction log.
     pub log: TransactionLog,
     /// The snapshot files.
-    pub heads: HeadDirectory,
+    pub snapshots: SnapshotDirectory,
     /// The store.
     pub store: Store,
     /// The store's writer.
@@ -78,7 +78,7 @@ pub struct OpenedNode {
 pub fn open(
     disk: &Arc<dyn Disk>,
     directory: &Path,
-    place: StorePlace,
+    place: StoreLocation,
     settings: NodeSettings,
     fresh: Incarnation,
     above: Incarnation,
@@ -89,19 +89,19 @@ pub fn open(
     let log_directory = directory.join("log");
     disk.create_directory(&log_directory)
         .map_err(|error| StartError::Io { path: log_directory.clone(), error })?;
-    let heads = HeadDirectory::open(
+    let snapshots = SnapshotDirectory::open(
         disk.clone(),
         &directory.join("heads"),
         settings.membership.cluster_name(),
     )?;
-    let heads = heads.supporting(settings.versions.highest);
-    let newest = heads.newest();
+    let snapshots = snapshots.supporting(settings.versions.highest);
+    let newest = snapshots.newest();
     // A node that lost its log but kept its snapshots must exceed the incarnation recorded in them.
-    let seat = usize::from(settings.paxos.node.0);
-    let in_head = newest.as_ref().and_then(|head| head.members.get(seat).copied());
-    let above_all = above.max(in_head.unwrap_or_default());
-    let lives = IncarnationBounds { fresh, lowest: above_all, above, seed };
-    let (mut log, mut found) = open_log(disk, &log_directory, &settings, lives)?;
+    let member_id = usize::from(settings.paxos.node.0);
+    let in_snapshot = newest.as_ref().and_then(|snapshot| snapshot.members.get(member_id).copied());
+    let above_all = above.max(in_snapshot.unwrap_or_default());
+    let incarnations = IncarnationBounds { fresh, lowest: above_all, above, seed };
+    let (mut log, mut found) = open_log(disk, &log_directory, &settings, incarnations)?;
     let incarnation = found.identity.incarnation;
     let (known, listed) = (found.state.members.len(), settings.membership.count());
     if known > 0 && known != listed {
@@ -109,17 +109,19 @@ pub fn open(
         return Err(StartError::OtherMembers { directory, known, listed });
     }
 
-    if let Some(head) = &newest {
-        let held = log.reader().position_at(head.position.index);
-        if head.position.index > found.last || (held.is_some() && held != Some(head.position)) {
-            reset_log(&mut log, &mut found, head, incarnation, &settings.paxos)?;
+    if let Some(snapshot) = &newest {
+        let held = log.reader().position_at(snapshot.position.index);
+        if snapshot.position.index > found.last
+            || (held.is_some() && held != Some(snapshot.position))
+        {
+            reset_log(&mut log, &mut found, snapshot, incarnation, &settings.paxos)?;
         }
     }
     let store_options = settings.store.clone();
     let (store, opened) = Store::open(store_options, place)?;
     let applied = match matches_log(&opened, &found) {
         true => opened.applied,
-        false => rebuild(&store, &opened, &heads, &found, directory, &settings.early_stop)?,
+        false => rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?,
     };
     // Check the version before reading any other row, because a row of a newer version might look
     // damaged. Real damage is handled below.
@@ -127,12 +129,12 @@ pub fn open(
         let checked = NewerVersion::check(found, settings.versions.highest);
         checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
     }
-    let (applied, (meta, lives, cluster)) = match read_state(&store) {
+    let (applied, (meta, incarnations, cluster)) = match read_state(&store) {
         Ok(state) => (applied, state),
         Err(StoreError::Damaged(reason)) => {
-            let opened = Opened { applied, rebuild_reason: Some(Distrust::Marked(reason)) };
+            let opened = Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
             let applied =
-                rebuild(&store, &opened, &heads, &found, directory, &settings.early_stop)?;
+                rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?;
             (applied, read_state(&store)?)
         }
         Err(error) => return Err(error.into()),
@@ -150,7 +152,7 @@ pub fn open(
         skipped: crate::keyspace::Skipped::read(&store.read())?,
     };
     let chosen = found.chosen.max(applied.index);
-    merge_members(&mut found.state, &lives, incarnation, &settings.paxos);
+    merge_members(&mut found.state, &incarnations, incarnation, &settings.paxos);
     let start = DriverSetup {
         settings: Settings { incarnation, ..settings.paxos },
         membership: settings.membership,
@@ -163,12 +165,12 @@ pub fn open(
             runs: found.ballots,
         },
         applied,
-        heads: heads.list().iter().map(|head| (head.name, head.size)).collect(),
-        head_every_bytes: settings.head_every_bytes,
+        snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
+        snapshot_every_bytes: settings.snapshot_every_bytes,
         versions: settings.versions,
-        log_bytes_since_head: match &newest {
-            Some(head) if head.position.index >= found.base.index => {
-                log.bytes_since(head.position.index.next())
+        log_bytes_since_snapshot: match &newest {
+            Some(snapshot) if snapshot.position.index >= found.base.index => {
+                log.bytes_since(snapshot.position.index.next())
             }
             // No snapshot connects to the log, so a lagging follower could not catch up. One is due
             // immediately.
@@ -179,7 +181,7 @@ pub fn open(
         now_us,
     };
     let applier = Applier::new(store.clone(), applied);
-    Ok(OpenedNode { log, heads, store, applier, cluster, start })
+    Ok(OpenedNode { log, snapshots, store, applier, cluster, start })
 }
 
 /// The inputs for choosing the incarnation of a node without a log.
@@ -216,9 +218,9 @@ fn open_log(
     let identity = Identity {
         cluster_id: cluster_id.to_owned(),
         node_name: node_name.clone(),
-        incarnation: match plants(Bug::LifeReused) {
+        incarnation: match plants(Bug::IncarnationReused) {
             true => Incarnation(1),
-            false => life_above(lowest, fresh, seed),
+            false => incarnation_above(lowest, fresh, seed),
         },
     };
     // The new log is not reopened, because that would write as much as creating it.
@@ -231,7 +233,7 @@ fn open_log(
 /// the wall clock and a random number. If the wall clock went back, it is `lowest` plus a random
 /// distance. The next number would not do: a machine that loses its disk again would choose it
 /// again, and inherit the votes of its previous incarnation.
-fn life_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation {
+fn incarnation_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation {
     let beyond = lowest.0.saturating_add(1).saturating_add(seed >> 32);
     if fresh > lowest { fresh } else { Incarnation(beyond) }
 }
@@ -240,13 +242,13 @@ fn life_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation
 fn reset_log(
     log: &mut TransactionLog,
     found: &mut transaction_log::Recovered,
-    head: &HeadInfo,
+    snapshot: &SnapshotInfo,
     incarnation: Incarnation,
     paxos: &Settings,
 ) -> Result<(), StartError> {
-    let position = head.position;
+    let position = snapshot.position;
     tracing::warn!(index = %position.index, "the newest snapshot is ahead of the log; resetting the log to the snapshot");
-    merge_members(&mut found.state, &head.members, incarnation, paxos);
+    merge_members(&mut found.state, &snapshot.members, incarnation, paxos);
     log.append(&Save {
         reset_to: Some(position),
         state: Some(found.state.clone()),
@@ -264,27 +266,27 @@ fn read_state(
     store: &Store,
 ) -> Result<(Meta, Vec<Incarnation>, Option<ClusterRecord>), StoreError> {
     let rows = store.read();
-    let lives = members(&rows)?.into_iter().map(Incarnation).collect();
-    Ok((Meta::read(&rows)?, lives, ClusterRecord::read(&rows)?))
+    let incarnations = members(&rows)?.into_iter().map(Incarnation).collect();
+    Ok((Meta::read(&rows)?, incarnations, ClusterRecord::read(&rows)?))
 }
 
 /// Merges the members' incarnations from a store or snapshot into the Paxos state. These may
 /// include admissions that the log has not recorded as chosen.
 fn merge_members(
     state: &mut DurableState,
-    lives: &[Incarnation],
+    incarnations: &[Incarnation],
     incarnation: Incarnation,
     paxos: &Settings,
 ) {
-    for (known, life) in state.members.iter_mut().zip(lives) {
-        *known = (*known).max(*life);
+    for (known, listed) in state.members.iter_mut().zip(incarnations) {
+        *known = (*known).max(*listed);
     }
-    if state.members.is_empty() && !lives.is_empty() {
-        state.members = lives.to_vec();
+    if state.members.is_empty() && !incarnations.is_empty() {
+        state.members = incarnations.to_vec();
         // The log is lost, and with it the length of any lease that an earlier incarnation granted.
         state.lease_bound_us = state.lease_bound_us.max(paxos.lease_us);
     }
-    state.voting |= lives.get(usize::from(paxos.node.0)) == Some(&incarnation);
+    state.voting |= incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);
 }
 
 /// Returns whether the store is trusted, and at an index from which the log can be replayed.
@@ -297,7 +299,7 @@ fn matches_log(opened: &Opened, found: &transaction_log::Recovered) -> bool {
 fn rebuild(
     store: &Store,
     opened: &Opened,
-    heads: &HeadDirectory,
+    snapshots: &SnapshotDirectory,
     found: &transaction_log::Recovered,
     directory: &Path,
     early_stop: &EarlyStop,
@@ -307,16 +309,18 @@ fn rebuild(
         None => format!("the store is at entry {}, which is outside the log", opened.applied),
     };
     // If the newest snapshot is damaged, the older one is used.
-    for head in heads.list().iter().rev().filter(|head| head.position.index >= found.base.index) {
-        match heads.verify(head.name) {
+    for snapshot in
+        snapshots.list().iter().rev().filter(|snapshot| snapshot.position.index >= found.base.index)
+    {
+        match snapshots.verify(snapshot.name) {
             Ok(()) => {
-                tracing::warn!(reason, snapshot = %head.position.index, "rebuilding the store from a snapshot");
+                tracing::warn!(reason, snapshot = %snapshot.position.index, "rebuilding the store from a snapshot");
                 let stops = || early_stop.is_requested();
-                let load = || heads.load_unless_stopped(head.name, store, &stops);
+                let load = || snapshots.load_unless_stopped(snapshot.name, store, &stops);
                 return match early_stop.run_resumable(load) {
-                    Err(HeadFileError::Stopped) => Err(StartError::Stopped),
+                    Err(SnapshotFileError::Stopped) => Err(StartError::Stopped),
                     Ok(()) if early_stop.is_requested() => Err(StartError::Stopped),
-                    loaded => Ok(loaded.map(|()| head.position.index.0)?),
+                    loaded => Ok(loaded.map(|()| snapshot.position.index.0)?),
                 };
             }
             Err(error) => {
@@ -325,7 +329,7 @@ fn rebuild(
         }
     }
     if found.base.index > Index(0) {
-        return Err(StartError::NoHead {
+        return Err(StartError::NoSnapshot {
             directory: directory.to_path_buf(),
             base: found.base.index,
         });
@@ -366,8 +370,13 @@ mod tests {
     #[test]
     fn an_incarnation_is_never_reused() {
         let known = Incarnation(1 << 60);
-        let lives = [1, 2].map(|start| life_above(known, Incarnation(5), start << 40));
-        assert!(lives[0] > known && lives[1] > known && lives[0] != lives[1]);
-        assert_eq!(life_above(known, Incarnation(1 << 61), 7), Incarnation(1 << 61));
+        let incarnations =
+            [1, 2].map(|start| incarnation_above(known, Incarnation(5), start << 40));
+        assert!(
+            incarnations[0] > known
+                && incarnations[1] > known
+                && incarnations[0] != incarnations[1]
+        );
+        assert_eq!(incarnation_above(known, Incarnation(1 << 61), 7), Incarnation(1 << 61));
     }
 }

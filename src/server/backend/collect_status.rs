@@ -1,4 +1,5 @@
-//! Collects the [`NodeInfo`] of a running node from the driver's status, the store and the file system.
+//! Collects the [`NodeInfo`] of a running node from the driver's status, the store and the file
+//! system.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -23,7 +24,8 @@ impl NodeBackend {
         self.trouble_of(&*self.handle.status()?)
     }
 
-    /// Returns whether the node has had no leader since it started, and no peer refuses its handshake.
+    /// Returns whether the node has had no leader since it started, and no peer refuses its
+    /// handshake.
     pub fn waits_for_first_leader(&self) -> bool {
         self.handle.status().is_none_or(|status| status.followed_until_us == 0)
             && self.membership.ids().all(|node| self.services.peers.refusal(node).is_none())
@@ -62,8 +64,8 @@ impl NodeBackend {
         };
         // Each view of the store is released before the next call that takes the store's lock.
         let script_limits = ScriptLimits::read(&store.read()).unwrap_or_default();
-        let layers_bytes = store.undrained().memory_bytes as u64;
-        let base = NodeInfo { script_limits, layers_bytes, ..base };
+        let memtables_bytes = store.unflushed().memory_bytes as u64;
+        let base = NodeInfo { script_limits, memtables_bytes, ..base };
         let Some(status) = status else { return base };
         let keys = Meta::read(&store.read())
             .map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
@@ -86,7 +88,7 @@ impl NodeBackend {
             last_index: status.last.0,
             chosen_index: status.chosen.0,
             applied_index: status.applied.0,
-            drained_index: store.drained(),
+            flushed_index: store.flushed(),
             log_rank: Some(status.rank),
             queued_submissions: status.queued as u64,
             keys,
@@ -111,7 +113,8 @@ impl NodeBackend {
         }
     }
 
-    /// Returns the master at this moment. This node's own lease may have expired since the driver's last step.
+    /// Returns the master at this moment. This node's own lease may have expired since the driver's
+    /// last step.
     fn master(&self, status: &Status) -> Option<NodeId> {
         let is_own = status.master == Some(self.membership.own_id());
         status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)
@@ -158,12 +161,12 @@ impl NodeBackend {
     fn health(&self, status: &Status) -> Health {
         Health {
             trouble: self.trouble_of(status),
-            writes_refused: status.updates_refused.as_ref().map(|refusal| match refusal {
+            writes_refused: status.write_refusal.as_ref().map(|refusal| match refusal {
                 node::Refusal::Misconf(reason) => reason.to_string(),
                 node::Refusal::NoReplicas(reason) => reason.clone(),
                 other => format!("{other:?}"),
             }),
-            head_mismatch: status.head_mismatch.map(|(index, node)| {
+            snapshot_mismatch: status.snapshot_mismatch.map(|(index, node)| {
                 format!("at index {index}, seen with {}", self.membership.name(node))
             }),
             history_conflict: status.conflict.map(|index| index.0),
@@ -171,7 +174,8 @@ impl NodeBackend {
         }
     }
 
-    /// Describes a peer. A leader knows when the peer last replied; other nodes only know whether it is connected.
+    /// Describes a peer. A leader knows when the peer last replied; other nodes only know whether
+    /// it is connected.
     fn peer(&self, status: &Status, node: NodeId) -> PeerInfo {
         let follower = status.followers.iter().find(|follower| follower.node == node);
         let is_master = status.master == Some(node);
@@ -204,7 +208,7 @@ impl NodeBackend {
     }
 
     fn with_snapshots(&self, node: NodeInfo, status: &Status) -> NodeInfo {
-        let directory = self.services.heads.as_ref();
+        let directory = self.services.snapshots.as_ref();
         let newest = directory.and_then(|it| it.newest());
         let saved_changes = directory.map_or(0, |it| it.saved_changes());
         NodeInfo {
@@ -212,14 +216,14 @@ impl NodeBackend {
                 received_bytes: it.kept_bytes,
                 total_bytes: it.size_bytes,
             }),
-            head_index: status.head.map_or(0, |it| it.index.0),
-            head_hash: status.head.map(|it| it.short_hash()),
-            head_stamp_ms: newest
+            snapshot_index: status.snapshot.map_or(0, |it| it.index.0),
+            snapshot_hash: status.snapshot.map(|it| it.short_hash()),
+            snapshot_stamp_ms: newest
                 .map_or(0, |it| it.stamp_ms.saturating_add_signed(-status.ahead_ms)),
-            head_in_progress: directory.is_some_and(|it| it.is_writing()),
-            changes_since_head: self.handle.counts().changes().saturating_sub(saved_changes),
-            head_failures: directory.map_or(0, |it| it.failures()),
-            head_failed: directory.is_some_and(|it| it.last_failed()),
+            snapshot_in_progress: directory.is_some_and(|it| it.is_writing()),
+            changes_since_snapshot: self.handle.counts().changes().saturating_sub(saved_changes),
+            snapshot_failures: directory.map_or(0, |it| it.failures()),
+            snapshot_failed: directory.is_some_and(|it| it.last_failed()),
             ..node
         }
     }

@@ -9,7 +9,8 @@ use parking_lot::FairMutex;
 
 use super::refusal::ClientRefusal;
 
-/// How often a waiting read checks whether it was killed, the node has lost its lease, or a script is busy.
+/// How often a waiting read checks whether it was killed, the node has lost its lease, or a script
+/// is busy.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
 /// The queue of a node's long reads.
@@ -19,8 +20,8 @@ pub(super) struct LongReads {
 }
 
 impl LongReads {
-    /// Runs `read` if its turn comes within [`CHECK_EVERY`]. Otherwise returns [`ClientRefusal::TryAgain`], which is for
-    /// the session and never reaches a client.
+    /// Runs `read` if its turn comes within [`CHECK_EVERY`]. Otherwise returns
+    /// [`ClientRefusal::TryAgain`], which is for the session and never reaches a client.
     pub fn read<T>(
         &self,
         read: impl FnOnce() -> Result<T, ClientRefusal>,

@@ -12,19 +12,19 @@ use bytes::Bytes;
 use self::handover::{FailoverRefused, FailoverRequest};
 use super::ClientRefusal;
 use super::status::NodeInfo;
-use crate::node::{Keepers, Outcome};
+use crate::node::{Outcome, TrackingClients};
 use crate::store::{Rows, StoreError};
 
 /// A node, as its sessions see it. Only [`Backend::with_rows_for_long`] and
-/// [`Backend::put_in_order`] may block, so sessions call those two off the I/O threads.
+/// [`Backend::sort_memtables`] may block, so sessions call those two off the I/O threads.
 pub trait Backend: Send + Sync {
     /// Calls `read` once with a view of the applied state, which contains each entry completely or
     /// not at all. Returns the index of the last entry in the view.
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
     /// Like [`Backend::with_rows`], but with a frozen view that does not block writes. Long reads
-    /// run one at a time. [`ClientRefusal::TryAgain`] means that `read` has not had its turn yet, and the
-    /// caller decides whether to keep waiting.
+    /// run one at a time. [`ClientRefusal::TryAgain`] means that `read` has not had its turn yet,
+    /// and the caller decides whether to keep waiting.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
     /// Returns whether the memtables are sorted, or soon will be. A scan needs that:
@@ -33,7 +33,7 @@ pub trait Backend: Send + Sync {
     fn is_in_order(&self) -> bool;
 
     /// Sorts the memtables. It may take a while, but blocks only its callers.
-    fn put_in_order(&self);
+    fn sort_memtables(&self);
 
     /// Checks that this node is the master, that its lease holds now, and that a view at
     /// `view_index` belongs to its current leadership. An earlier view may lack writes that another
@@ -74,7 +74,7 @@ pub trait Backend: Send + Sync {
     /// Requests a snapshot. After `Ok`, one of the next log entries asks all nodes to write one.
     /// That does not happen if this node loses its leadership first, or if an earlier request has
     /// neither finished nor failed here.
-    fn write_head(&self) -> Result<(), ClientRefusal>;
+    fn write_snapshot(&self) -> Result<(), ClientRefusal>;
 
     /// Requests an upgrade to at least this cluster version. `Ok` means that the master is about to
     /// propose it, and [`ClientRefusal::TryAgain`] says what blocks it.
@@ -114,19 +114,27 @@ pub struct ClientSubmission {
     /// The estimated size of their replies in bytes; see `command::size_estimate`.
     pub charge: usize,
     /// The tracking clients that the items belong to.
-    pub keepers: Keepers,
+    pub tracking_clients: TrackingClients,
 }
 
 impl ClientSubmission {
-    /// Returns the driver's form of this submission. `read_at_us` is the boot clock's time at which the request was
-    /// read, and `respond` is called exactly once with the outcome.
+    /// Returns the driver's form of this submission. `read_at_us` is the boot clock's time at which
+    /// the request was read, and `respond` is called exactly once with the outcome.
     pub fn for_driver(
         self,
         read_at_us: u64,
         respond: Box<dyn FnOnce(Outcome) + Send>,
     ) -> crate::node::Submission {
-        let ClientSubmission { items, count, charge, keepers } = self;
+        let ClientSubmission { items, count, charge, tracking_clients } = self;
         let remainder = None;
-        crate::node::Submission { items, count, charge, read_at_us, remainder, keepers, respond }
+        crate::node::Submission {
+            items,
+            count,
+            charge,
+            read_at_us,
+            remainder,
+            tracking_clients,
+            respond,
+        }
     }
 }

@@ -10,8 +10,8 @@ use tokio::sync::{Notify, oneshot};
 use super::{Backend, ClientSubmission, Synced};
 use crate::config::ClusterConfig;
 use crate::node::runtime::Fatal;
-use crate::node::snapshot::HeadDirectory;
-use crate::node::{self, HandOverOrder, Handle, PeerOutbox, Role};
+use crate::node::snapshot::SnapshotDirectory;
+use crate::node::{self, HandOverRequest, Handle, PeerOutbox, Role};
 use crate::paxos::{FollowerStatus, Membership};
 use crate::server::backend::long_reads::LongReads;
 use crate::server::backend::outcomes::Outcomes;
@@ -25,11 +25,11 @@ use crate::server::status::process::with_process;
 use crate::server::{ClientRefusal, FailoverRefused, FailoverRequest, NodeInfo, Target};
 use crate::store::{Rows, StoreError};
 
-/// The parts of a running node that its backend uses besides the [`Handle`]. The simulator uses the default, which has
-/// no snapshots and no reachable peers.
+/// The parts of a running node that its backend uses besides the [`Handle`]. The simulator uses the
+/// default, which has no snapshots and no reachable peers.
 pub struct NodeServices {
     /// The snapshots that the node writes.
-    pub heads: Option<HeadDirectory>,
+    pub snapshots: Option<SnapshotDirectory>,
     /// The connections to the other nodes.
     pub peers: Arc<PeerOutbox>,
     /// The queues that carry outcomes to the I/O threads.
@@ -38,7 +38,11 @@ pub struct NodeServices {
 
 impl Default for NodeServices {
     fn default() -> NodeServices {
-        NodeServices { heads: None, peers: Arc::default(), outcomes: Arc::new(Outcomes::new(1)) }
+        NodeServices {
+            snapshots: None,
+            peers: Arc::default(),
+            outcomes: Arc::new(Outcomes::new(1)),
+        }
     }
 }
 
@@ -155,11 +159,11 @@ impl Backend for NodeBackend {
     }
 
     fn is_in_order(&self) -> bool {
-        self.handle.store().ask_for_order()
+        self.handle.store().request_sort()
     }
 
-    fn put_in_order(&self) {
-        self.handle.store().put_in_order();
+    fn sort_memtables(&self) {
+        self.handle.store().sort_memtables();
     }
 
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal> {
@@ -201,11 +205,11 @@ impl Backend for NodeBackend {
         self.collect_status()
     }
 
-    fn write_head(&self) -> Result<(), ClientRefusal> {
+    fn write_snapshot(&self) -> Result<(), ClientRefusal> {
         // A snapshot is allowed even when low disk space blocks writes, because it lets the log be
         // compacted.
         self.handle.serves(self.handle.store().applied())?;
-        self.handle.write_head();
+        self.handle.write_snapshot();
         Ok(())
     }
 
@@ -261,7 +265,7 @@ impl Backend for NodeBackend {
             }
         };
         let timeout_us = order.timeout_ms.map(|ms| ms.saturating_mul(1000));
-        self.handle.hand_over(HandOverOrder { target, force: order.force, timeout_us });
+        self.handle.hand_over(HandOverRequest { target, force: order.force, timeout_us });
         Ok(())
     }
 

@@ -74,7 +74,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::node::{Answers, Refusal};
+    use crate::node::{Refusal, SubmissionReplies};
 
     #[tokio::test]
     async fn each_connection_gets_its_outcome_even_if_another_has_closed() {
@@ -85,10 +85,10 @@ mod tests {
         let (gone, _) = oneshot::channel();
         let (last, other) = oneshot::channel();
         outcomes.send(1, gone, Err(Refusal::Uncertain));
-        outcomes.send(1, first, Ok(Answers::default()));
+        outcomes.send(1, first, Ok(SubmissionReplies::default()));
         outcomes.send(1, last, Err(Refusal::Uncertain));
         assert_eq!(other.await, Ok(Err(Refusal::Uncertain)));
-        assert_eq!(one.await, Ok(Ok(Answers::default())));
+        assert_eq!(one.await, Ok(Ok(SubmissionReplies::default())));
         task.abort();
     }
 }

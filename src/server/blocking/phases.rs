@@ -1,12 +1,13 @@
 //! Keeps other writes from taking an element that a blocked client is about to get.
 //!
-//! A blocked client's command is proposed only after the push has been applied, so a pop that is proposed in between
-//! would overtake it. Writes to keys with blocked clients therefore run in phases: submissions with the same
-//! [`Access`] share a phase, and the next phase starts when all of them have their outcome. A push gets its outcome
-//! only after the blocked clients have been served.
+//! A blocked client's command is proposed only after the push has been applied, so a pop that is
+//! proposed in between would overtake it. Writes to keys with blocked clients therefore run in
+//! phases: submissions with the same [`Access`] share a phase, and the next phase starts when all
+//! of them have their outcome. A push gets its outcome only after the blocked clients have been
+//! served.
 //!
-//! There is one sequence of phases for all keys. A phase admits every held submission of its kind, so writes are still
-//! batched and none starves. Writes to other keys never come here.
+//! There is one sequence of phases for all keys. A phase admits every held submission of its kind,
+//! so writes are still batched and none starves. Writes to other keys never come here.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -24,14 +25,14 @@ pub enum Access {
     Adds,
     /// The write may remove elements.
     Removes,
-    /// It may do both. The number is a hash of its commands or scripts: calls of one script share a phase, since a
-    /// job queue would otherwise run one script for each entry of the log.
+    /// It may do both. The number is a hash of its commands or scripts: calls of one script share a
+    /// phase, since a job queue would otherwise run one script for each entry of the log.
     Mixed(u64),
 }
 
 impl Access {
-    /// Returns the access of a command or transaction, given as calls with their databases. `None`: it touches no
-    /// key for which `is_awaited` holds.
+    /// Returns the access of a command or transaction, given as calls with their databases. `None`:
+    /// it touches no key for which `is_awaited` holds.
     pub(super) fn of<'a>(
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
         is_awaited: impl Fn(u8, &Bytes) -> bool,
@@ -39,7 +40,8 @@ impl Access {
         use KeyFlag::{Access as Reads, Insert, Overwrite, Remove, Update};
         let (mut adds, mut removes, mut hasher) = (false, false, DefaultHasher::new());
         for (db, spec, args) in calls.filter(|(_, spec, _)| spec.is_write()) {
-            // FLUSHALL, SWAPDB, MOVE and scripts without KEYS reach keys that their arguments do not name.
+            // FLUSHALL, SWAPDB, MOVE and scripts without KEYS reach keys that their arguments do
+            // not name.
             let mut touches =
                 spec.keys_of(args).next().is_none() || spec.does(Behaviour::ChangesDatabase);
             (adds, removes) = (adds || touches, removes || touches);
@@ -47,8 +49,8 @@ impl Access {
                 if keys.positions(args).any(|position| is_awaited(db, &args[position])) {
                     let has = |flags: &[KeyFlag]| flags.iter().any(|it| keys.flags.contains(it));
                     adds |= has(&[Insert, Update]);
-                    // Trimming hands no element to a client. It belongs to no phase, so that a pipeline which pushes
-                    // and trims in turn still needs one entry of the log.
+                    // Trimming hands no element to a client. It belongs to no phase, so that a
+                    // pipeline which pushes and trims in turn still needs one entry of the log.
                     removes |= has(&[Reads, Remove, Overwrite]);
                     touches = true;
                 }
@@ -80,8 +82,8 @@ struct State {
     /// The number of permits that have not been dropped.
     running: usize,
     held: VecDeque<(Access, Start)>,
-    /// A thread is starting held submissions. It also starts the next phase, so that permits dropped meanwhile do not
-    /// recurse.
+    /// A thread is starting held submissions. It also starts the next phase, so that permits
+    /// dropped meanwhile do not recurse.
     is_starting: bool,
 }
 
@@ -89,7 +91,8 @@ struct State {
 pub struct Permit(Arc<Phases>);
 
 impl Phases {
-    /// Calls `start` when a phase with this access runs: at once, or on the thread that ends the phase before it.
+    /// Calls `start` when a phase with this access runs: at once, or on the thread that ends the
+    /// phase before it.
     pub fn enter(self: &Arc<Self>, access: Access, start: impl FnOnce(Permit) + Send + 'static) {
         let mut state = self.0.lock();
         if !state.held.is_empty() || state.running > 0 && state.access != Some(access) {

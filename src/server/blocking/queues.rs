@@ -29,14 +29,14 @@ use crate::command::batch;
 use crate::command::limits::held_replies_too_large;
 use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::{Group, Sharing, Spec};
-use crate::keyspace::{Filled, Type};
-use crate::node::{Answers, Keeper, Keepers, Then};
+use crate::keyspace::{ReadyKey, Type};
+use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
 use crate::planted::{Bug, plants};
 use crate::server::clients::registry::Client;
 use crate::server::{ClientRefusal, ClientSubmission};
 
 /// Called exactly once with the outcome of a submission.
-pub type Respond = Box<dyn FnOnce(Result<Answers, ClientRefusal>) + Send>;
+pub type Respond = Box<dyn FnOnce(Result<SubmissionReplies, ClientRefusal>) + Send>;
 /// Passes a submission to the driver, which proposes them in call order. It must not block.
 pub type Propose = dyn Fn(ClientSubmission, Respond) + Send + Sync;
 
@@ -61,7 +61,7 @@ pub enum Found {
 struct Waiter {
     /// The connection to wake; `None` for a session that polls.
     client: Option<Arc<Client>>,
-    keeper: Option<Keeper>,
+    tracking_client: Option<TrackingClient>,
     db: u8,
     call: OwnedCall,
     keys: Vec<Bytes>,
@@ -136,7 +136,8 @@ impl Blocked {
         (queues.by_key.len(), queues.by_key.values().filter(has_group).count())
     }
 
-    /// Returns what a command or transaction may do to keys that clients wait to take elements from.
+    /// Returns what a command or transaction may do to keys that clients wait to take elements
+    /// from.
     pub(in crate::server) fn access<'a>(
         &self,
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
@@ -152,7 +153,7 @@ impl Blocked {
     /// elements afterwards.
     pub(in crate::server) fn enter(
         &self,
-        (client, keeper): (Option<Arc<Client>>, Option<Keeper>),
+        (client, tracking_client): (Option<Arc<Client>>, Option<TrackingClient>),
         db: u8,
         call: Admitted,
         (keys, sharing): (&[Bytes], Sharing),
@@ -172,7 +173,7 @@ impl Blocked {
         };
         let waiter = Waiter {
             client,
-            keeper,
+            tracking_client,
             db,
             call: OwnedCall::new(call),
             keys,
@@ -244,12 +245,14 @@ impl Blocked {
         }
     }
 
-    /// A client that has just arrived needs the log, and is woken when one command for its keys has been applied.
-    /// `rounds`: how often that has happened before. `is_over`: its timeout has passed.
+    /// A client that has just arrived needs the log, and is woken when one command for its keys has
+    /// been applied. `rounds`: how often that has happened before. `is_over`: its timeout has
+    /// passed.
     ///
-    /// For a list or sorted set there is an element, which goes to the client that has waited longest. A consumer of
-    /// a group may need the log only to be registered, which no other client's command does for it. So it lets an older
-    /// consumer go first at most once, and only while a write to an awaited key is in progress.
+    /// For a list or sorted set there is an element, which goes to the client that has waited
+    /// longest. A consumer of a group may need the log only to be registered, which no other
+    /// client's command does for it. So it lets an older consumer go first at most once, and only
+    /// while a write to an awaited key is in progress.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
@@ -259,7 +262,7 @@ impl Blocked {
         let (own, filled) = match (oldest_first || plants(Bug::IdleWaiterProposed)) && !is_over {
             true => {
                 let (db, kind) = (waiter.db, Some(waiter.kind));
-                let one = |key: &Bytes| Filled { db, key: key.clone(), kind, elements: 1 };
+                let one = |key: &Bytes| ReadyKey { db, key: key.clone(), kind, elements: 1 };
                 (Vec::new(), waiter.keys.iter().map(one).collect())
             }
             false => (vec![(number, None)], Vec::new()),
@@ -277,9 +280,13 @@ impl Blocked {
     /// Rechecks all awaited keys, after databases were swapped, flushed or replaced.
     pub fn swapped(self: &Arc<Self>) {
         let queues = self.queues.lock();
-        let all =
-            |(db, key): &Key| Filled { db: *db, key: key.clone(), kind: None, elements: u64::MAX };
-        let filled: Vec<Filled> = queues.by_key.keys().map(all).collect();
+        let all = |(db, key): &Key| ReadyKey {
+            db: *db,
+            key: key.clone(),
+            kind: None,
+            elements: u64::MAX,
+        };
+        let filled: Vec<ReadyKey> = queues.by_key.keys().map(all).collect();
         drop(queues);
         self.filled(&filled, Box::new(|| ()));
     }
@@ -287,13 +294,13 @@ impl Blocked {
     /// Serves the clients that wait for keys to which an entry has added elements. It must be
     /// called in log order. `then` is called once they have been served, so that the pusher cannot
     /// see their elements.
-    pub fn filled(self: &Arc<Self>, filled: &[Filled], then: Then) {
+    pub fn filled(self: &Arc<Self>, filled: &[ReadyKey], then: Callback) {
         self.propose_for(Vec::new(), filled, then);
     }
 
     /// Proposes the commands in `again`, and those of the waiters that the new elements are for. A
     /// waiter is retried only if elements arrived after its proposal, so the retries end.
-    fn propose_for(self: &Arc<Self>, again: Vec<Served>, filled: &[Filled], then: Then) {
+    fn propose_for(self: &Arc<Self>, again: Vec<Served>, filled: &[ReadyKey], then: Callback) {
         if self.count() == 0 {
             return then();
         }
@@ -305,7 +312,7 @@ impl Blocked {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
             waiter.map(|waiter| waiter.found = Found::Proposed).is_some()
         });
-        for Filled { db, key, kind, elements } in filled {
+        for ReadyKey { db, key, kind, elements } in filled {
             let key = (*db, key.clone());
             let Some(of_key) = by_key.get(&key) else { continue };
             for (sharing, queue) in of_key {
@@ -336,22 +343,22 @@ impl Blocked {
             drop(queues);
             return then();
         }
-        let (mut items, mut keepers) = (BytesMut::new(), Keepers::default());
+        let (mut items, mut tracking_clients) = (BytesMut::new(), TrackingClients::default());
         for (position, (number, _)) in served.iter().enumerate() {
             let waiter = waiters.get_mut(number).expect("the lock has been held since the lookup");
             waiter.passed_over = false;
             let call = waiter.call.get();
             batch::encode_level(&mut items, call.spec().level(call.args()));
             batch::encode_command(&mut items, waiter.db, call.args());
-            if let Some(keeper) = waiter.keeper {
-                keepers.push(position as u32, 1, keeper);
+            if let Some(tracking_client) = waiter.tracking_client {
+                tracking_clients.push(position as u32, 1, tracking_client);
             }
         }
         let submission = ClientSubmission {
             items: items.freeze(),
             count: served.len() as u32,
             charge: 0,
-            keepers,
+            tracking_clients,
         };
         let blocked = Arc::clone(self);
         let respond: Respond = Box::new(move |outcome| blocked.complete(served, outcome, then));
@@ -362,15 +369,15 @@ impl Blocked {
     fn complete(
         self: &Arc<Self>,
         served: Vec<Served>,
-        outcome: Result<Answers, ClientRefusal>,
-        then: Then,
+        outcome: Result<SubmissionReplies, ClientRefusal>,
+        then: Callback,
     ) {
         let mut replies = match &outcome {
             Ok(answers) => answers.replies.clone().into_iter(),
             Err(_) => Vec::new().into_iter(),
         };
         // The keys that may still have elements for which no command is in flight.
-        let mut left: Vec<Filled> = Vec::new();
+        let mut left: Vec<ReadyKey> = Vec::new();
         let mut again = Vec::new();
         let mut queues = self.queues.lock();
         for (number, meant) in served {
@@ -388,12 +395,13 @@ impl Blocked {
                 };
                 if leaves_element {
                     let kind = waiter.as_ref().map(|waiter| waiter.kind);
-                    left.push(Filled { db: *db, key: key.clone(), kind, elements: 1 });
+                    left.push(ReadyKey { db: *db, key: key.clone(), kind, elements: 1 });
                 }
             }
             // The client may have disconnected.
             let Some(waiter) = waiter else { continue };
-            // Other clients' replies used up the submission's memory, so this command has not run yet.
+            // Other clients' replies used up the submission's memory, so this command has not run
+            // yet.
             let was_left_out =
                 matches!(&reply, Some(it @ Reply::Error(_)) if *it == held_replies_too_large());
             waiter.passed_over |= was_left_out;
@@ -440,7 +448,7 @@ mod tests {
 
     fn fill(blocked: &Arc<Blocked>, key: &'static str, elements: u64) {
         blocked.filled(
-            &[Filled { db: 0, key: key.into(), kind: Some(Type::List), elements }],
+            &[ReadyKey { db: 0, key: key.into(), kind: Some(Type::List), elements }],
             Box::new(|| ()),
         );
     }
@@ -455,13 +463,16 @@ mod tests {
             None => Reply::NullArray,
         };
         let replies = taken.iter().map(reply).collect();
-        respond(Ok(Answers { replies, ..Answers::default() }));
+        respond(Ok(SubmissionReplies { replies, ..SubmissionReplies::default() }));
     }
 
     /// Completes the oldest submission, which has one command, with WRONGTYPE.
     fn refuse(proposed: &Proposed) {
         let (_, respond) = proposed.lock().remove(0);
-        respond(Ok(Answers { replies: vec![WRONG_TYPE], ..Answers::default() }));
+        respond(Ok(SubmissionReplies {
+            replies: vec![WRONG_TYPE],
+            ..SubmissionReplies::default()
+        }));
     }
 
     #[test]
@@ -504,7 +515,10 @@ mod tests {
         let waiter = enter(&blocked, "a");
         fill(&blocked, "a", 1);
         let (_, respond) = proposed.lock().remove(0);
-        respond(Ok(Answers { replies: vec![held_replies_too_large()], ..Answers::default() }));
+        respond(Ok(SubmissionReplies {
+            replies: vec![held_replies_too_large()],
+            ..SubmissionReplies::default()
+        }));
         assert_eq!(blocked.status(waiter), Found::Proposed);
         answer(&proposed, &[Some("a")]);
         assert!(matches!(blocked.status(waiter), Found::Answer(Reply::Array(_))));

@@ -15,7 +15,7 @@ pub(in crate::server) enum Awaited {
     /// A node has synced more of its log.
     Synced,
     /// This node has written a snapshot, or has failed to.
-    HeadEnded,
+    SnapshotFinished,
     /// A range removal has finished.
     RemovalEnded,
     /// CLIENT UNPAUSE has ended a pause.
@@ -70,7 +70,8 @@ impl Waiters {
         self.awaited.iter().map(|waiting| waiting.clients.lock().len()).sum()
     }
 
-    /// Returns whether the caller has to queue a call of [`Waiters::wake`]: clients wait, and none is queued yet.
+    /// Returns whether the caller has to queue a call of [`Waiters::wake`]: clients wait, and none
+    /// is queued yet.
     pub fn schedule(&self, awaited: Awaited) -> bool {
         let waiting = &self.awaited[awaited.number()];
         waiting.count.load(Ordering::SeqCst) > 0

@@ -23,7 +23,7 @@ pub struct ConnectionLimits {
     /// are unread.
     pub input_bytes_max: usize,
     /// How long a client with unsent replies may neither read nor send before it is disconnected.
-    pub drain_timeout: Duration,
+    pub flush_timeout: Duration,
     /// How long a pending reply is awaited after the client's end of input. The client may have
     /// closed only its sending half.
     pub half_closed_timeout: Duration,
@@ -35,7 +35,7 @@ impl Default for ConnectionLimits {
             clients_max: 16_000,
             requests: RequestLimits::default(),
             input_bytes_max: 1 << 30,
-            drain_timeout: Duration::from_secs(60),
+            flush_timeout: Duration::from_secs(60),
             half_closed_timeout: Duration::from_secs(6),
         }
     }
@@ -81,8 +81,8 @@ impl OutputWatch {
         is_over(limit.hard_bytes) || self.deadline(limit).is_some_and(|at| at <= Instant::now())
     }
 
-    /// Returns when the soft limit is exceeded unless the output shrinks. As in Redis, that takes more than the
-    /// whole seconds of the limit.
+    /// Returns when the soft limit is exceeded unless the output shrinks. As in Redis, that takes
+    /// more than the whole seconds of the limit.
     pub fn deadline(&self, limit: OutputLimit) -> Option<Instant> {
         let seconds = limit.soft_seconds.saturating_add(1);
         self.over_soft_since?.checked_add(Duration::from_secs(seconds))

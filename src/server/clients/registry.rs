@@ -40,7 +40,7 @@ pub struct Client {
     /// The bytes of replies that have not been written to the socket.
     output_bytes: AtomicUsize,
     /// The connection should release unused buffer space.
-    told_to_rest: AtomicBool,
+    idle_signal: AtomicBool,
     /// The waker of the connection's task.
     waiting: AtomicWaker,
 }
@@ -118,13 +118,13 @@ impl Client {
 
     /// Asks the connection to release unused buffer space.
     pub(in crate::server) fn rest(&self) {
-        self.told_to_rest.store(true, Ordering::SeqCst);
+        self.idle_signal.store(true, Ordering::SeqCst);
         self.call();
     }
 
     /// Returns whether the connection was asked to release buffer space, and clears that flag.
     pub(in crate::server) fn take_rest(&self) -> bool {
-        self.told_to_rest.swap(false, Ordering::SeqCst)
+        self.idle_signal.swap(false, Ordering::SeqCst)
     }
 
     pub(in crate::server) fn must_finish(&self) -> bool {
@@ -132,7 +132,7 @@ impl Client {
     }
 
     /// Returns whether the connection was woken or has to close.
-    pub(in crate::server) fn is_told(&self) -> bool {
+    pub(in crate::server) fn is_signalled(&self) -> bool {
         self.must_finish() || self.called.load(Ordering::SeqCst)
     }
 
@@ -142,7 +142,7 @@ impl Client {
     }
 
     /// Whether [`Client::kill`] was called.
-    pub(in crate::server) fn must_go(&self) -> bool {
+    pub(in crate::server) fn is_killed(&self) -> bool {
         self.leaving.load(Ordering::SeqCst) >= KILL
     }
 
@@ -153,13 +153,13 @@ impl Client {
     }
 
     /// Waits until the connection is woken or has to close. Only the connection's task calls it.
-    pub(in crate::server) async fn told(&self) {
-        self.until(|| self.is_told()).await;
+    pub(in crate::server) async fn signalled(&self) {
+        self.until(|| self.is_signalled()).await;
     }
 
     /// Waits for [`Client::kill`]. Only the connection's task calls it.
     pub(in crate::server) async fn killed(&self) {
-        self.until(|| self.must_go()).await;
+        self.until(|| self.is_killed()).await;
     }
 
     async fn until(&self, happened: impl Fn() -> bool) {
@@ -228,7 +228,7 @@ impl ClientRegistry {
             received_bytes: AtomicUsize::new(0),
             room_bytes: AtomicUsize::new(0),
             output_bytes: AtomicUsize::new(0),
-            told_to_rest: AtomicBool::new(false),
+            idle_signal: AtomicBool::new(false),
             waiting: AtomicWaker::new(),
         });
         clients.insert(id, Arc::clone(&client));

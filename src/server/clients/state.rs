@@ -1,7 +1,7 @@
 //! The state of one client that both its session and other threads read.
 //!
-//! This is the only copy. Only the session writes it, except for CLIENT KILL, CLIENT UNBLOCK and the
-//! mailbox. Everything that a command reads on the fast path is an atomic.
+//! This is the only copy. Only the session writes it, except for CLIENT KILL, CLIENT UNBLOCK and
+//! the mailbox. Everything that a command reads on the fast path is an atomic.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

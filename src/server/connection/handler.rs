@@ -18,7 +18,7 @@ pub enum Step<Ticket> {
     Idle,
     /// Wait for the ticket, call [`ConnectionHandler::resume`], then call `handle` again.
     Wait(Ticket),
-    /// The first request would block this I/O thread. Call [`ConnectionHandler::handle_for_long`]
+    /// The first request would block this I/O thread. Call [`ConnectionHandler::handle_blocking`]
     /// on a blocking thread.
     Long,
     /// Write the replies, then close the connection.
@@ -41,7 +41,7 @@ pub trait ConnectionHandler: Send + 'static {
     ) -> Step<Self::Ticket>;
 
     /// Like `handle`, but called after [`Step::Long`] on a thread that may block.
-    fn handle_for_long(
+    fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,
         out: &mut BytesMut,

@@ -151,7 +151,7 @@ impl<H: ConnectionHandler> Connection<H> {
                     let handled = spawn_blocking(move || {
                         let step = state
                             .handler
-                            .handle_for_long(&mut state.input.requests, &mut state.out);
+                            .handle_blocking(&mut state.input.requests, &mut state.out);
                         drop(permit);
                         (state, step)
                     });
@@ -213,7 +213,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 let client = state.registration.client().clone();
                 tokio::select! {
                     biased;
-                    () = client.told() => {}
+                    () = client.signalled() => {}
                     transferred = self.transfer(usize::MAX) => transferred?,
                 }
                 Ok(Next::Turn)
@@ -226,7 +226,7 @@ impl<H: ConnectionHandler> Connection<H> {
                     biased;
                     count = state.input.read(&mut self.stream) => state.record_read(count?),
                     // The next turn checks why the connection was woken.
-                    () = state.registration.client().told() => {}
+                    () = state.registration.client().signalled() => {}
                 }
                 Ok(Next::Turn)
             }
@@ -478,7 +478,7 @@ impl<H: ConnectionHandler> State<H> {
             return None;
         }
         let stalled =
-            *self.progress_at.get_or_insert_with(Instant::now) + self.limits.drain_timeout;
+            *self.progress_at.get_or_insert_with(Instant::now) + self.limits.flush_timeout;
         let soft = self.watch.deadline(self.handler.output_limit()).map(Instant::from_std);
         Some(soft.map_or(stalled, |soft| soft.min(stalled)))
     }

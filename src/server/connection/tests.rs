@@ -83,7 +83,7 @@ impl ConnectionHandler for Handler {
         Step::Idle
     }
 
-    fn handle_for_long(
+    fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,
         out: &mut BytesMut,
@@ -231,7 +231,7 @@ async fn a_large_value_arrives_in_small_pieces() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_does_not_read_is_throttled_and_disconnected() {
     let limits = ConnectionLimits {
-        drain_timeout: Duration::from_millis(300),
+        flush_timeout: Duration::from_millis(300),
         ..ConnectionLimits::default()
     };
     let server = start(limits).await;

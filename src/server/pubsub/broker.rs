@@ -28,7 +28,7 @@ use crate::server::clients::registry::Client;
 use crate::server::pubsub::subscriptions::Subscriptions;
 
 /// How long a publisher waits for acknowledgements, in microseconds.
-const ANSWER_WITHIN_US: u64 = 1_000_000;
+const REPLY_TIMEOUT_US: u64 = 1_000_000;
 /// The timeout grows by one microsecond for this many bytes in the window, which assumes links of
 /// at least 4 MB/s.
 const BYTES_PER_US: u64 = 4;
@@ -141,7 +141,8 @@ impl Broker {
         ))
     }
 
-    /// Wakes the subscribers of large channels in batches. It never returns, and must run on an I/O thread.
+    /// Wakes the subscribers of large channels in batches. It never returns, and must run on an I/O
+    /// thread.
     pub async fn wake_subscribers(&self) {
         self.subscriptions.wake_queue().run().await;
     }
@@ -205,7 +206,7 @@ impl Broker {
         let unanswered = self.send_to_others(Some(number), message);
         sent.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
         sent.window_bytes += bytes;
-        let until_us = now_us + ANSWER_WITHIN_US + sent.window_bytes as u64 / BYTES_PER_US;
+        let until_us = now_us + REPLY_TIMEOUT_US + sent.window_bytes as u64 / BYTES_PER_US;
         let in_flight = InFlight { number, until_us, bytes };
         sent.window.push_back(in_flight);
         Ok(in_flight)

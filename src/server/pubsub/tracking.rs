@@ -18,8 +18,8 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
-use crate::keyspace::{Changed, Touched};
-use crate::node::Keepers;
+use crate::keyspace::{Changed, KeyAccess};
+use crate::node::TrackingClients;
 use crate::planted::{Bug, plants};
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::state::{ClientFlag, ClientState};
@@ -146,7 +146,7 @@ impl Tracking {
 
     /// Sends the invalidations for an applied entry. A NOLOOP client gets none for its own writes.
     /// It must be called before the writers get their replies.
-    pub fn changed(&self, changed: &Changed, keepers: &Keepers) {
+    pub fn changed(&self, changed: &Changed, tracking_clients: &TrackingClients) {
         if self.count() == 0 {
             return;
         }
@@ -160,15 +160,19 @@ impl Tracking {
         }
         // Each changed key, with the client that must not be notified of it.
         let mut changes = Vec::with_capacity(changed.keys.len());
-        let told = if plants(Bug::FirstChangeTold) { 1 } else { usize::MAX };
-        for Touched { key, item, read } in changed.keys.iter().take(told) {
-            let keeper = item.and_then(|item| keepers.of(item));
+        let signalled = if plants(Bug::OnlyFirstKeyInvalidated) { 1 } else { usize::MAX };
+        for KeyAccess { key, item, read } in changed.keys.iter().take(signalled) {
+            let tracking_client = item.and_then(|item| tracking_clients.of(item));
             if !read {
-                let by = keeper.filter(|keeper| keeper.no_loop).map(|keeper| keeper.client);
+                let by = tracking_client
+                    .filter(|tracking_client| tracking_client.no_loop)
+                    .map(|tracking_client| tracking_client.client);
                 table.invalidate(key, by);
                 changes.push((key, by));
-            } else if let Some(keeper) = keeper.filter(|keeper| keeper.reads) {
-                table.note(keeper.client, key);
+            } else if let Some(tracking_client) =
+                tracking_client.filter(|tracking_client| tracking_client.reads)
+            {
+                table.note(tracking_client.client, key);
             }
         }
         let mut seen = HashSet::new();

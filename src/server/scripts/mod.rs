@@ -20,7 +20,7 @@ pub(super) struct Scripts {
 impl Scripts {
     /// Clears the caches that a write makes stale. It is called before the write enters the log.
     pub fn before_write(&self, spec: &Spec) {
-        if spec.does(Behaviour::ForgetsScripts) {
+        if spec.does(Behaviour::FlushesScripts) {
             self.cache.forget();
         }
         if spec.does(Behaviour::LoadsFunctions) {

@@ -267,7 +267,7 @@ fn record_submission_if_slow(
         };
         for call in calls.into_iter().take(left) {
             left -= 1;
-            let index = table::find_place(&call.args[0]).map_or(0, |(index, _)| index);
+            let index = table::find_with_index(&call.args[0]).map_or(0, |(index, _)| index);
             record_if_slow(shared, client, us, index, &call.args);
         }
     }

@@ -101,7 +101,7 @@ impl Future for Ticket {
             }
             Ticket::Pop(client) => {
                 client.wakes(context.waker());
-                if client.is_called() || client.must_go() {
+                if client.is_called() || client.is_killed() {
                     Poll::Ready(None)
                 } else {
                     Poll::Pending
@@ -112,7 +112,7 @@ impl Future for Ticket {
                 client.wakes(context.waker());
                 let is_over =
                     longest.as_mut().is_some_and(|it| it.as_mut().poll(context).is_ready());
-                if client.is_told() || is_over { Poll::Ready(None) } else { Poll::Pending }
+                if client.is_signalled() || is_over { Poll::Ready(None) } else { Poll::Pending }
             }
         }
     }
@@ -130,12 +130,12 @@ impl ConnectionHandler for SessionHandler {
         self.wait(step)
     }
 
-    fn handle_for_long(
+    fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,
         out: &mut BytesMut,
     ) -> connection::Step<Ticket> {
-        let step = self.session.handle_for_long(requests, out, &*self.backend);
+        let step = self.session.handle_blocking(requests, out, &*self.backend);
         self.wait(step)
     }
 
@@ -150,7 +150,7 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn awaits_outcome(&self) -> bool {
-        self.session.has_pop_in_flight() && !self.client.must_go()
+        self.session.has_pop_in_flight() && !self.client.is_killed()
     }
 
     fn keepalive(&self) -> Option<Duration> {

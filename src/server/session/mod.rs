@@ -48,7 +48,7 @@ use super::blocking::queues::Found;
 use super::clients::registry::Client;
 use super::clients::state::{ClientFlag, ClientState};
 use super::{Backend, ClientRefusal, Shared};
-use crate::node::Answers;
+use crate::node::SubmissionReplies;
 use crate::planted::{Bug, plants};
 
 /// The server's side of one client connection.
@@ -124,7 +124,7 @@ impl Session {
     }
 
     /// Like [`Session::handle`], after [`Step::Long`]. The thread may be blocked for a long time.
-    pub fn handle_for_long(
+    pub fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,
         out: &mut BytesMut,
@@ -146,7 +146,11 @@ impl Session {
     }
 
     /// Encodes the replies to the submission in flight. `outcome` has one reply for each item.
-    pub fn complete(&mut self, outcome: Result<Answers, ClientRefusal>, out: &mut BytesMut) {
+    pub fn complete(
+        &mut self,
+        outcome: Result<SubmissionReplies, ClientRefusal>,
+        out: &mut BytesMut,
+    ) {
         self.responder(out).complete(outcome);
     }
 
@@ -164,7 +168,7 @@ impl Drop for Session {
     fn drop(&mut self) {
         let Session { shared, client, state } = self;
         state.tracking.end(&shared.tracking, client);
-        if !plants(Bug::GoneWaiterServed) {
+        if !plants(Bug::DisconnectedWaiterServed) {
             state.parking.unpark(shared, client);
         }
         state.publisher.forget_all(&shared.pubsub);

@@ -2,8 +2,8 @@
 //!
 //! As in Redis, a command is shown once it has run or has been batched for the log. Rejected and
 //! administrative commands are not shown. The commands of a transaction are shown just before its
-//! EXEC, even if the log later finds that a watched key has changed. The calls of a script are shown
-//! after it has run.
+//! EXEC, even if the log later finds that a watched key has changed. The calls of a script are
+//! shown after it has run.
 
 use std::ops::Range;
 

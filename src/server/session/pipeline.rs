@@ -8,8 +8,8 @@ use super::transaction::layout::Layout;
 use crate::command::admission::Admitted;
 use crate::command::batch::{self, Watch};
 use crate::command::parse::command_bytes;
-use crate::command::size_estimate::ENTRY_CHARGE_MAX;
-use crate::node::{Keeper, Keepers};
+use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
+use crate::node::{TrackingClient, TrackingClients};
 use crate::server::ClientSubmission;
 use crate::server::blocking::phases::Access;
 
@@ -17,9 +17,9 @@ use crate::server::blocking::phases::Access;
 const SUBMISSION_BYTES_MAX: usize = 1 << 20;
 /// The most replies that may wait for one submission.
 const PENDING_MAX: usize = 16_384;
-/// The most expired keys that a read's clock item deletes. The read needs only the clock, but DBSIZE
-/// should no longer count its key. The number is small because many clients may read when many keys
-/// expire; the master's own clock items delete the rest.
+/// The most expired keys that a read's clock item deletes. The read needs only the clock, but
+/// DBSIZE should no longer count its key. The number is small because many clients may read when
+/// many keys expire; the master's own clock items delete the rest.
 const EXPIRED_PER_READ_MAX: u16 = 16;
 
 /// A reply that is sent when the submission has completed. The numbers are the commands' indexes in
@@ -79,7 +79,7 @@ impl Pipeline {
     /// Returns whether the items must be submitted before another request is handled.
     pub fn is_full(&self) -> bool {
         self.items.len() >= SUBMISSION_BYTES_MAX
-            || self.estimate >= ENTRY_CHARGE_MAX
+            || self.estimate >= ENTRY_ESTIMATE_MAX
             || self.pending.len() >= PENDING_MAX
     }
 
@@ -147,16 +147,16 @@ impl Pipeline {
     }
 
     /// Turns the items into a submission, which is in flight until [`Pipeline::complete`].
-    pub fn submit(&mut self, keeper: Option<Keeper>) -> ClientSubmission {
+    pub fn submit(&mut self, tracking_client: Option<TrackingClient>) -> ClientSubmission {
         assert!(self.has_items(), "an empty pipeline cannot be submitted");
         let (count, charge) = (std::mem::take(&mut self.count), std::mem::take(&mut self.estimate));
         self.largest = 0;
-        let mut keepers = Keepers::default();
-        if let Some(keeper) = keeper {
-            keepers.push(0, count, keeper);
+        let mut tracking_clients = TrackingClients::default();
+        if let Some(tracking_client) = tracking_client {
+            tracking_clients.push(0, count, tracking_client);
         }
         let items = std::mem::take(&mut self.items).freeze();
-        self.in_flight.insert(ClientSubmission { items, count, charge, keepers }).clone()
+        self.in_flight.insert(ClientSubmission { items, count, charge, tracking_clients }).clone()
     }
 
     /// Returns the submission in flight and the replies that waited for it.

@@ -1,5 +1,5 @@
-//! CLIENT REPLY. The mode changes only while the pipeline is empty, so the replies that wait for one
-//! submission are either all sent or all suppressed.
+//! CLIENT REPLY. The mode changes only while the pipeline is empty, so the replies that wait for
+//! one submission are either all sent or all suppressed.
 
 use resp::Reply;
 

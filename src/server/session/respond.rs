@@ -11,7 +11,7 @@ use super::state::SessionState;
 use super::transaction::layout::Layout;
 use crate::command::batch::{Item, Items};
 use crate::command::table;
-use crate::node::Answers;
+use crate::node::SubmissionReplies;
 use crate::planted::{Bug, plants};
 use crate::server::blocking::queues::Found;
 use crate::server::blocking::waiters::Awaited;
@@ -108,7 +108,7 @@ impl Responder<'_> {
     }
 
     /// Encodes the replies that waited for the submission in flight.
-    pub fn complete(&mut self, outcome: Result<Answers, ClientRefusal>) {
+    pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
         let (submission, pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
         let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
@@ -123,7 +123,7 @@ impl Responder<'_> {
                     Ok(&answers.replies),
                     &submission,
                 );
-                self.send_answers(pending, answers);
+                self.send_replies(pending, answers);
             }
             Err(refusal) => {
                 if let Reply::Error(text) = refusal.reply(None) {
@@ -134,9 +134,9 @@ impl Responder<'_> {
         }
     }
 
-    fn send_answers(&mut self, mut pending: Vec<Pending>, answers: Answers) {
-        let Answers { replies, counted_later, time_ms } = answers;
-        let mut counted_later = counted_later.into_iter().peekable();
+    fn send_replies(&mut self, mut pending: Vec<Pending>, answers: SubmissionReplies) {
+        let SubmissionReplies { replies, pending_counts, time_ms } = answers;
+        let mut pending_counts = pending_counts.into_iter().peekable();
         let mut replies = replies.into_iter().enumerate();
         for next in pending.drain(..) {
             if let Pending::Known(reply) = next {
@@ -151,7 +151,7 @@ impl Responder<'_> {
                 Pending::Clock | Pending::Known(_) => continue,
             };
             assert!(!self.state.parking.is_parked(), "a reply follows one that is incomplete");
-            let missing = std::iter::from_fn(|| counted_later.next_if(|later| later.item == item));
+            let missing = std::iter::from_fn(|| pending_counts.next_if(|later| later.item == item));
             let missing: Vec<_> = missing.collect();
             match missing.is_empty() {
                 true => self.send_applied(reply, layout),

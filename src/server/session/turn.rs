@@ -29,7 +29,7 @@ pub enum Step {
     /// Send the output, and handle requests again when the connection is woken or after this much
     /// time. Doing so earlier is harmless.
     Park(Option<Duration>),
-    /// Send the output, then call [`super::Session::handle_for_long`].
+    /// Send the output, then call [`super::Session::handle_blocking`].
     Long,
     /// Send the output, then close the connection.
     Close,
@@ -114,7 +114,8 @@ fn handle_requests(
         requests.pop_front();
 
         let state = &mut *responder.state;
-        // CLIENT REPLY SKIP applies to a whole submission, so the skipped write must be alone in it.
+        // CLIENT REPLY SKIP applies to a whole submission, so the skipped write must be alone in
+        // it.
         let skips_write = state.reply_mode.end_request() && state.pipeline.has_items();
         if ends_submission || skips_write || state.pipeline.is_full() {
             return submit(cx, state);
@@ -155,5 +156,5 @@ fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64) -> bool {
 }
 
 fn submit(cx: Context, state: &mut SessionState) -> Step {
-    Step::Submit(state.pipeline.submit(state.tracking.take_keeper(cx.client)))
+    Step::Submit(state.pipeline.submit(state.tracking.take_tracking_client(cx.client)))
 }

@@ -20,8 +20,9 @@ pub async fn listen(address: &str, purpose: &str) -> anyhow::Result<TcpListener>
 
 /// Listens for clients, with an accept backlog that holds all of them.
 ///
-/// After a failover all clients connect to the new master at once. The default backlog of 128 would drop most of them,
-/// and they would retry only after a second. The kernel caps the backlog at `somaxconn`.
+/// After a failover all clients connect to the new master at once. The default backlog of 128 would
+/// drop most of them, and they would retry only after a second. The kernel caps the backlog at
+/// `somaxconn`.
 pub async fn listen_for_clients(
     address: &str,
     clients_max: usize,

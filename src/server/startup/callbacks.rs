@@ -47,16 +47,17 @@ pub(super) fn for_node(
         },
         log_keep_bytes: cluster.log_keep_bytes,
         disk_reserve_bytes: cluster.disk_reserve_bytes,
-        on_news: {
+        on_node_event: {
             let shared = shared.clone();
             Arc::new(move |news| events::route(&shared, news))
         },
-        events_at_first: cluster.events,
+        default_event_classes: cluster.events,
         fatal: host.fatal.clone(),
     }
 }
 
-/// Returns the handler for failed reads. It ignores failures during shutdown, when the store is closed under readers.
+/// Returns the handler for failed reads. It ignores failures during shutdown, when the store is
+/// closed under readers.
 pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fatal {
     let (closing, fatal) = (closing.clone(), host.fatal.clone());
     Arc::new(move |reason| {
@@ -68,7 +69,8 @@ pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fa
 
 /// Turns changes of the master into Sentinel events.
 ///
-/// The driver runs before the backend can be created. Until the backend is attached, only the latest master is kept.
+/// The driver runs before the backend can be created. Until the backend is attached, only the
+/// latest master is kept.
 #[derive(Default)]
 pub(super) struct MasterEvents(Mutex<State>);
 
@@ -97,7 +99,8 @@ impl MasterEvents {
         }
     }
 
-    /// Publishes the events that do not come with a change of the master, such as an unreachable replica.
+    /// Publishes the events that do not come with a change of the master, such as an unreachable
+    /// replica.
     pub(super) fn poll(&self) {
         // The lock keeps the events in the order in which they were detected.
         let state = self.0.lock();

@@ -26,7 +26,8 @@ pub fn create(disk: &dyn Disk, directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Locks the directory until the returned file is dropped. Two processes in one directory would corrupt it.
+/// Locks the directory until the returned file is dropped. Two processes in one directory would
+/// corrupt it.
 pub fn lock(directory: &Path) -> anyhow::Result<File> {
     let path = directory.join("lock");
     let file = File::options().create(true).truncate(false).write(true).open(&path);

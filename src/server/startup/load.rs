@@ -23,8 +23,8 @@ pub enum LoadOutcome {
     Ready(Box<LoadedNode>),
     /// A stop was requested, and the progress of the store's rebuild is saved.
     Stopped,
-    /// The recovered state orders the members differently than the config. The `cluster` file now has that order, and
-    /// the node must restart to use it.
+    /// The recovered state orders the members differently than the config. The `cluster` file now
+    /// has that order, and the node must restart to use it.
     MemberOrderChanged,
 }
 

@@ -1,8 +1,9 @@
 //! Assembles a node from its parts, runs it and shuts it down.
 //!
-//! A node starts in two phases. [`Server::load`] locks the data directory and recovers the log and the store, while
-//! clients get LOADING. [`Server::start`] then starts the threads, connects to the other nodes and accepts clients.
-//! Signals, logging and the exit code belong to the program, which passes what the server needs as a [`Host`].
+//! A node starts in two phases. [`Server::load`] locks the data directory and recovers the log and
+//! the store, while clients get LOADING. [`Server::start`] then starts the threads, connects to the
+//! other nodes and accepts clients. Signals, logging and the exit code belong to the program, which
+//! passes what the server needs as a [`Host`].
 
 mod addresses;
 mod cache_sizes;
@@ -27,7 +28,7 @@ pub use self::load::{LoadOutcome, LoadedNode};
 use self::peer_links::MemberOrderChanged;
 use crate::config::{Config, NodeConfig};
 use crate::node::runtime::Fatal;
-use crate::node::snapshot::HeadDirectory;
+use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{EarlyStop, Ended, Handle, Node, PeerOutbox, clock};
 use crate::paxos::{Incarnation, Membership};
 use crate::server::Shared;
@@ -121,11 +122,12 @@ impl Server {
         load::load(options, host).await
     }
 
-    /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are spawned on the
-    /// caller's runtime.
+    /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
+    /// spawned on the caller's runtime.
     pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
         let LoadedNode { options, opened, identity, clients, threads, lock } = loaded;
-        let (incarnation, heads) = (opened.start.settings.incarnation, opened.heads.clone());
+        let (incarnation, snapshots) =
+            (opened.start.settings.incarnation, opened.snapshots.clone());
         let shared = start_shared(&options.config, incarnation, host)?;
         let peers = Arc::new(PeerOutbox::default());
         if let Some(record) = &opened.cluster {
@@ -152,7 +154,7 @@ impl Server {
 
         let closing = Arc::new(AtomicBool::new(false));
         let read_failed = callbacks::fatal_unless_closing(host, &closing);
-        let services = start_services(node.handle(), heads, &peers, &threads);
+        let services = start_services(node.handle(), snapshots, &peers, &threads);
         let backend = Arc::new(NodeBackend::new(
             node.handle().clone(),
             &options,
@@ -170,8 +172,9 @@ impl Server {
         Ok(Server { listener, backend, node, peers, member_order, closing, _threads, _lock })
     }
 
-    /// Serves until the node ends, and closes it. The node stops gracefully when `stop_requested` returns or a client
-    /// sends SHUTDOWN. After [`Ended::Outlived`] the caller calls [`open::prepare_restart`] and starts again.
+    /// Serves until the node ends, and closes it. The node stops gracefully when `stop_requested`
+    /// returns or a client sends SHUTDOWN. After [`Ended::Superseded`] the caller calls
+    /// [`open::prepare_restart`] and starts again.
     pub async fn run(mut self, mut stop_requested: impl AsyncFnMut()) -> Ended {
         let ended = loop {
             tokio::select! {
@@ -188,7 +191,7 @@ impl Server {
         self.peers.shutdown().await;
         self.node.close();
         match ended {
-            Ended::Stopped if self.member_order.is_set() => Ended::Outlived(Incarnation(0)),
+            Ended::Stopped if self.member_order.is_set() => Ended::Superseded(Incarnation(0)),
             ended => ended,
         }
     }
@@ -209,10 +212,11 @@ fn start_shared(
     Ok(Arc::new(shared))
 }
 
-/// Starts the tasks on each I/O thread that wake the driver for submissions and deliver their outcomes.
+/// Starts the tasks on each I/O thread that wake the driver for submissions and deliver their
+/// outcomes.
 fn start_services(
     handle: &Handle,
-    heads: HeadDirectory,
+    snapshots: SnapshotDirectory,
     peers: &Arc<PeerOutbox>,
     threads: &IoThreads,
 ) -> NodeServices {
@@ -222,7 +226,7 @@ fn start_services(
         thread.spawn(async move { delivered.hand_out(number).await });
         thread.spawn(async move { submitted.wake_driver(number, || handle.wake_driver()).await });
     }
-    NodeServices { heads: Some(heads), peers: peers.clone(), outcomes }
+    NodeServices { snapshots: Some(snapshots), peers: peers.clone(), outcomes }
 }
 
 /// Connects the sessions to the node, and starts accepting clients.

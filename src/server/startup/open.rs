@@ -1,4 +1,5 @@
-//! Opens the log, the snapshots and the store in a node's directory, without any network or thread of the node.
+//! Opens the log, the snapshots and the store in a node's directory, without any network or thread
+//! of the node.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use crate::keyspace::CLUSTER_VERSION;
 use crate::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, VersionSettings, clock};
 use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
-use crate::store::{EngineChoice, RealFile, StoreOptions, StorePlace, boot_clock_ms, boot_id};
+use crate::store::{EngineChoice, RealFile, StoreLocation, StoreOptions, boot_clock_ms, boot_id};
 use crate::transaction_log;
 
 /// Returns a new incarnation number: the time in milliseconds, followed by 20 random bits.
@@ -20,8 +21,8 @@ pub fn new_incarnation() -> Incarnation {
     Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
 }
 
-/// Opens a stopped node with the members that its data names, whichever nodes the config lists now. The caller holds
-/// the lock on the directory.
+/// Opens a stopped node with the members that its data names, whichever nodes the config lists now.
+/// The caller holds the lock on the directory.
 pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Result<OpenedNode> {
     let own = options.node();
     let open_with = |members: &[String]| {
@@ -53,8 +54,8 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
 
 /// Prepares the directory for a restart, by recording an incarnation higher than `above`.
 ///
-/// A node restarts when the cluster knows a higher incarnation of it, which happens if its clock was set back, or when
-/// the cluster orders its members differently.
+/// A node restarts when the cluster knows a higher incarnation of it, which happens if its clock
+/// was set back, or when the cluster orders its members differently.
 pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::Result<()> {
     let stored = ClusterIdentity::read(&options.node().dir)?;
     open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)
@@ -91,7 +92,7 @@ fn open_on(
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
-    let location = StorePlace {
+    let location = StoreLocation {
         engine: engine(node, &caches),
         journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
         control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
@@ -131,7 +132,7 @@ fn settings(options: &ServerOptions, caches: &CacheSizes, early_stop: &EarlyStop
             }
         },
         log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
-        head_every_bytes: config.cluster.head_every_bytes,
+        snapshot_every_bytes: config.cluster.snapshot_every_bytes,
         versions: VersionSettings {
             highest: CLUSTER_VERSION,
             raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),

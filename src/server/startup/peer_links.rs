@@ -16,7 +16,8 @@ use crate::server::Shared;
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
 
-/// Set when a handshake shows that the cluster orders its members differently than this node, which must then restart.
+/// Set when a handshake shows that the cluster orders its members differently than this node, which
+/// must then restart.
 #[derive(Default)]
 pub(super) struct MemberOrderChanged {
     is_set: AtomicBool,
@@ -59,7 +60,8 @@ pub(super) async fn start(
     Ok(Peers::start(config, listener, incarnation, on_frame, on_order_mismatch))
 }
 
-/// Returns the handler for a handshake with another order of members. It stores that order and requests a restart.
+/// Returns the handler for a handshake with another order of members. It stores that order and
+/// requests a restart.
 pub(super) fn order_handler(
     options: &ServerOptions,
     member_order: Arc<MemberOrderChanged>,
@@ -74,7 +76,8 @@ pub(super) fn order_handler(
     })
 }
 
-/// Returns the handler of incoming frames. Pub/sub messages go to the relay thread, and all others to the driver.
+/// Returns the handler of incoming frames. Pub/sub messages go to the relay thread, and all others
+/// to the driver.
 pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
     Arc::new(move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
         Some(message) if message.is_for_subscribers() => {

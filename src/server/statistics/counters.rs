@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn counts_are_by_command_and_by_first_word() {
         let counters = Counters::default();
-        let (get, _) = table::find_place(b"get").expect("GET is in the table");
+        let (get, _) = table::find_with_index(b"get").expect("GET is in the table");
         counters.ran(get, 3, 30, true);
         counters.failed(get);
         counters.rejected(get);

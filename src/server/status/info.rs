@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::{absent_fields, info_fields};
 use crate::command::parse::is;
-use crate::keyspace::{DATABASES, Meta, mean_lifetime_ms, script_count};
+use crate::keyspace::{DATABASES, Meta, mean_ttl_ms, script_count};
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
 use crate::server::status::hello;
@@ -42,7 +42,7 @@ impl Databases {
         let mut mean_lifetimes_ms = [0; DATABASES];
         if is_shown("Keyspace", Shown::Default, asked) {
             for (mean, database) in mean_lifetimes_ms.iter_mut().zip(&meta.databases) {
-                *mean = mean_lifetime_ms(rows, database, now_ms)?;
+                *mean = mean_ttl_ms(rows, database, now_ms)?;
             }
         }
         Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)? })
@@ -194,7 +194,7 @@ fn percent(part: u64, whole: u64) -> String {
 
 /// Reports the memory of the whole process, because its components are not measured separately.
 fn memory(facts: &Facts, add: Add) {
-    let NodeInfo { memory_bytes, memory_peak_bytes, memory_total_bytes, layers_bytes, .. } =
+    let NodeInfo { memory_bytes, memory_peak_bytes, memory_total_bytes, memtables_bytes, .. } =
         facts.node;
     for (name, bytes) in [
         ("used_memory", *memory_bytes),
@@ -205,9 +205,9 @@ fn memory(facts: &Facts, add: Add) {
         add(&format!("{name}_human"), &human(bytes));
     }
     add("used_memory_peak_perc", &percent(*memory_bytes, *memory_peak_bytes));
-    add("used_memory_overhead", &memory_bytes.saturating_sub(*layers_bytes));
-    add("used_memory_dataset", layers_bytes);
-    add("used_memory_dataset_perc", &percent(*layers_bytes, *memory_bytes));
+    add("used_memory_overhead", &memory_bytes.saturating_sub(*memtables_bytes));
+    add("used_memory_dataset", memtables_bytes);
+    add("used_memory_dataset_perc", &percent(*memtables_bytes, *memory_bytes));
     add("number_of_cached_scripts", &facts.databases.map_or(0, |it| it.scripts));
     for name in ["allocator_allocated", "allocator_active", "allocator_resident"] {
         add(name, memory_bytes);
@@ -219,14 +219,14 @@ fn memory(facts: &Facts, add: Add) {
 /// Snapshots are reported as Redis' RDB files, and the transaction log as its append-only file.
 fn persistence(facts: &Facts, add: Add) {
     let node = facts.node;
-    let status = if node.head_failed { "err" } else { "ok" };
+    let status = if node.snapshot_failed { "err" } else { "ok" };
     add("loading", &u8::from(node.loading));
-    add("rdb_changes_since_last_save", &node.changes_since_head);
-    add("rdb_bgsave_in_progress", &u8::from(node.head_in_progress));
+    add("rdb_changes_since_last_save", &node.changes_since_snapshot);
+    add("rdb_bgsave_in_progress", &u8::from(node.snapshot_in_progress));
     add("rdb_last_save_time", &node.last_save_s());
     add("rdb_last_bgsave_status", &status);
     add("aof_enabled", &1);
-    add("aof_rewrite_in_progress", &u8::from(node.head_in_progress));
+    add("aof_rewrite_in_progress", &u8::from(node.snapshot_in_progress));
     add("aof_last_bgrewrite_status", &status);
     // A failed write to the log ends the process, so this is never an error.
     add("aof_last_write_status", &"ok");

@@ -1,7 +1,8 @@
 //! Encodes a [`NodeInfo`] as the section `arakoon` of INFO, and decodes it again.
 //!
-//! One table names each field for both directions. Names and formats are a released interface. Decoding ignores unknown
-//! and malformed fields and leaves missing ones at their default, so it reads older and newer releases, too.
+//! One table names each field for both directions. Names and formats are a released interface.
+//! Decoding ignores unknown and malformed fields and leaves missing ones at their default, so it
+//! reads older and newer releases, too.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +21,8 @@ struct Field {
     decode: fn(&mut NodeInfo, &str),
 }
 
-/// Maps the name of an INFO field to a field of [`NodeInfo`]. `or "word"` gives the text for `None`, which is otherwise
-/// empty.
+/// Maps the name of an INFO field to a field of [`NodeInfo`]. `or "word"` gives the text for
+/// `None`, which is otherwise empty.
 macro_rules! field {
     ($name:literal, $($path:ident).+) => { field!($name, $($path).+ or "") };
     ($name:literal, $($path:ident).+ or $none:literal) => {
@@ -40,7 +41,8 @@ macro_rules! field {
     };
 }
 
-/// The fields of a running node, in the order of the reply. The members and followers come after them.
+/// The fields of a running node, in the order of the reply. The members and followers come after
+/// them.
 const FIELDS: &[Field] = &[
     field!("cluster_id", cluster_id),
     field!("node", name),
@@ -49,7 +51,7 @@ const FIELDS: &[Field] = &[
     field!("last_index", last_index),
     field!("chosen_index", chosen_index),
     field!("applied_index", applied_index),
-    field!("head_index", head_index),
+    field!("head_index", snapshot_index),
     field!("lease_left_ms", lease_left_ms),
     field!("disk_used_bytes", disk_used_bytes),
     field!("disk_free_bytes", disk_free_bytes),
@@ -66,15 +68,15 @@ const FIELDS: &[Field] = &[
     field!("incarnation", incarnation),
     field!("keys", keys),
     field!("log_base_index", log_base_index),
-    field!("head_hash", head_hash),
-    field!("head_mismatch", health.head_mismatch),
+    field!("head_hash", snapshot_hash),
+    field!("head_mismatch", health.snapshot_mismatch),
     field!("history_conflict", health.history_conflict),
     field!("log_rank", log_rank),
     field!("catch_up", catch_up or "none"),
     field!("queue", queued_submissions),
     field!("clock_off_ms", health.clock_off_ms),
-    field!("layers_bytes", layers_bytes),
-    field!("drained_index", drained_index),
+    field!("layers_bytes", memtables_bytes),
+    field!("drained_index", flushed_index),
     field!("cluster_version", versions.current),
     field!("cluster_version_max", versions.supported),
     field!("node_versions", versions.members),
@@ -117,7 +119,8 @@ pub fn split(text: &str) -> RawFields {
 /// Returns the status that these fields describe. Its followers are ordered by name.
 pub fn decode(fields: &RawFields) -> NodeInfo {
     let mut node = NodeInfo::default();
-    // Two releases do not report their highest version. Only the one that supports version 1 has an identity field.
+    // Two releases do not report their highest version. Only the one that supports version 1 has an
+    // identity field.
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }

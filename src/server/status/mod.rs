@@ -1,8 +1,9 @@
 //! The status of a node, and the replies that are built from it.
 //!
-//! [`NodeInfo`] is the one description of a node that leaves the process. The backend collects it, and INFO, HELLO,
-//! ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section `arakoon` of INFO, and decodes that
-//! section into the same type for `arakoon status`, `recover`, `dev` and `bench`.
+//! [`NodeInfo`] is the one description of a node that leaves the process. The backend collects it,
+//! and INFO, HELLO, ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section
+//! `arakoon` of INFO, and decodes that section into the same type for `arakoon status`, `recover`,
+//! `dev` and `bench`.
 
 mod absent_fields;
 pub mod hello;
@@ -34,7 +35,8 @@ pub struct NodeInfo {
     pub incarnation: String,
     /// The role that Redis clients see.
     pub role: NodeRole,
-    /// The state that operators see. `None`: the status was decoded from a server that is not Arakoon.
+    /// The state that operators see. `None`: the status was decoded from a server that is not
+    /// Arakoon.
     #[serde(serialize_with = "serialize_as_text")]
     pub state: Option<NodeState>,
     /// The node cannot serve reads yet, and replies LOADING.
@@ -54,7 +56,8 @@ pub struct NodeInfo {
     pub master_lost_ms: u64,
     /// The master is another node that still counts as alive, but the connection to it has closed.
     pub master_disconnected: bool,
-    /// The highest ballot that this node has promised. It is empty until the node has opened its log.
+    /// The highest ballot that this node has promised. It is empty until the node has opened its
+    /// log.
     pub ballot: String,
     /// The round of that ballot, which grows with each election.
     pub epoch: u64,
@@ -85,7 +88,7 @@ pub struct NodeInfo {
     /// The index of the last entry that was applied to the store.
     pub applied_index: u64,
     /// The index of the last entry that was flushed to the storage engine.
-    pub drained_index: u64,
+    pub flushed_index: u64,
     /// How this log compares with those of other nodes. Releases before 0.2.0 do not report it.
     #[serde(serialize_with = "serialize_as_text")]
     pub log_rank: Option<Rank>,
@@ -95,26 +98,27 @@ pub struct NodeInfo {
     pub catch_up: Option<SnapshotTransfer>,
 
     /// The index of the newest verified snapshot.
-    pub head_index: u64,
+    pub snapshot_index: u64,
     /// The first digits of that snapshot's hash.
-    pub head_hash: Option<String>,
+    pub snapshot_hash: Option<String>,
     /// The time of that snapshot, in ms since the epoch. 0: there is no snapshot.
-    pub head_stamp_ms: u64,
+    pub snapshot_stamp_ms: u64,
     /// A snapshot is being written.
-    pub head_in_progress: bool,
-    /// The number of changes to keys since the newest snapshot, or since the start if the node has written none.
-    pub changes_since_head: u64,
+    pub snapshot_in_progress: bool,
+    /// The number of changes to keys since the newest snapshot, or since the start if the node has
+    /// written none.
+    pub changes_since_snapshot: u64,
     /// The last attempt to write a snapshot failed.
-    pub head_failed: bool,
+    pub snapshot_failed: bool,
     /// The number of failed attempts since the start.
-    pub head_failures: u64,
+    pub snapshot_failures: u64,
 
     /// The number of keys in all databases.
     pub keys: u64,
     /// The number of keys that have expired since the start.
     pub expired_keys: u64,
     /// The memory of the memtables, in bytes.
-    pub layers_bytes: u64,
+    pub memtables_bytes: u64,
     /// The absolute path of the data directory.
     pub directory: String,
     /// The size of the data directory, in bytes.
@@ -155,7 +159,8 @@ pub struct NodeInfo {
 }
 
 impl NodeInfo {
-    /// Returns the part of the status that follows from the membership, for a node that is still loading.
+    /// Returns the part of the status that follows from the membership, for a node that is still
+    /// loading.
     pub fn before_start(membership: &Membership) -> NodeInfo {
         NodeInfo {
             cluster_id: membership.cluster_name().to_owned(),
@@ -178,9 +183,10 @@ impl NodeInfo {
         !self.ballot.is_empty()
     }
 
-    /// Returns the time of the last save, in seconds since the epoch. As in Redis, the start counts as a save.
+    /// Returns the time of the last save, in seconds since the epoch. As in Redis, the start counts
+    /// as a save.
     pub(super) fn last_save_s(&self) -> u64 {
-        self.head_stamp_ms.max(self.started_ms) / 1000
+        self.snapshot_stamp_ms.max(self.started_ms) / 1000
     }
 }
 
@@ -253,17 +259,18 @@ pub struct Health {
     /// Why writes are refused although reads are served.
     pub writes_refused: Option<String>,
     /// Says at which index this node's snapshot differs from another node's, and names that node.
-    pub head_mismatch: Option<String>,
+    pub snapshot_mismatch: Option<String>,
     /// The index at which the master's log contradicts an entry that this node knows to be chosen.
     pub history_conflict: Option<u64>,
-    /// The difference between this node's wall clock and the log clock, in ms. Small differences are reported as 0.
+    /// The difference between this node's wall clock and the log clock, in ms. Small differences
+    /// are reported as 0.
     pub clock_off_ms: i64,
 }
 
 impl Health {
     /// Returns whether the node has found that its data differs from another node's.
     pub fn data_differs(&self) -> bool {
-        self.head_mismatch.is_some() || self.history_conflict.is_some()
+        self.snapshot_mismatch.is_some() || self.history_conflict.is_some()
     }
 }
 
@@ -276,7 +283,8 @@ pub struct Versions {
     pub supported: u16,
     /// Each member's name and highest supported version. `None`: the member is not connected.
     pub members: Vec<(String, Option<u16>)>,
-    /// When the version is raised next, or what blocks that. `None`: the cluster has the supported version.
+    /// When the version is raised next, or what blocks that. `None`: the cluster has the supported
+    /// version.
     pub upgrade: Option<String>,
 }
 

@@ -1,19 +1,19 @@
-//! Explains in one sentence why a node or its cluster cannot work normally. INFO, `arakoon status` and the log all show
-//! this sentence.
+//! Explains in one sentence why a node or its cluster cannot work normally. INFO, `arakoon status`
+//! and the log all show this sentence.
 
-use crate::node::{Refusal, Role, Status, answer_within_us};
+use crate::node::{Refusal, Role, Status, write_timeout_us};
 use crate::paxos::{Membership, NodeId};
 
-/// Returns whether the node has had no leader for longer than an election takes. Its data may then be very old, or
-/// belong to another cluster.
+/// Returns whether the node has had no leader for longer than an election takes. Its data may then
+/// be very old, or belong to another cluster.
 pub(in crate::server) fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
     status.role != Role::Joining
         && (status.followed_until_us == 0
-            || now_us > status.followed_until_us + answer_within_us(lease_us))
+            || now_us > status.followed_until_us + write_timeout_us(lease_us))
 }
 
-/// Returns `None` if writes can be acknowledged, as far as this node knows. `refusal_of` says why the handshake with a
-/// node was refused, if it was.
+/// Returns `None` if writes can be acknowledged, as far as this node knows. `refusal_of` says why
+/// the handshake with a node was refused, if it was.
 pub(in crate::server) fn trouble(
     status: &Status,
     now_us: u64,
@@ -28,7 +28,7 @@ pub(in crate::server) fn trouble(
     };
     let refusal = || membership.ids().find_map(&refusal_of);
     if status.role == Role::Joining {
-        let waits = || match names(status.founding_lacks.clone()).as_str() {
+        let waits = || match names(status.bootstrap_missing.clone()).as_str() {
             "" => "waits until the other nodes have joined the new cluster".to_owned(),
             missing => format!("waits for {missing}: a new cluster begins once all its nodes run"),
         };
@@ -40,7 +40,7 @@ pub(in crate::server) fn trouble(
              acknowledged writes may be lost; stop this node, keep its directory, and start it with an empty one"
         ));
     }
-    if let Some(Refusal::NoReplicas(reason)) = &status.updates_refused {
+    if let Some(Refusal::NoReplicas(reason)) = &status.write_refusal {
         return Some(format!("updates cannot be acknowledged: {reason}"));
     }
     is_leaderless(status, now_us, lease_us).then(|| {

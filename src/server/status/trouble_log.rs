@@ -10,7 +10,8 @@ use crate::server::backend::node::NodeBackend;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A problem that ends sooner than this is not logged.
 const FIRST_LOG_DELAY: Duration = Duration::from_secs(3);
-/// Operators start nodes one after the other, so waiting for peers is not a warning during this time.
+/// Operators start nodes one after the other, so waiting for peers is not a warning during this
+/// time.
 const STARTUP_GRACE: Duration = Duration::from_secs(60);
 const LOG_INTERVAL_MAX: Duration = Duration::from_secs(600);
 

@@ -1,4 +1,5 @@
-//! The threads and periodic tasks that serve clients. The node's own threads are in [`crate::node`].
+//! The threads and periodic tasks that serve clients. The node's own threads are in
+//! [`crate::node`].
 
 pub mod io_threads;
 pub mod relay;

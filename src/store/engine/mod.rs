@@ -6,7 +6,7 @@
 //! - After the process is killed, the engine holds a prefix of the batches that includes everything
 //!   up to the last [`Engine::flush`].
 //!
-//! Nothing is required after a power failure; [`crate::store::Distrust`] covers that case. Engines
+//! Nothing is required after a power failure; [`crate::store::RebuildReason`] covers that case. Engines
 //! treat values as opaque. [`checksum`] adds and verifies the checksum inside each value.
 
 pub(super) mod checksum;

@@ -26,10 +26,10 @@ use crate::planted::{Bug, plants};
 use crate::store::change::Change;
 use crate::store::engine::checksum::add_checksum;
 use crate::store::engine::{Engine, Ingest};
-use crate::store::local_rows::{DRAINING, MARKER, retired, retired_space, space_range};
+use crate::store::local_rows::{FLUSHING, MARKER, retired, retired_space, space_range};
 use crate::store::memtable::changes::{ChangeRef, Changes, PREFETCH_ROWS};
-use crate::store::memtable::spill::SpilledLayer;
-use crate::store::memtable::{FrozenChanges, FrozenLayer};
+use crate::store::memtable::spill::SpilledMemtable;
+use crate::store::memtable::{FrozenChanges, FrozenMemtable};
 use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
 use crate::store::small_file::is_full_disk;
@@ -59,38 +59,38 @@ const COMBINED_BYTES_MAX: usize = 128 << 20;
 /// is in use, which is before write stalls begin.
 const SPILL_THRESHOLD: f64 = 0.5;
 
-/// The result of one call to [`Store::drain_step`].
+/// The result of one call to [`Store::flush_step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DrainProgress {
+pub enum FlushProgress {
     /// No work can be done now.
     Idle,
     /// Part of a flush was done, and more may remain.
     Worked,
     /// Work other than flushing was done: rows of a retired space were purged, or a memtable was
     /// spilled.
-    Tidied,
+    Maintenance,
     /// A flush completed. The engine holds the state at this index.
-    Drained(u64),
+    Flushed(u64),
     /// The disk has no space for the journal, the ingestion or the spill file. Nothing was changed.
-    NoRoom,
+    DiskFull,
 }
 
-impl DrainProgress {
+impl FlushProgress {
     /// Returns whether the step made progress, in which case another step may find more work.
     pub fn worked(self) -> bool {
-        !matches!(self, DrainProgress::Idle | DrainProgress::NoRoom)
+        !matches!(self, FlushProgress::Idle | FlushProgress::DiskFull)
     }
 }
 
 /// The limits that a flush step must respect.
-pub struct DrainLimits<'a> {
+pub struct FlushLimits<'a> {
     /// Returns the index up to which the local transaction log is durable. See
-    /// [`Store::drain_step`].
+    /// [`Store::flush_step`].
     pub log_durable: &'a dyn Fn() -> u64,
     /// The maximum total size of memtables that are flushed together, and of one that is spilled.
     pub bytes_max: usize,
     /// Called periodically during a long step with the time spent since the previous call. It may
-    /// sleep to leave CPU and disk to other work, unless [`Store::drain_is_awaited`] is true.
+    /// sleep to leave CPU and disk to other work, unless [`Store::flush_is_awaited`] is true.
     pub pause: &'a dyn Fn(Duration),
 }
 
@@ -110,7 +110,7 @@ fn checksummed_change(row: Bytes, value: Option<&Bytes>) -> Change {
 /// Returns the changes that complete a flush: set the marker and remove the flush-in-progress row.
 pub(in crate::store) fn index_changes(end: u64) -> [Change; 2] {
     let end = if plants(Bug::IndexBehindRows) { end - 1 } else { end };
-    [local_index(MARKER, end), (Bytes::from_static(DRAINING), None)]
+    [local_index(MARKER, end), (Bytes::from_static(FLUSHING), None)]
 }
 
 /// Replays a complete journal, which may already have been applied in part.
@@ -118,7 +118,7 @@ pub(in crate::store) fn apply_journal(
     engine: &dyn Engine,
     journal: &Journal,
 ) -> Result<(), StoreError> {
-    engine.apply(&[local_index(DRAINING, journal.end)])?;
+    engine.apply(&[local_index(FLUSHING, journal.end)])?;
     for rows in journal.changes.chunks(256) {
         let batch: Vec<Change> = rows
             .iter()
@@ -133,7 +133,7 @@ pub(in crate::store) fn apply_journal(
 impl Store {
     /// Adapts the batch size to the duration of the last step, so that readers are not blocked for
     /// long. If this is never called, batches have the maximum size.
-    pub fn note_step(&self, us: u64) {
+    pub fn adapt_batch_size(&self, us: u64) {
         let shared = &*self.shared;
         let rows = shared.batch_rows.load(Ordering::Relaxed);
         let rows = match us {
@@ -141,24 +141,24 @@ impl Store {
             ..BATCH_US_MIN => rows + rows / 8 + 1,
             _ => rows / 2,
         };
-        let rows_max = shared.options.drain_batch_rows;
+        let rows_max = shared.options.flush_batch_rows;
         let rows = rows.clamp(BATCH_ROWS_MIN.min(rows_max), rows_max);
         shared.batch_rows.store(rows, Ordering::Relaxed);
     }
 
     /// Estimates the bytes that the next step writes before it pauses. The step may write more if
     /// it combines several memtables.
-    pub fn drain_step_bytes(&self) -> usize {
+    pub fn flush_step_bytes(&self) -> usize {
         let in_progress = self.shared.flusher.lock().current.is_some();
-        let layers = self.shared.layers.read();
-        match layers.frozen.front() {
-            Some(layer) if !in_progress => layer.changes_bytes,
+        let memtables = self.shared.memtables.read();
+        match memtables.frozen.front() {
+            Some(memtable) if !in_progress => memtable.changes_bytes,
             _ => BATCH_BYTES_MAX,
         }
     }
 
     /// Returns whether another thread is waiting for the current step to end.
-    pub fn drain_is_awaited(&self) -> bool {
+    pub fn flush_is_awaited(&self) -> bool {
         self.shared.flush_waiters.load(Ordering::Relaxed) > 0
     }
 
@@ -179,12 +179,12 @@ impl Store {
     /// The log's tail may be truncated, and the replacement entries reach the memtables before they
     /// reach the log. `log_durable` is therefore called under the memtable lock, while no memtable
     /// can be added.
-    pub fn drain_step(&self, log_durable: &dyn Fn() -> u64) -> Result<DrainProgress, StoreError> {
-        self.drain_step_within(&DrainLimits { log_durable, bytes_max: usize::MAX, pause: &|_| () })
+    pub fn flush_step(&self, log_durable: &dyn Fn() -> u64) -> Result<FlushProgress, StoreError> {
+        self.flush_step_within(&FlushLimits { log_durable, bytes_max: usize::MAX, pause: &|_| () })
     }
 
-    /// Like [`Store::drain_step`], but with a size limit and a callback for throttling.
-    pub fn drain_step_within(&self, limits: &DrainLimits) -> Result<DrainProgress, StoreError> {
+    /// Like [`Store::flush_step`], but with a size limit and a callback for throttling.
+    pub fn flush_step_within(&self, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
         let shared = &*self.shared;
         let mut flusher = shared.flusher.lock();
         let progress = flusher.step(shared, limits);
@@ -193,14 +193,14 @@ impl Store {
 }
 
 impl Flusher {
-    fn step(&mut self, shared: &Shared, limits: &DrainLimits) -> Result<DrainProgress, StoreError> {
+    fn step(&mut self, shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
         let Some(mut current) = self.current.take() else {
-            return match self.start_layers(shared, limits)? {
-                DrainProgress::Idle => match spill(shared, limits)? {
-                    DrainProgress::Tidied => Ok(DrainProgress::Tidied),
+            return match self.start_memtables(shared, limits)? {
+                FlushProgress::Idle => match spill(shared, limits)? {
+                    FlushProgress::Maintenance => Ok(FlushProgress::Maintenance),
                     // Purge even if the spill found the disk full, because purging frees space.
                     none => match self.purge(shared)? {
-                        DrainProgress::Idle => Ok(none),
+                        FlushProgress::Idle => Ok(none),
                         purged => Ok(purged),
                     },
                 },
@@ -209,12 +209,12 @@ impl Flusher {
         };
         if !current.apply_batch(shared)? {
             self.current = Some(current);
-            return Ok(DrainProgress::Worked);
+            return Ok(FlushProgress::Worked);
         }
         shared.engine.flush()?;
         shared.journal.remove()?;
         let rows = current.changes.iter().map(|(row, _)| &row[..]);
-        Ok(self.finish(shared, rows, current.layers, current.end))
+        Ok(self.finish(shared, rows, current.memtables, current.end))
     }
 
     /// Drops the `count` oldest memtables, which the engine now holds.
@@ -224,91 +224,91 @@ impl Flusher {
         rows: impl Iterator<Item = &'a [u8]>,
         count: usize,
         end: u64,
-    ) -> DrainProgress {
+    ) -> FlushProgress {
         self.retired.extend(rows.filter_map(retired_space));
         // Freeing their rows is slow, so it happens after the lock is released.
-        let mut layers = shared.layers.write();
-        let gone: Vec<_> = (0..count).map_while(|_| layers.pop_oldest()).collect();
-        shared.undrained.written.store(0, Ordering::Relaxed);
-        drop(layers);
+        let mut memtables = shared.memtables.write();
+        let gone: Vec<_> = (0..count).map_while(|_| memtables.pop_oldest()).collect();
+        shared.unflushed.written.store(0, Ordering::Relaxed);
+        drop(memtables);
         drop(gone);
-        DrainProgress::Drained(end)
+        FlushProgress::Flushed(end)
     }
 
     /// Starts to flush the oldest eligible memtables together, so that a row present in several is
     /// written once. A large flush is ingested at once; any other is written to the journal.
-    fn start_layers(
+    fn start_memtables(
         &mut self,
         shared: &Shared,
-        limits: &DrainLimits,
-    ) -> Result<DrainProgress, StoreError> {
-        let (layers, from) = {
-            let layers = shared.layers.read();
-            if !layers.ready {
-                return Ok(DrainProgress::Idle);
+        limits: &FlushLimits,
+    ) -> Result<FlushProgress, StoreError> {
+        let (memtables, from) = {
+            let memtables = shared.memtables.read();
+            if !memtables.ready {
+                return Ok(FlushProgress::Idle);
             }
-            let pinned = layers.pins.keys().next().copied().unwrap_or(u64::MAX);
+            let pinned = memtables.pins.keys().next().copied().unwrap_or(u64::MAX);
             let log_durable = (limits.log_durable)();
             // A full memtable is slightly larger than the threshold at which it was frozen.
-            let two_bytes = shared.options.layer_bytes / 4 * 9;
+            let two_bytes = shared.options.memtable_bytes / 4 * 9;
             let bytes_max = COMBINED_BYTES_MAX.max(two_bytes).min(limits.bytes_max);
             let mut bytes = 0;
-            let together = layers.frozen.iter().take_while(|layer| {
+            let together = memtables.frozen.iter().take_while(|memtable| {
                 let first = bytes == 0;
-                bytes += layer.changes_bytes.max(1);
+                bytes += memtable.changes_bytes.max(1);
                 let fits = first || bytes <= bytes_max;
-                layer.end <= log_durable.min(pinned) && fits
+                memtable.end <= log_durable.min(pinned) && fits
             });
-            (together.cloned().collect::<Vec<_>>(), layers.drained)
+            (together.cloned().collect::<Vec<_>>(), memtables.flushed)
         };
-        let Some(end) = layers.last().map(|layer| layer.end) else {
-            return Ok(DrainProgress::Idle);
+        let Some(end) = memtables.last().map(|memtable| memtable.end) else {
+            return Ok(FlushProgress::Idle);
         };
         assert!(from < end, "a flush must advance the marker: from {from} to {end}");
         let spilled: Vec<_> =
-            layers.iter().map(|layer| layer.read_spilled()).collect::<Result<_, _>>()?;
-        let sorted = layers.iter().zip(&spilled).map(|(layer, spilled)| match spilled {
+            memtables.iter().map(|memtable| memtable.read_spilled()).collect::<Result<_, _>>()?;
+        let sorted = memtables.iter().zip(&spilled).map(|(memtable, spilled)| match spilled {
             Some(changes) => changes.iter().map(change_ref).collect(),
-            None => layer.changes.in_memory().map(Changes::sorted).unwrap_or_default(),
+            None => memtable.changes.in_memory().map(Changes::sorted).unwrap_or_default(),
         });
         let changes: Vec<ChangeRef> = sorted.reduce(merged).unwrap_or_default();
-        let layers_bytes = layers.iter().map(|layer| layer.changes_bytes).sum();
+        let memtables_bytes = memtables.iter().map(|memtable| memtable.changes_bytes).sum();
         if let Some(engine) = ingester_for(shared, &changes) {
-            match ingest(shared, engine, &changes, (end, layers_bytes), limits.pause) {
+            match ingest(shared, engine, &changes, (end, memtables_bytes), limits.pause) {
                 Err(StoreError::Io(error)) if is_full_disk(&error) => {
-                    shared.undrained.written.store(0, Ordering::Relaxed);
-                    return Ok(DrainProgress::NoRoom);
+                    shared.unflushed.written.store(0, Ordering::Relaxed);
+                    return Ok(FlushProgress::DiskFull);
                 }
                 ingested => ingested?,
             }
             let rows = changes.iter().map(|change| change.row);
-            return Ok(self.finish(shared, rows, layers.len(), end));
+            return Ok(self.finish(shared, rows, memtables.len(), end));
         }
         let changes: Vec<Change> = changes.iter().map(ChangeRef::copy).collect();
         match shared.journal.write(&journal::encode(from, end, &changes)) {
             Err(error) if is_full_disk(&error) => {
                 shared.journal.remove()?;
-                return Ok(DrainProgress::NoRoom);
+                return Ok(FlushProgress::DiskFull);
             }
             written => written?,
         }
-        let layers = layers.len();
-        self.current = Some(ActiveFlush { changes, layers, layers_bytes, end, done: 0 });
-        Ok(DrainProgress::Worked)
+        let memtables = memtables.len();
+        self.current = Some(ActiveFlush { changes, memtables, memtables_bytes, end, done: 0 });
+        Ok(FlushProgress::Worked)
     }
 
     /// Removes one batch of a retired space's rows from the engine. This is safe while views exist,
     /// because a retirement that has reached the engine is visible to all of them.
-    fn purge(&mut self, shared: &Shared) -> Result<DrainProgress, StoreError> {
-        let Some(&space) = self.retired.first() else { return Ok(DrainProgress::Idle) };
+    fn purge(&mut self, shared: &Shared) -> Result<FlushProgress, StoreError> {
+        let Some(&space) = self.retired.first() else { return Ok(FlushProgress::Idle) };
         let (first, end) = space_range(space);
-        let rows_max = shared.options.drain_batch_rows;
+        let rows_max = shared.options.flush_batch_rows;
         let end = end.as_ref().map(|end| &end[..]);
         if shared.engine.delete_range(&first, end, rows_max)? < rows_max {
             shared.engine.apply(&[(retired(space), None)])?;
             self.retired.remove(&space);
         }
-        Ok(DrainProgress::Tidied)
+        Ok(FlushProgress::Maintenance)
     }
 }
 
@@ -330,14 +330,14 @@ impl ActiveFlush {
         if complete || plants(Bug::IndexBeforeRows) {
             batch.extend(index_changes(self.end));
         } else if self.done == 0 {
-            batch.push(local_index(DRAINING, self.end));
+            batch.push(local_index(FLUSHING, self.end));
         }
         shared.engine.apply(&batch)?;
         for rows in self.changes[self.done..done].chunks(CACHE_CHUNK_ROWS) {
             cache_flushed(shared, &rows.iter().map(change_ref).collect::<Vec<_>>());
         }
         self.done = done;
-        report_progress(shared, self.layers_bytes, done, self.changes.len());
+        report_progress(shared, self.memtables_bytes, done, self.changes.len());
         Ok(complete)
     }
 }
@@ -353,17 +353,17 @@ fn ingester_for<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn
 
 /// Publishes flush progress: the engine has `rows` of `all` rows, from memtables of size `bytes`.
 fn report_progress(shared: &Shared, bytes: usize, rows: usize, all: usize) {
-    let handed_bytes = bytes as f64 * rows as f64 / all.max(1) as f64;
-    shared.undrained.written.store(handed_bytes as usize, Ordering::Relaxed);
+    let written_bytes = bytes as f64 * rows as f64 / all.max(1) as f64;
+    shared.unflushed.written.store(written_bytes as usize, Ordering::Relaxed);
 }
 
-/// Ingests the changes and the marker `end` atomically. `layers_bytes` is the size of the memtables
-/// that the changes come from.
+/// Ingests the changes and the marker `end` atomically. `memtables_bytes` is the size of the
+/// memtables that the changes come from.
 fn ingest(
     shared: &Shared,
     engine: &dyn Ingest,
     changes: &[ChangeRef],
-    (end, layers_bytes): (u64, usize),
+    (end, memtables_bytes): (u64, usize),
     pause: &dyn Fn(Duration),
 ) -> Result<(), StoreError> {
     let mut began = Instant::now();
@@ -381,7 +381,7 @@ fn ingest(
         bytes += changes.iter().map(ChangeRef::bytes).sum::<usize>();
         if number % (INGEST_CHUNK_ROWS / PREFETCH_ROWS) == 0 || bytes >= BATCH_BYTES_MAX {
             bytes = 0;
-            report_progress(shared, layers_bytes, number * PREFETCH_ROWS, all);
+            report_progress(shared, memtables_bytes, number * PREFETCH_ROWS, all);
             pause();
         }
         changes.iter().for_each(ChangeRef::touch);
@@ -401,7 +401,7 @@ fn ingest(
 /// Adds flushed rows to the row cache, since recently written rows are likely to be read. The
 /// cached values stay shadowed while this or a newer memtable holds the row.
 fn cache_flushed(shared: &Shared, changes: &[ChangeRef]) {
-    let _layers = shared.layers.read();
+    let _memtables = shared.memtables.read();
     shared.cache_rows(changes);
 }
 
@@ -423,35 +423,37 @@ fn merged<'a>(older: Vec<ChangeRef<'a>>, newer: Vec<ChangeRef<'a>>) -> Vec<Chang
 
 /// Spills the oldest memtable that a frozen view blocks, if memtables use too much memory. Returns
 /// `Idle` if there is nothing to spill.
-fn spill(shared: &Shared, limits: &DrainLimits) -> Result<DrainProgress, StoreError> {
-    let Some(directory) = &shared.options.spill_directory else { return Ok(DrainProgress::Idle) };
-    let layer = {
-        let layers = shared.layers.read();
-        let taken_bytes = shared.undrained.memory.load(Ordering::Relaxed);
-        if taken_bytes as f64 <= SPILL_THRESHOLD * shared.options.layers_bytes_max as f64 {
-            return Ok(DrainProgress::Idle);
+fn spill(shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
+    let Some(directory) = &shared.options.spill_directory else { return Ok(FlushProgress::Idle) };
+    let memtable = {
+        let memtables = shared.memtables.read();
+        let taken_bytes = shared.unflushed.memory.load(Ordering::Relaxed);
+        if taken_bytes as f64 <= SPILL_THRESHOLD * shared.options.memtables_bytes_max as f64 {
+            return Ok(FlushProgress::Idle);
         }
-        let Some(pinned) = layers.pins.keys().next() else { return Ok(DrainProgress::Idle) };
-        let waits = |layer: &&Arc<FrozenLayer>| {
-            layer.end > *pinned && matches!(layer.changes, FrozenChanges::Memory(_))
+        let Some(pinned) = memtables.pins.keys().next() else { return Ok(FlushProgress::Idle) };
+        let waits = |memtable: &&Arc<FrozenMemtable>| {
+            memtable.end > *pinned && matches!(memtable.changes, FrozenChanges::Memory(_))
         };
-        let Some(layer) = layers.frozen.iter().find(waits) else { return Ok(DrainProgress::Idle) };
-        layer.clone()
+        let Some(memtable) = memtables.frozen.iter().find(waits) else {
+            return Ok(FlushProgress::Idle);
+        };
+        memtable.clone()
     };
-    let FrozenChanges::Memory(changes) = &layer.changes else { return Ok(DrainProgress::Idle) };
-    if layer.changes_bytes > limits.bytes_max {
-        return Ok(DrainProgress::NoRoom);
+    let FrozenChanges::Memory(changes) = &memtable.changes else { return Ok(FlushProgress::Idle) };
+    if memtable.changes_bytes > limits.bytes_max {
+        return Ok(FlushProgress::DiskFull);
     }
-    let spilled = match SpilledLayer::write(directory, changes) {
+    let spilled = match SpilledMemtable::write(directory, changes) {
         // The file was already unlinked, so the partial data is freed.
-        Err(StoreError::Io(error)) if is_full_disk(&error) => return Ok(DrainProgress::NoRoom),
+        Err(StoreError::Io(error)) if is_full_disk(&error) => return Ok(FlushProgress::DiskFull),
         written => written?,
     };
     let bytes = spilled.memory_bytes();
     let changes = FrozenChanges::Spilled(spilled);
-    let FrozenLayer { end, changes_bytes, .. } = *layer;
-    shared.layers.write().replace(FrozenLayer { changes, end, bytes, changes_bytes });
-    Ok(DrainProgress::Tidied)
+    let FrozenMemtable { end, changes_bytes, .. } = *memtable;
+    shared.memtables.write().replace(FrozenMemtable { changes, end, bytes, changes_bytes });
+    Ok(FlushProgress::Maintenance)
 }
 
 #[test]

@@ -20,9 +20,9 @@ pub(super) struct ActiveFlush {
     /// The merged changes of the memtables being flushed, in ascending order.
     pub(super) changes: Vec<Change>,
     /// The number of memtables being flushed.
-    pub(super) layers: usize,
+    pub(super) memtables: usize,
     /// The size of these memtables when held in memory.
-    pub(super) layers_bytes: usize,
+    pub(super) memtables_bytes: usize,
     /// The value of the marker after this flush.
     pub(super) end: u64,
     /// The number of changes already applied to the engine.

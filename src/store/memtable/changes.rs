@@ -271,7 +271,7 @@ impl Changes {
 
     /// Records that a scan is coming, so that the next memtables are sorted on insertion. Returns
     /// the number of rows that the scan would have to sort.
-    pub fn ask_for_order(&self) -> usize {
+    pub fn request_sort(&self) -> usize {
         self.sort_requested.store(true, atomic::Ordering::Relaxed);
         if self.is_sorted() { 0 } else { self.len() }
     }

@@ -22,7 +22,7 @@ use self::bulk::{is_bulk, may_be_bulk};
 use self::changes::{ChangeRef, Changes, HashedKey, OwnedChange, PREFETCH_ROWS};
 use self::empty_ranges::EmptyRanges;
 use self::entry_changes::EntryChanges;
-use self::spill::SpilledLayer;
+use self::spill::SpilledMemtable;
 use self::usage::UsageCounters;
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
@@ -32,7 +32,7 @@ const QUICK_SORT_ROWS_MAX: usize = 4096;
 /// The size of the rows that can be sorted in about a millisecond.
 const QUICK_SORT_BYTES_MAX: usize = 4 << 20;
 /// After a scan requests sorting, this many following memtables are sorted on insertion.
-const PRESORTED_LAYERS: usize = 64;
+const PRESORTED_MEMTABLES: usize = 64;
 
 /// If an entry has more rows than this, its first rows have left the CPU cache by the time it
 /// commits.
@@ -54,7 +54,7 @@ fn value_bytes(value: &Option<Bytes>) -> usize {
 /// The storage of a frozen memtable: in memory or spilled to a file.
 pub(in crate::store) enum FrozenChanges {
     Memory(Changes),
-    Spilled(SpilledLayer),
+    Spilled(SpilledMemtable),
 }
 
 impl FrozenChanges {
@@ -68,7 +68,7 @@ impl FrozenChanges {
 }
 
 /// An immutable memtable that is waiting to be flushed.
-pub(in crate::store) struct FrozenLayer {
+pub(in crate::store) struct FrozenMemtable {
     pub changes: FrozenChanges,
     /// The index of the last entry in this memtable.
     pub end: u64,
@@ -78,7 +78,7 @@ pub(in crate::store) struct FrozenLayer {
     pub changes_bytes: usize,
 }
 
-impl FrozenLayer {
+impl FrozenMemtable {
     /// Returns whether the memtable can be scanned without sorting it first.
     pub fn is_sorted(&self) -> bool {
         self.changes.in_memory().is_none_or(Changes::is_sorted)
@@ -99,40 +99,40 @@ impl FrozenLayer {
         }
     }
 
-    pub fn layer(&self) -> LayerRef<'_> {
+    pub fn memtable(&self) -> MemtableRef<'_> {
         match &self.changes {
-            FrozenChanges::Memory(changes) => LayerRef::Memory(changes),
-            FrozenChanges::Spilled(spilled) => LayerRef::Spilled(spilled),
+            FrozenChanges::Memory(changes) => MemtableRef::Memory(changes),
+            FrozenChanges::Spilled(spilled) => MemtableRef::Spilled(spilled),
         }
     }
 }
 
 /// A readable reference to any kind of memtable.
 #[derive(Clone, Copy)]
-pub(in crate::store) enum LayerRef<'a> {
+pub(in crate::store) enum MemtableRef<'a> {
     Memory(&'a Changes),
     /// A sorted slice, for a reader that makes a single pass.
     Sorted(&'a [ChangeRef<'a>]),
     /// The uncommitted changes of one entry.
     Entry(&'a EntryChanges),
-    Spilled(&'a SpilledLayer),
+    Spilled(&'a SpilledMemtable),
 }
 
 /// An iterator over changes in scan order.
 pub(in crate::store) type ChangeIterator<'a> =
     Box<dyn Iterator<Item = Result<Change, StoreError>> + 'a>;
 
-impl<'a> LayerRef<'a> {
+impl<'a> MemtableRef<'a> {
     /// Looks up a row. Returns `None` if the memtable lacks it, and `Some(None)` for a tombstone.
     pub fn get(self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
         match self {
-            LayerRef::Memory(changes) => Ok(changes.get(key).cloned()),
-            LayerRef::Sorted(changes) => {
+            MemtableRef::Memory(changes) => Ok(changes.get(key).cloned()),
+            MemtableRef::Sorted(changes) => {
                 let found = changes.binary_search_by(|change| change.row.cmp(key.row()));
                 Ok(found.ok().map(|at| changes[at].value.cloned()))
             }
-            LayerRef::Entry(changes) => Ok(changes.get(key).cloned()),
-            LayerRef::Spilled(spilled) => spilled.get(key.row()),
+            MemtableRef::Entry(changes) => Ok(changes.get(key).cloned()),
+            MemtableRef::Spilled(spilled) => spilled.get(key.row()),
         }
     }
 
@@ -142,11 +142,11 @@ impl<'a> LayerRef<'a> {
             Ok((Bytes::copy_from_slice(row), value.clone()))
         };
         match self {
-            LayerRef::Memory(changes) => {
+            MemtableRef::Memory(changes) => {
                 let range = changes.range(first, end);
                 if reverse { Box::new(range.rev().map(copy)) } else { Box::new(range.map(copy)) }
             }
-            LayerRef::Sorted(changes) => {
+            MemtableRef::Sorted(changes) => {
                 let before = |row: &[u8]| changes.partition_point(|change| *change.row < *row);
                 let changes = &changes[before(first)..end.map_or(changes.len(), before)];
                 let copy = |change: &ChangeRef| Ok(change.copy());
@@ -158,30 +158,30 @@ impl<'a> LayerRef<'a> {
                     changes.iter().map(copy)
                 }))
             }
-            LayerRef::Entry(changes) => {
+            MemtableRef::Entry(changes) => {
                 let range = changes.range(first, end);
                 if reverse { Box::new(range.rev().map(copy)) } else { Box::new(range.map(copy)) }
             }
-            LayerRef::Spilled(spilled) => Box::new(spilled.scan(first, end, reverse)),
+            MemtableRef::Spilled(spilled) => Box::new(spilled.scan(first, end, reverse)),
         }
     }
 }
 
 /// All memtables of a store. `frozen` is ordered oldest first, with increasing `end`.
-pub(in crate::store) struct Layers {
+pub(in crate::store) struct Memtables {
     /// The index of the last applied entry.
     pub applied: u64,
     /// The engine's marker: the index of the last completed flush.
-    pub drained: u64,
+    pub flushed: u64,
     active: Changes,
     active_bytes: usize,
     /// The number of upcoming memtables that will be sorted on insertion.
-    presorted_layers: usize,
-    pub frozen: VecDeque<Arc<FrozenLayer>>,
+    presorted_memtables: usize,
+    pub frozen: VecDeque<Arc<FrozenMemtable>>,
     frozen_bytes: usize,
     /// Like `frozen_bytes`, but counting spilled memtables at their in-memory size.
     frozen_changes_bytes: usize,
-    undrained: Arc<UsageCounters>,
+    unflushed: Arc<UsageCounters>,
     /// Ranges that are permanently empty as of `applied`. Older views must not use them.
     pub empty: EmptyRanges,
     /// The number of live frozen views at each index.
@@ -192,18 +192,18 @@ pub(in crate::store) struct Layers {
     pub ready: bool,
 }
 
-impl Layers {
-    pub fn new(applied: u64, undrained: Arc<UsageCounters>) -> Self {
-        Layers {
+impl Memtables {
+    pub fn new(applied: u64, unflushed: Arc<UsageCounters>) -> Self {
+        Memtables {
             applied,
-            drained: applied,
+            flushed: applied,
             active: Changes::default(),
             active_bytes: 0,
-            presorted_layers: 0,
+            presorted_memtables: 0,
             frozen: VecDeque::new(),
             frozen_bytes: 0,
             frozen_changes_bytes: 0,
-            undrained,
+            unflushed,
             empty: EmptyRanges::default(),
             pins: BTreeMap::new(),
             generation: 0,
@@ -212,8 +212,8 @@ impl Layers {
     }
 
     fn publish_usage(&self) {
-        self.undrained.memory.store(self.active_bytes + self.frozen_bytes, Relaxed);
-        self.undrained.changes.store(self.active_bytes + self.frozen_changes_bytes, Relaxed);
+        self.unflushed.memory.store(self.active_bytes + self.frozen_bytes, Relaxed);
+        self.unflushed.changes.store(self.active_bytes + self.frozen_changes_bytes, Relaxed);
     }
 
     pub fn active_bytes(&self) -> usize {
@@ -253,7 +253,7 @@ impl Layers {
 
     /// Freezes the active memtable. Does nothing if no entry was applied since the last freeze.
     pub fn freeze(&mut self) {
-        let end = self.frozen.back().map_or(self.drained, |layer| layer.end);
+        let end = self.frozen.back().map_or(self.flushed, |memtable| memtable.end);
         assert!(
             end <= self.applied,
             "memtables end at {end}, after applied index {}",
@@ -265,9 +265,9 @@ impl Layers {
         }
         // If this memtable was scanned, the next ones probably will be too.
         let asked = self.active.was_sort_requested();
-        self.presorted_layers =
-            if asked { PRESORTED_LAYERS } else { self.presorted_layers.saturating_sub(1) };
-        let next = match self.presorted_layers > 0 {
+        self.presorted_memtables =
+            if asked { PRESORTED_MEMTABLES } else { self.presorted_memtables.saturating_sub(1) };
+        let next = match self.presorted_memtables > 0 {
             true => Changes::presorted(),
             false => Changes::default(),
         };
@@ -276,18 +276,18 @@ impl Layers {
         self.frozen_bytes += bytes;
         self.frozen_changes_bytes += bytes;
         let changes = FrozenChanges::Memory(changes);
-        let layer = FrozenLayer { changes, end: self.applied, bytes, changes_bytes: bytes };
-        self.frozen.push_back(Arc::new(layer));
+        let memtable = FrozenMemtable { changes, end: self.applied, bytes, changes_bytes: bytes };
+        self.frozen.push_back(Arc::new(memtable));
     }
 
     /// Removes the oldest frozen memtable after it has been flushed.
-    pub fn pop_oldest(&mut self) -> Option<Arc<FrozenLayer>> {
-        let layer = self.frozen.pop_front()?;
-        self.frozen_bytes -= layer.bytes;
-        self.frozen_changes_bytes -= layer.changes_bytes;
-        self.drained = layer.end;
+    pub fn pop_oldest(&mut self) -> Option<Arc<FrozenMemtable>> {
+        let memtable = self.frozen.pop_front()?;
+        self.frozen_bytes -= memtable.bytes;
+        self.frozen_changes_bytes -= memtable.changes_bytes;
+        self.flushed = memtable.end;
         self.publish_usage();
-        Some(layer)
+        Some(memtable)
     }
 
     /// Drops all memtables before a rebuild.
@@ -299,17 +299,17 @@ impl Layers {
         self.frozen_changes_bytes = 0;
         self.empty.clear();
         self.applied = 0;
-        self.drained = 0;
+        self.flushed = 0;
         self.generation += 1;
         self.publish_usage();
     }
 
     /// Replaces the frozen memtable that has the same `end` with its spilled form, if it still
     /// exists.
-    pub fn replace(&mut self, layer: FrozenLayer) {
-        if let Some(old) = self.frozen.iter_mut().find(|old| old.end == layer.end) {
-            self.frozen_bytes = self.frozen_bytes - old.bytes + layer.bytes;
-            *old = Arc::new(layer);
+    pub fn replace(&mut self, memtable: FrozenMemtable) {
+        if let Some(old) = self.frozen.iter_mut().find(|old| old.end == memtable.end) {
+            self.frozen_bytes = self.frozen_bytes - old.bytes + memtable.bytes;
+            *old = Arc::new(memtable);
             self.publish_usage();
         }
     }
@@ -328,12 +328,12 @@ impl Layers {
         if let Some(value) = self.active.get(key) {
             return Ok(Some(look(value.as_ref())));
         }
-        for layer in self.frozen.iter().rev() {
-            if let FrozenChanges::Memory(changes) = &layer.changes {
+        for memtable in self.frozen.iter().rev() {
+            if let FrozenChanges::Memory(changes) = &memtable.changes {
                 if let Some(value) = changes.get(key) {
                     return Ok(Some(look(value.as_ref())));
                 }
-            } else if let Some(value) = layer.layer().get(key)? {
+            } else if let Some(value) = memtable.memtable().get(key)? {
                 return Ok(Some(look(value.as_ref())));
             }
         }
@@ -342,33 +342,34 @@ impl Layers {
 
     /// Requests sorted order for a scan of `first <= row < end`. Returns whether the rows are
     /// already sorted or can be sorted quickly.
-    pub fn ask_for_order(&self, first: &[u8], end: Option<&[u8]>) -> bool {
+    pub fn request_sort(&self, first: &[u8], end: Option<&[u8]>) -> bool {
         if !may_be_bulk(first, end) {
             return true;
         }
-        let frozen = self.frozen.iter().map(|layer| (layer.changes.in_memory(), layer.bytes));
+        let frozen =
+            self.frozen.iter().map(|memtable| (memtable.changes.in_memory(), memtable.bytes));
         let (mut rows, mut bytes) = (0, 0);
-        for (changes, layer_bytes) in frozen.chain([(Some(&self.active), self.active_bytes)]) {
-            let unordered = changes.map_or(0, Changes::ask_for_order);
+        for (changes, memtable_bytes) in frozen.chain([(Some(&self.active), self.active_bytes)]) {
+            let unordered = changes.map_or(0, Changes::request_sort);
             rows += unordered;
-            bytes += if unordered > 0 { layer_bytes } else { 0 };
+            bytes += if unordered > 0 { memtable_bytes } else { 0 };
         }
         rows <= QUICK_SORT_ROWS_MAX && bytes <= QUICK_SORT_BYTES_MAX
     }
 
     /// Freezes the active memtable if it is unsorted, and returns all unsorted frozen memtables.
-    pub fn freeze_unsorted(&mut self) -> Vec<Arc<FrozenLayer>> {
-        if self.active.ask_for_order() > 0 {
+    pub fn freeze_unsorted(&mut self) -> Vec<Arc<FrozenMemtable>> {
+        if self.active.request_sort() > 0 {
             self.freeze();
         }
-        self.frozen.iter().filter(|layer| !layer.is_sorted()).cloned().collect()
+        self.frozen.iter().filter(|memtable| !memtable.is_sorted()).cloned().collect()
     }
 
     /// Prefetches the rows with these hashes from the in-memory memtables, and returns the hashes
     /// that were not found. It reads all table slots first and then all rows, because the CPU
     /// overlaps cache misses only if the loads are independent.
     pub fn touch(&self, hashes: &[u64]) -> Vec<u64> {
-        let frozen = self.frozen.iter().rev().filter_map(|layer| layer.changes.in_memory());
+        let frozen = self.frozen.iter().rev().filter_map(|memtable| memtable.changes.in_memory());
         let mut left = hashes.to_vec();
         for changes in std::iter::once(&self.active).chain(frozen) {
             let mut found = Vec::with_capacity(left.len());
@@ -386,8 +387,8 @@ impl Layers {
     }
 
     /// Returns the memtables, newest first.
-    pub fn newest_first(&self) -> impl Iterator<Item = LayerRef<'_>> {
-        let frozen = self.frozen.iter().rev().map(|layer| layer.layer());
-        std::iter::once(LayerRef::Memory(&self.active)).chain(frozen)
+    pub fn newest_first(&self) -> impl Iterator<Item = MemtableRef<'_>> {
+        let frozen = self.frozen.iter().rev().map(|memtable| memtable.memtable());
+        std::iter::once(MemtableRef::Memory(&self.active)).chain(frozen)
     }
 }

@@ -26,14 +26,14 @@ struct Block {
 }
 
 /// A memtable that was spilled to a file.
-pub(in crate::store) struct SpilledLayer {
+pub(in crate::store) struct SpilledMemtable {
     file: fs::File,
     blocks: Vec<Block>,
     /// The hashes of all keys, sorted.
     row_hashes: Vec<u32>,
 }
 
-impl SpilledLayer {
+impl SpilledMemtable {
     /// Writes the changes to an unlinked file in `directory`.
     pub fn write(directory: &Path, changes: &Changes) -> Result<Self, StoreError> {
         fs::create_dir_all(directory)?;
@@ -64,7 +64,7 @@ impl SpilledLayer {
             offset += block.len() as u64;
             block.clear();
         }
-        Ok(SpilledLayer { file, blocks, row_hashes })
+        Ok(SpilledMemtable { file, blocks, row_hashes })
     }
 
     /// Returns the approximate memory that the block index and the hashes use.

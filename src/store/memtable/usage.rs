@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicUsize;
 
 /// The total size of all memtables, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Undrained {
+pub struct MemtableUsage {
     /// The memory in use.
     pub memory_bytes: usize,
     /// The memory limit.
@@ -13,12 +13,12 @@ pub struct Undrained {
     /// The size of all unflushed changes, including spilled ones. It approximates their size on
     /// disk.
     pub changes_bytes: usize,
-    /// The part of [`Undrained::changes_bytes`] that a flush in progress has written. A memtable is
-    /// freed only when its flush is complete.
-    pub handed_bytes: usize,
+    /// The part of [`MemtableUsage::changes_bytes`] that a flush in progress has written. A
+    /// memtable is freed only when its flush is complete.
+    pub written_bytes: usize,
 }
 
-impl Undrained {
+impl MemtableUsage {
     /// Returns whether the limit is exceeded, so that writes must stall until a flush frees memory.
     pub fn is_full(&self) -> bool {
         self.memory_bytes > self.memory_bytes_max

@@ -1,8 +1,8 @@
 //! Opens a store, and decides whether its engine is reused or rebuilt.
 //!
 //! The control file is checked first. Then [`validate`] opens the engine and completes an
-//! interrupted flush. If either finds a problem, the engine is wiped, and the caller reloads it from
-//! a snapshot through [`rebuild`].
+//! interrupted flush. If either finds a problem, the engine is wiped, and the caller reloads it
+//! from a snapshot through [`rebuild`].
 
 pub(super) mod rebuild;
 mod validate;
@@ -12,12 +12,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use parking_lot::{Mutex, RwLock};
 
-use super::control_file::{ControlRead, ControlState, Distrust};
+use super::control_file::{ControlRead, ControlState, RebuildReason};
 use super::engine::choice::EngineChoice;
 use super::engine::watchdog::WatchedEngine;
 use super::flush::state::Flusher;
 use super::health::watch_threads;
-use super::memtable::Layers;
+use super::memtable::Memtables;
 use super::memtable::usage::UsageCounters;
 use super::options::StoreOptions;
 use super::row_cache::RowCache;
@@ -26,7 +26,7 @@ use super::shared::{Shared, Store};
 use super::small_file::SmallFile;
 
 /// The files of a store, and the identity of the machine's current boot.
-pub struct StorePlace {
+pub struct StoreLocation {
     /// The engine and its directory.
     pub engine: EngineChoice,
     /// The flush journal. It must be outside of the engine's directory.
@@ -41,11 +41,11 @@ pub struct StorePlace {
 }
 
 #[cfg(test)]
-impl StorePlace {
+impl StoreLocation {
     /// Returns an empty in-memory location.
-    pub fn in_memory() -> StorePlace {
+    pub fn in_memory() -> StoreLocation {
         let file = || Box::new(super::MemoryFile::new());
-        StorePlace {
+        StoreLocation {
             engine: EngineChoice::Memory(super::MemoryEngine::new()),
             journal: file(),
             control_file: file(),
@@ -63,21 +63,24 @@ pub struct Opened {
     /// The reason why the engine was discarded, if it was. In that case `applied` is 0, and the
     /// caller must first load the newest snapshot, if any, with [`Store::rebuild`]. If a rebuild
     /// was stopped gracefully, the store is unreadable until then; otherwise it is empty.
-    pub rebuild_reason: Option<Distrust>,
+    pub rebuild_reason: Option<RebuildReason>,
 }
 
 impl Store {
     /// Opens or creates the store. An engine that fails validation is wiped, and
-    /// [`Opened::rebuild_reason`] gives the reason. An error means a problem that a rebuild would not
-    /// fix, such as a file system failure or another process that has the engine open.
-    pub fn open(options: StoreOptions, place: StorePlace) -> Result<(Store, Opened), StoreError> {
-        assert!(options.drain_batch_rows > 0, "the batch size must be positive");
-        let StorePlace { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
+    /// [`Opened::rebuild_reason`] gives the reason. An error means a problem that a rebuild would
+    /// not fix, such as a file system failure or another process that has the engine open.
+    pub fn open(
+        options: StoreOptions,
+        place: StoreLocation,
+    ) -> Result<(Store, Opened), StoreError> {
+        assert!(options.flush_batch_rows > 0, "the batch size must be positive");
+        let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
         let now_ms = boot_clock_ms();
         let (found, mut reason_to_rebuild, missing) = match ControlState::read(&*control_file)? {
             ControlRead::Missing => (ControlState::default(), None, true),
             ControlRead::Damaged => {
-                (ControlState::default(), Some(Distrust::BadControlFile("damaged")), false)
+                (ControlState::default(), Some(RebuildReason::BadControlFile("damaged")), false)
             }
             ControlRead::Found(state) => {
                 let reason_to_rebuild = state.rebuild_reason(choice.name(), &boot_id, now_ms);
@@ -94,7 +97,7 @@ impl Store {
             rebuild_progress: None,
         };
         if reason_to_rebuild.is_none() && choice.was_open_interrupted()? {
-            reason_to_rebuild = Some(Distrust::OpenInterrupted);
+            reason_to_rebuild = Some(RebuildReason::OpenInterrupted);
         }
         let mut opened = None;
         if reason_to_rebuild.is_none() {
@@ -104,7 +107,7 @@ impl Store {
             // corrupt length can make the engine abort on allocation, which would recur at every
             // start.
             if !missing {
-                let mark = Distrust::OpenInterrupted.to_string();
+                let mark = RebuildReason::OpenInterrupted.to_string();
                 ControlState { mark, ..running.clone() }.write(&*control_file)?;
             }
             match validate::open_and_validate(&choice, &*journal, running.synced_index, missing) {
@@ -127,7 +130,8 @@ impl Store {
             (Some((engine, flusher, applied)), ..) => (running, engine, flusher, applied),
             (None, Some((engine, control)), _) => (control, engine, Flusher::default(), 0),
             (None, None, rebuild_reason) => {
-                let reason = rebuild_reason.as_ref().map(Distrust::to_string).unwrap_or_default();
+                let reason =
+                    rebuild_reason.as_ref().map(RebuildReason::to_string).unwrap_or_default();
                 let marked = ControlState { mark: reason, ..running.clone() };
                 marked.write(&*control_file)?;
                 choice.delete_files()?;
@@ -141,10 +145,10 @@ impl Store {
             }
         };
         let cache = (options.cache_bytes > 0).then(|| RowCache::new(options.cache_bytes));
-        let batch_rows = AtomicUsize::new(options.drain_batch_rows);
-        let undrained = Arc::<UsageCounters>::default();
-        let mut layers = Layers::new(applied, undrained.clone());
-        layers.ready = rebuild_progress.is_none();
+        let batch_rows = AtomicUsize::new(options.flush_batch_rows);
+        let unflushed = Arc::<UsageCounters>::default();
+        let mut memtables = Memtables::new(applied, unflushed.clone());
+        memtables.ready = rebuild_progress.is_none();
         let (engine, engine_calls) = WatchedEngine::new(engine);
         let shared = Arc::new(Shared {
             options,
@@ -156,8 +160,8 @@ impl Store {
             boot_clock_ms,
             rebuild_progress: Mutex::new(rebuild_progress),
             cache,
-            layers: RwLock::new(layers),
-            undrained,
+            memtables: RwLock::new(memtables),
+            unflushed,
             flusher: Mutex::new(flusher),
             flush_waiters: AtomicUsize::new(0),
             entry_open: AtomicBool::new(false),

@@ -78,10 +78,10 @@ impl Store {
             control.synced_index = 0;
         })?;
         {
-            let mut layers = shared.layers.write();
-            layers.ready = false;
-            layers.clear();
-            shared.undrained.written.store(0, Ordering::Relaxed);
+            let mut memtables = shared.memtables.write();
+            memtables.ready = false;
+            memtables.clear();
+            shared.unflushed.written.store(0, Ordering::Relaxed);
             shared.clear_cache();
         }
         flusher.reset();
@@ -148,7 +148,7 @@ impl Rebuild {
         let shared = &self.store.shared;
         let (rows_max, bytes_max) = match shared.engine.ingest() {
             Some(_) => (usize::MAX, INGESTED_BYTES),
-            None => (shared.options.drain_batch_rows, BATCH_BYTES),
+            None => (shared.options.flush_batch_rows, BATCH_BYTES),
         };
         if self.batch.len() >= rows_max || self.batch_bytes >= bytes_max {
             self.write_buffered()?;
@@ -201,7 +201,7 @@ impl Rebuild {
                 bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
                 is_first || bytes <= BATCH_BYTES
             };
-            let rows_max = self.store.shared.options.drain_batch_rows;
+            let rows_max = self.store.shared.options.flush_batch_rows;
             let (now, later) = left.split_at(left.iter().take(rows_max).take_while(fits).count());
             engine.apply(now)?;
             left = later;
@@ -221,10 +221,10 @@ impl Rebuild {
             control.mark.clear();
             control.synced_index = applied;
         })?;
-        let mut layers = shared.layers.write();
-        layers.applied = applied;
-        layers.drained = applied;
-        layers.ready = true;
+        let mut memtables = shared.memtables.write();
+        memtables.applied = applied;
+        memtables.flushed = applied;
+        memtables.ready = true;
         Ok(())
     }
 }

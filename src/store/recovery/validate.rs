@@ -1,16 +1,16 @@
 //! Validates an engine at startup and completes an interrupted flush from its journal.
 
-use crate::store::control_file::Distrust;
+use crate::store::control_file::RebuildReason;
 use crate::store::engine::Engine;
 use crate::store::engine::checksum::verify_checksum;
 use crate::store::engine::choice::EngineChoice;
 use crate::store::flush::state::Flusher;
 use crate::store::flush::{self, journal};
-use crate::store::local_rows::{DRAINING, MARKER, index_of};
+use crate::store::local_rows::{FLUSHING, MARKER, index_of};
 use crate::store::rows::StoreError;
 use crate::store::small_file::SmallFile;
 
-type Validated = Result<(Box<dyn Engine>, Flusher, u64), Distrust>;
+type Validated = Result<(Box<dyn Engine>, Flusher, u64), RebuildReason>;
 
 /// Opens the engine and brings it to an entry boundary. Returns the engine, the flush state and the
 /// applied index, or the reason why the engine must be rebuilt.
@@ -27,14 +27,14 @@ pub(super) fn open_and_validate(
             false
         })?;
         if empty && synced_index > 0 {
-            return Ok(Err(Distrust::Emptied { synced_index }));
+            return Ok(Err(RebuildReason::Emptied { synced_index }));
         }
         if !empty && control_file_missing {
-            return Ok(Err(Distrust::BadControlFile("missing")));
+            return Ok(Err(RebuildReason::BadControlFile("missing")));
         }
-        match finish_draining(&*engine, journal, empty)? {
+        match finish_flushing(&*engine, journal, empty)? {
             Ok(applied) if applied < synced_index => {
-                Ok(Err(Distrust::LostSyncedData { applied, synced_index }))
+                Ok(Err(RebuildReason::LostSyncedData { applied, synced_index }))
             }
             Ok(applied) => {
                 let flusher = Flusher::new(&*engine)?;
@@ -54,18 +54,18 @@ pub(super) fn open_and_validate(
         {
             Err(StoreError::Io(error))
         }
-        Err(error) => Ok(Err(Distrust::OpenFailed(error.to_string()))),
+        Err(error) => Ok(Err(RebuildReason::OpenFailed(error.to_string()))),
         Ok(validated) => Ok(validated),
     }
 }
 
 /// Completes an interrupted flush from its journal. Returns the marker, or the reason why the
 /// engine cannot be brought to an entry boundary.
-fn finish_draining(
+fn finish_flushing(
     engine: &dyn Engine,
     journal_file: &dyn SmallFile,
     empty: bool,
-) -> Result<Result<u64, Distrust>, StoreError> {
+) -> Result<Result<u64, RebuildReason>, StoreError> {
     let index_at = |row: &[u8]| -> Result<Option<u64>, StoreError> {
         let Some(checksummed) = engine.get(row)? else { return Ok(None) };
         let index = index_of(&verify_checksum(row, &checksummed)?);
@@ -73,10 +73,10 @@ fn finish_draining(
             StoreError::Damaged("an internal row does not hold a valid index".into())
         })
     };
-    let draining = index_at(DRAINING)?;
+    let flushing = index_at(FLUSHING)?;
     let marker = index_at(MARKER)?;
-    if marker.is_none() && draining.is_none() && !empty {
-        return Ok(Err(Distrust::FlushInterrupted(
+    if marker.is_none() && flushing.is_none() && !empty {
+        return Ok(Err(RebuildReason::FlushInterrupted(
             "the engine has rows but no applied index".into(),
         )));
     }
@@ -88,13 +88,13 @@ fn finish_draining(
                     "the journal starts at index {}, but the engine is at {marker}",
                     journal.from
                 );
-                return Ok(Err(Distrust::FlushInterrupted(what)));
+                return Ok(Err(RebuildReason::FlushInterrupted(what)));
             }
             flush::apply_journal(engine, &journal)?;
             marker = journal.end;
         }
-        _ if draining.is_some() => {
-            return Ok(Err(Distrust::FlushInterrupted(
+        _ if flushing.is_some() => {
+            return Ok(Err(RebuildReason::FlushInterrupted(
                 "the journal is missing or incomplete".into(),
             )));
         }

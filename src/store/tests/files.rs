@@ -20,8 +20,8 @@ type Choice = fn(&Path) -> EngineChoice;
 
 const BOTH: [Choice; 2] = [sled, fjall];
 
-fn place(engine: Choice, directory: &Path, boot_id: &str) -> StorePlace {
-    StorePlace {
+fn place(engine: Choice, directory: &Path, boot_id: &str) -> StoreLocation {
+    StoreLocation {
         engine: engine(directory),
         journal: Box::new(RealFile::new(directory.join("drain.journal"))),
         control_file: Box::new(RealFile::new(directory.join("store.trust"))),
@@ -38,7 +38,7 @@ fn synced(engine: Choice) -> tempfile::TempDir {
     for _ in 0..3 {
         apply(&store, &["a", "b", "c"]);
     }
-    drain(&store);
+    flush(&store);
     store.sync().expect("syncs");
     directory
 }
@@ -90,7 +90,7 @@ fn a_rebuild_takes_rows_of_all_sizes() {
         assert_eq!(all(&store.read()), state);
         apply(&store, &["a"]);
         state = all(&store.read());
-        drain(&store);
+        flush(&store);
         drop(store);
         let (store, opened) = open(engine, directory.path());
         assert_eq!(opened, Opened { applied: 10, rebuild_reason: None });
@@ -134,7 +134,7 @@ fn switching_engines_forces_a_rebuild() {
         let directory = synced(before);
         let name = before(directory.path()).name();
         let (store, opened) = open(after, directory.path());
-        let rebuild_reason = Some(Distrust::OtherEngine { before: name.into() });
+        let rebuild_reason = Some(RebuildReason::OtherEngine { before: name.into() });
         assert_eq!(opened, Opened { applied: 0, rebuild_reason });
         assert_eq!(apply(&store, &["a"]), 1);
     }
@@ -146,7 +146,7 @@ fn an_interrupted_open_of_sled_forces_a_rebuild() {
     let leftover = directory.path().join("engine/snap.0000000000000000.generating");
     fs::write(&leftover, b"torn").expect("writes");
     let (_, opened) = open(sled, directory.path());
-    assert_eq!(opened, Opened { applied: 0, rebuild_reason: Some(Distrust::OpenInterrupted) });
+    assert_eq!(opened, Opened { applied: 0, rebuild_reason: Some(RebuildReason::OpenInterrupted) });
     assert!(!leftover.exists());
 }
 
@@ -158,7 +158,7 @@ fn a_missing_directory_forces_a_rebuild() {
         let (_, opened) = open(engine, directory.path());
         assert_eq!(
             opened,
-            Opened { applied: 0, rebuild_reason: Some(Distrust::Emptied { synced_index: 3 }) }
+            Opened { applied: 0, rebuild_reason: Some(RebuildReason::Emptied { synced_index: 3 }) }
         );
     }
 }
@@ -292,8 +292,8 @@ fn readers_see_whole_entries(engine: Choice) {
     let last = 2_000;
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            while store.drained() < last {
-                store.drain_step(&|| u64::MAX).expect("flushes");
+            while store.flushed() < last {
+                store.flush_step(&|| u64::MAX).expect("flushes");
             }
         });
         for short in [true, false] {
@@ -323,7 +323,7 @@ fn readers_see_whole_entries(engine: Choice) {
         for index in 1..=last {
             apply(&store, &["first", &format!("row {}", index % 50), "second"]);
         }
-        store.freeze_for_drain();
+        store.freeze_for_flush();
     });
-    assert_eq!((store.applied(), store.drained()), (last, last));
+    assert_eq!((store.applied(), store.flushed()), (last, last));
 }

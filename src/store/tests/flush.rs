@@ -5,12 +5,12 @@ use std::fs;
 use super::*;
 
 #[test]
-fn a_torn_journal_means_that_draining_had_not_begun() {
+fn a_torn_journal_means_that_flushing_had_not_begun() {
     let persistent = synced_state();
     let (store, _) = persistent.open();
     apply(&store, &["a", "b", "c"]);
-    store.freeze_for_drain();
-    store.drain_step(&|| 6).expect("flushes");
+    store.freeze_for_flush();
+    store.flush_step(&|| 6).expect("flushes");
     let bytes = persistent.journal.bytes().expect("exists");
     drop(store);
     for length in 0..bytes.len() {
@@ -36,20 +36,20 @@ fn a_view_fails_after_a_rebuild() {
 fn a_flush_passes_neither_the_durable_log_nor_a_frozen_view() {
     let (store, _) = Persistent::default().open();
     apply(&store, &["a"]);
-    store.freeze_for_drain();
-    assert_eq!(store.drain_step(&|| 0).expect("waits"), DrainProgress::Idle);
+    store.freeze_for_flush();
+    assert_eq!(store.flush_step(&|| 0).expect("waits"), FlushProgress::Idle);
     let view = store.freeze();
     apply(&store, &["a"]);
-    drain(&store);
-    assert_eq!(store.drained(), 1);
+    flush(&store);
+    assert_eq!(store.flushed(), 1);
     assert_eq!(view.get(&row(1, "a")).expect("reads"), Some("1".into()));
     drop(view);
-    drain(&store);
-    assert_eq!(store.drained(), 2);
+    flush(&store);
+    assert_eq!(store.flushed(), 2);
 }
 
 #[test]
-fn a_kill_at_any_step_of_draining_leaves_an_entry_boundary() {
+fn a_kill_at_any_step_of_flushing_leaves_an_entry_boundary() {
     // Each entry writes the row "all" and one row of its own, so a state reveals which entries it
     // contains. The memtables are flushed either one by one or all together.
     let run = |persistent: Persistent, together: bool, kill_after: Option<usize>| {
@@ -64,13 +64,13 @@ fn a_kill_at_any_step_of_draining_leaves_an_entry_boundary() {
                 entry.retire_space(7);
                 states.push(all(&store.read()));
                 entry.commit(store.applied() + 1);
-                store.freeze_for_drain();
+                store.freeze_for_flush();
             }
             states.push(all(&store.read()));
-            let drains = !together || number == 11;
-            while drains
+            let flushes = !together || number == 11;
+            while flushes
                 && kill_after != Some(steps)
-                && store.drain_step(&|| u64::MAX).expect("flushes").worked()
+                && store.flush_step(&|| u64::MAX).expect("flushes").worked()
             {
                 steps += 1;
             }
@@ -121,26 +121,26 @@ fn a_retired_space_is_never_exported_and_is_purged_despite_kills() {
     entry.put(&row(4, "kept"), "4".into());
     entry.put(&row(6, "kept"), "6".into());
     entry.commit(1);
-    drain(&store);
+    flush(&store);
     let before = store.freeze();
     let mut entry = store.entry();
-    entry.begin_part();
+    entry.begin_savepoint();
     entry.retire_space(4);
-    entry.undo_part();
+    entry.rollback_savepoint();
     entry.retire_space(5);
     entry.commit(2);
     let live = Model::from([(row(4, "kept"), "4".into()), (row(6, "kept"), "6".into())]);
     assert_eq!(exported(&store.freeze()), live);
     assert_eq!(exported(&before).len(), 22);
     drop(before);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     // Kill and reopen the store after every step, sometimes before the engine has written its
     // buffers.
     let mut random = fastrand::Rng::with_seed(3);
     let mut store = store;
     loop {
-        store.freeze_for_drain();
-        let worked = store.drain_step(&|| 2).expect("flushes").worked();
+        store.freeze_for_flush();
+        let worked = store.flush_step(&|| 2).expect("flushes").worked();
         let applied = store.applied();
         drop(store);
         persistent.engine.lose_unflushed(random.usize(0..2));
@@ -164,7 +164,7 @@ fn memtables_blocked_by_a_view_are_spilled() {
     let directory = tempfile::tempdir().expect("a directory");
     let persistent = Persistent::default();
     let spill_directory = Some(directory.path().to_owned());
-    let options = StoreOptions { spill_directory, layers_bytes_max: 20_000, ..options() };
+    let options = StoreOptions { spill_directory, memtables_bytes_max: 20_000, ..options() };
     let (store, _) = persistent.open_with(options, "boot 1");
     apply(&store, &["a"]);
     let view = store.freeze();
@@ -173,70 +173,70 @@ fn memtables_blocked_by_a_view_are_spilled() {
         let name = format!("row {}", number % 600);
         let index = apply(&store, &[&name]);
         expected.insert(row(1, &name), index.to_string().into());
-        while store.drain_step(&|| u64::MAX).expect("spills").worked() {}
-        assert!(!store.undrained().is_full(), "{:?} at entry {index}", store.undrained());
+        while store.flush_step(&|| u64::MAX).expect("spills").worked() {}
+        assert!(!store.unflushed().is_full(), "{:?} at entry {index}", store.unflushed());
     }
-    assert_eq!((store.drained(), all(&view).len()), (1, 1));
+    assert_eq!((store.flushed(), all(&view).len()), (1, 1));
     assert_eq!(all(&store.read()), expected);
     for (row, value) in &expected {
         assert_eq!(store.freeze().get(row).expect("reads").as_ref(), Some(value));
     }
     // Without disk space, the memtable stays in memory.
     let (mut number, mut was_disk_full) = (0, false);
-    while !store.undrained().is_full() {
+    while !store.unflushed().is_full() {
         number += 1;
         expected.insert(
             row(1, "z"),
             apply(&store, &["z", &format!("more {number}")]).to_string().into(),
         );
         expected.insert(row(1, &format!("more {number}")), store.applied().to_string().into());
-        let limits = DrainLimits { log_durable: &|| u64::MAX, bytes_max: 100, pause: &|_| () };
-        let progress = store.drain_step_within(&limits).expect("waits");
-        assert!(matches!(progress, DrainProgress::NoRoom | DrainProgress::Idle), "{progress:?}");
-        was_disk_full |= progress == DrainProgress::NoRoom;
+        let limits = FlushLimits { log_durable: &|| u64::MAX, bytes_max: 100, pause: &|_| () };
+        let progress = store.flush_step_within(&limits).expect("waits");
+        assert!(matches!(progress, FlushProgress::DiskFull | FlushProgress::Idle), "{progress:?}");
+        was_disk_full |= progress == FlushProgress::DiskFull;
     }
     assert!(was_disk_full);
-    while store.drain_step(&|| u64::MAX).expect("spills").worked() {}
-    assert!(!store.undrained().is_full());
+    while store.flush_step(&|| u64::MAX).expect("spills").worked() {}
+    assert!(!store.unflushed().is_full());
     assert_eq!(
         fs::read_dir(directory.path()).expect("lists").count(),
         0,
         "spill files must be unlinked"
     );
     drop(view);
-    drain(&store);
-    assert_eq!(store.drained(), store.applied());
+    flush(&store);
+    assert_eq!(store.flushed(), store.applied());
     drop(store);
     assert_eq!(all(&persistent.open().0.read()), expected);
 }
 
 #[test]
 fn batches_shrink_while_the_engine_is_slow_and_grow_again() {
-    let options = StoreOptions { drain_batch_rows: 256, ..options() };
+    let options = StoreOptions { flush_batch_rows: 256, ..options() };
     let (store, _) = Persistent::default().open_with(options, "boot 1");
     let names: Vec<String> = (0..400).map(|n| format!("{n:03}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let steps_for_a_layer = || {
+    let steps_for_a_memtable = || {
         apply(&store, &names);
-        store.freeze_for_drain();
+        store.freeze_for_flush();
         let mut steps = 0;
-        while store.drain_step(&|| u64::MAX).expect("flushes").worked() {
+        while store.flush_step(&|| u64::MAX).expect("flushes").worked() {
             steps += 1;
         }
         steps
     };
     // One step writes the journal, and the others write batches.
-    assert_eq!(steps_for_a_layer(), 1 + 2);
-    store.note_step(5_000);
-    assert_eq!(steps_for_a_layer(), 1 + 2);
+    assert_eq!(steps_for_a_memtable(), 1 + 2);
+    store.adapt_batch_size(5_000);
+    assert_eq!(steps_for_a_memtable(), 1 + 2);
     for _ in 0..20 {
-        store.note_step(50_000);
+        store.adapt_batch_size(50_000);
     }
-    assert_eq!(steps_for_a_layer(), 1 + 25, "16 rows at a time at least");
+    assert_eq!(steps_for_a_memtable(), 1 + 25, "16 rows at a time at least");
     for _ in 0..100 {
-        store.note_step(100);
+        store.adapt_batch_size(100);
     }
-    assert_eq!(steps_for_a_layer(), 1 + 2);
+    assert_eq!(steps_for_a_memtable(), 1 + 2);
 }
 
 /// A log entry can be replaced until it is durable, and a memtable can be added at any time. The
@@ -245,16 +245,16 @@ fn batches_shrink_while_the_engine_is_slow_and_grow_again() {
 fn the_durable_index_is_read_under_the_memtable_lock() {
     let (store, _) = Persistent::default().open();
     apply(&store, &["a"]);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     let asked = std::cell::Cell::new(0);
     let durable = || {
-        assert!(store.shared.layers.try_write().is_none(), "the memtable lock is not held");
+        assert!(store.shared.memtables.try_write().is_none(), "the memtable lock is not held");
         asked.set(asked.get() + 1);
         1
     };
-    while store.drain_step(&durable).expect("flushes").worked() {}
+    while store.flush_step(&durable).expect("flushes").worked() {}
     assert!(asked.get() > 0);
-    assert_eq!(store.drained(), 1);
+    assert_eq!(store.flushed(), 1);
 }
 
 #[test]
@@ -264,23 +264,23 @@ fn many_short_rows_are_ingested_and_others_are_batched() {
     let names = |count: usize| (0..count).map(|name| format!("row {name}")).collect::<Vec<_>>();
     let put = |names: &[String]| {
         apply(&store, &names.iter().map(String::as_str).collect::<Vec<_>>());
-        store.freeze_for_drain();
+        store.freeze_for_flush();
     };
-    let step = |store: &Store| store.drain_step(&|| u64::MAX).expect("flushes");
+    let step = |store: &Store| store.flush_step(&|| u64::MAX).expect("flushes");
     put(&names(4));
-    assert_eq!(step(&store), DrainProgress::Drained(1));
+    assert_eq!(step(&store), FlushProgress::Flushed(1));
     // Too few rows for ingestion.
     put(&names(3));
-    assert_eq!(step(&store), DrainProgress::Worked);
+    assert_eq!(step(&store), FlushProgress::Worked);
     assert!(persistent.journal.bytes().is_some());
-    assert_eq!(step(&store), DrainProgress::Drained(2));
+    assert_eq!(step(&store), FlushProgress::Flushed(2));
     // One key is a byte too long for ingestion, counting its space prefix.
     let long = |bytes: usize| "x".repeat(bytes - 4);
     put(&[names(4), vec![long(INGESTED_ROW_BYTES_MAX + 1)]].concat());
-    assert_eq!(step(&store), DrainProgress::Worked);
-    while step(&store) != DrainProgress::Drained(3) {}
+    assert_eq!(step(&store), FlushProgress::Worked);
+    while step(&store) != FlushProgress::Flushed(3) {}
     put(&[names(4), vec![long(INGESTED_ROW_BYTES_MAX)]].concat());
-    assert_eq!(step(&store), DrainProgress::Drained(4));
+    assert_eq!(step(&store), FlushProgress::Flushed(4));
     assert_eq!(persistent.journal.bytes(), None);
     let before = all(&store.read());
     drop(store);
@@ -290,14 +290,14 @@ fn many_short_rows_are_ingested_and_others_are_batched() {
 #[test]
 fn a_large_ingestion_pauses_between_chunks() {
     let persistent = Persistent::ingesting();
-    let options = StoreOptions { layer_bytes: 64 << 20, ..options() };
+    let options = StoreOptions { memtable_bytes: 64 << 20, ..options() };
     let (store, _) = persistent.open_with(options, "boot 1");
     let mut entry = store.entry();
     for name in 0..10_000 {
         entry.put(&row(1, &format!("{name:05}")), Bytes::from("v"));
     }
     entry.commit(1);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     let pauses = std::cell::Cell::new(0);
     let pause = |_| {
         // Reads and writes continue during the pause and see all rows.
@@ -305,9 +305,9 @@ fn a_large_ingestion_pauses_between_chunks() {
         apply(&store, &["meanwhile"]);
         pauses.set(pauses.get() + 1);
     };
-    let limits = DrainLimits { log_durable: &|| 1, bytes_max: 0, pause: &pause };
-    let progress = store.drain_step_within(&limits).expect("flushes");
-    assert_eq!((progress, pauses.get()), (DrainProgress::Drained(1), 20));
+    let limits = FlushLimits { log_durable: &|| 1, bytes_max: 0, pause: &pause };
+    let progress = store.flush_step_within(&limits).expect("flushes");
+    assert_eq!((progress, pauses.get()), (FlushProgress::Flushed(1), 20));
     assert_eq!(all(&store.read()).len(), 10_001);
 }
 
@@ -346,37 +346,39 @@ impl SmallFile for FullDisk {
 #[test]
 fn a_journal_write_is_retried_after_a_full_disk() {
     let journal = FullDisk::default();
-    let place = StorePlace { journal: Box::new(journal.clone()), ..StorePlace::in_memory() };
+    let place = StoreLocation { journal: Box::new(journal.clone()), ..StoreLocation::in_memory() };
     let (store, _) = Store::open(options(), place).expect("opens");
     apply(&store, &["a", "b", "c"]);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     journal.full.store(true, std::sync::atomic::Ordering::Relaxed);
     let before = all(&store.read());
     for _ in 0..2 {
-        let progress = store.drain_step(&|| 1).expect("nothing has failed");
-        assert_eq!((progress, store.drained()), (DrainProgress::NoRoom, 0));
+        let progress = store.flush_step(&|| 1).expect("nothing has failed");
+        assert_eq!((progress, store.flushed()), (FlushProgress::DiskFull, 0));
         assert!(!progress.worked() && journal.file.bytes().is_none());
         assert_eq!(all(&store.read()), before);
     }
     journal.full.store(false, std::sync::atomic::Ordering::Relaxed);
-    drain(&store);
-    assert_eq!((store.drained(), all(&store.read())), (1, before));
+    flush(&store);
+    assert_eq!((store.flushed(), all(&store.read())), (1, before));
 }
 
 #[test]
 fn the_synced_index_is_recorded_later_after_a_full_disk() {
     let control_file = FullDisk::default();
-    let place =
-        StorePlace { control_file: Box::new(control_file.clone()), ..StorePlace::in_memory() };
+    let place = StoreLocation {
+        control_file: Box::new(control_file.clone()),
+        ..StoreLocation::in_memory()
+    };
     let (store, _) = Store::open(options(), place).expect("opens");
     apply(&store, &["a", "b", "c"]);
-    store.freeze_for_drain();
-    drain(&store);
+    store.freeze_for_flush();
+    flush(&store);
     control_file.full.store(true, std::sync::atomic::Ordering::Relaxed);
     let before = control_file.file.bytes();
     for _ in 0..2 {
         assert_eq!(store.sync().expect("nothing has failed"), 0);
-        assert_eq!((store.synced(), store.drained()), (0, 1));
+        assert_eq!((store.synced(), store.flushed()), (0, 1));
         assert_eq!(control_file.file.bytes(), before);
     }
     control_file.full.store(false, std::sync::atomic::Ordering::Relaxed);
@@ -389,38 +391,39 @@ fn progress_is_reported_during_a_flush() {
     let (store, _) = Persistent::default().open();
     let names: Vec<String> = (0..100).map(|number| number.to_string()).collect();
     apply(&store, &names.iter().map(String::as_str).collect::<Vec<_>>());
-    let before = store.undrained();
-    assert_eq!((before.changes_bytes, before.handed_bytes), (before.memory_bytes, 0));
-    store.freeze_for_drain();
-    let (mut handed_bytes, mut steps) = (0, 0);
-    while store.drain_step(&|| u64::MAX).expect("flushes") == DrainProgress::Worked {
-        let undrained = store.undrained();
+    let before = store.unflushed();
+    assert_eq!((before.changes_bytes, before.written_bytes), (before.memory_bytes, 0));
+    store.freeze_for_flush();
+    let (mut written_bytes, mut steps) = (0, 0);
+    while store.flush_step(&|| u64::MAX).expect("flushes") == FlushProgress::Worked {
+        let unflushed = store.unflushed();
         assert_eq!(
-            Undrained { handed_bytes: 0, ..undrained },
+            MemtableUsage { written_bytes: 0, ..unflushed },
             before,
             "the memtable is not freed yet"
         );
-        assert!(undrained.handed_bytes >= handed_bytes);
-        (handed_bytes, steps) = (undrained.handed_bytes, steps + 1);
+        assert!(unflushed.written_bytes >= written_bytes);
+        (written_bytes, steps) = (unflushed.written_bytes, steps + 1);
     }
-    assert!(handed_bytes > before.changes_bytes / 2 && steps > 2);
-    let nothing = Undrained { memory_bytes_max: before.memory_bytes_max, ..Undrained::default() };
-    assert_eq!(store.undrained(), nothing);
+    assert!(written_bytes > before.changes_bytes / 2 && steps > 2);
+    let nothing =
+        MemtableUsage { memory_bytes_max: before.memory_bytes_max, ..MemtableUsage::default() };
+    assert_eq!(store.unflushed(), nothing);
     // After a rebuild, nothing is left to flush.
     apply(&store, &["z"]);
     store.reset_to_rows(9, [Ok((row(1, "z"), "snapshot".into()))]).expect("resets");
-    assert_eq!(store.undrained(), nothing);
+    assert_eq!(store.unflushed(), nothing);
 }
 
 #[test]
-fn layers_may_take_more_memory_beside_a_large_cache() {
+fn memtables_may_take_more_memory_beside_a_large_cache() {
     let sizes = |cache_bytes| {
         let options = StoreOptions::with_cache(cache_bytes);
-        (options.layer_bytes >> 20, options.layers_bytes_max >> 20, options.cache_bytes)
+        (options.memtable_bytes >> 20, options.memtables_bytes_max >> 20, options.cache_bytes)
     };
-    for (cache_bytes, layer_mib, layers_mib) in
+    for (cache_bytes, memtable_mib, memtables_mib) in
         [(1 << 20, 64, 512), (1 << 30, 64, 512), (4 << 30, 256, 2048), (1 << 40, 256, 2048)]
     {
-        assert_eq!(sizes(cache_bytes), (layer_mib, layers_mib, cache_bytes));
+        assert_eq!(sizes(cache_bytes), (memtable_mib, memtables_mib, cache_bytes));
     }
 }

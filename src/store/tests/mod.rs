@@ -36,8 +36,8 @@ impl Persistent {
         persistent
     }
 
-    fn place(&self, boot_id: &str) -> StorePlace {
-        StorePlace {
+    fn place(&self, boot_id: &str) -> StoreLocation {
+        StoreLocation {
             engine: EngineChoice::Memory(self.engine.clone()),
             journal: Box::new(self.journal.clone()),
             control_file: Box::new(self.control_file.clone()),
@@ -57,7 +57,7 @@ impl Persistent {
     /// Opens a store that spills every memtable blocked by a view.
     fn open_spilling(&self, directory: &Path) -> (Store, Opened) {
         let spill_directory = Some(directory.to_owned());
-        let options = StoreOptions { spill_directory, layers_bytes_max: 0, ..options() };
+        let options = StoreOptions { spill_directory, memtables_bytes_max: 0, ..options() };
         self.open_with(options, "boot 1")
     }
 
@@ -83,8 +83,8 @@ impl Persistent {
 /// Returns small limits, so that a few rows fill a memtable and need several batches.
 fn options() -> StoreOptions {
     StoreOptions {
-        layer_bytes: 2_000,
-        drain_batch_rows: 3,
+        memtable_bytes: 2_000,
+        flush_batch_rows: 3,
         ingest_rows_min: 4,
         cache_bytes: 100_000,
         ..StoreOptions::default()
@@ -126,9 +126,9 @@ fn apply(store: &Store, names: &[&str]) -> u64 {
     index
 }
 
-fn drain(store: &Store) {
-    store.freeze_for_drain();
-    while store.drain_step(&|| u64::MAX).expect("flushes").worked() {}
+fn flush(store: &Store) {
+    store.freeze_for_flush();
+    while store.flush_step(&|| u64::MAX).expect("flushes").worked() {}
 }
 
 /// Returns the state of a store that flushed and synced 5 entries of two rows each.
@@ -139,18 +139,18 @@ fn synced_state() -> Persistent {
     for _ in 0..5 {
         apply(&store, &["a", "b"]);
     }
-    drain(&store);
+    flush(&store);
     assert_eq!(store.sync().expect("syncs"), 5);
     persistent
 }
 
-fn assert_wiped(persistent: &Persistent, boot_id: &str, expected: &Distrust) {
+fn assert_wiped(persistent: &Persistent, boot_id: &str, expected: &RebuildReason) {
     let (store, opened) = persistent.open_on(boot_id);
     assert_eq!(opened.rebuild_reason.as_ref(), Some(expected));
     assert_eq!((opened.applied, all(&store.read())), (0, Model::new()));
     // The wiped engine must be valid from now on.
     apply(&store, &["x"]);
-    drain(&store);
+    flush(&store);
     drop(store);
     assert_eq!(persistent.open_on(boot_id).1, Opened { applied: 1, rebuild_reason: None });
 }
@@ -215,12 +215,12 @@ fn an_entry_scans_its_own_changes_and_rollbacks() {
     entry.put(&row(1, "b"), Bytes::new());
     entry.delete(&row(1, "d"));
     assert_eq!(shown(&entry, true), "cba");
-    entry.begin_part();
+    entry.begin_savepoint();
     entry.put(&row(1, "x"), Bytes::new());
     entry.put(&row(1, "d"), Bytes::new());
     entry.delete(&row(1, "c"));
     assert_eq!(shown(&entry, false), "abdx");
-    entry.undo_part();
+    entry.rollback_savepoint();
     assert_eq!(shown(&entry, false), "abc");
     entry.commit(store.applied() + 1);
 }
@@ -229,7 +229,7 @@ fn an_entry_scans_its_own_changes_and_rollbacks() {
 fn a_scan_can_report_tombstones() {
     let (store, _) = Persistent::default().open();
     apply(&store, &["a", "b", "c", "d"]);
-    drain(&store);
+    flush(&store);
     let mut entry = store.entry();
     entry.delete(&row(1, "b"));
     entry.delete(&row(1, "c"));
@@ -257,9 +257,9 @@ fn prefetching_rows_changes_nothing() {
     let persistent = Persistent::default();
     let (store, _) = persistent.open();
     apply(&store, &["engine", "both"]);
-    drain(&store);
+    flush(&store);
     apply(&store, &["frozen", "both"]);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     apply(&store, &["active"]);
     let before = all(&store.read());
     let mut rows = RowList::default();
@@ -294,12 +294,12 @@ fn entries_skip_empty_ranges_and_views_do_not() {
     };
     // The range still has rows, which makes it observable that the scan skips it.
     let mut entry = store.entry();
-    entry.stays_empty(row(1, ""), row(1, "c"));
+    entry.declare_empty(row(1, ""), row(1, "c"));
     assert_eq!(from(&entry, "a"), 2);
     drop(entry);
     assert_eq!(from(&store.entry(), "a"), 4);
     let mut entry = store.entry();
-    entry.stays_empty(row(1, ""), row(1, "c"));
+    entry.declare_empty(row(1, ""), row(1, "c"));
     entry.commit(2);
     assert_eq!(from(&store.entry(), "a"), 2);
     assert_eq!(from(&store.entry(), "d"), 1);

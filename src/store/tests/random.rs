@@ -19,9 +19,9 @@ fn random_use_matches_a_plain_map() {
                 0..12 => random_entry(&store, &mut states, &mut random),
                 12..15 => {
                     let durable = random.u64(0..=store.applied());
-                    store.drain_step(&|| durable).expect("flushes");
+                    store.flush_step(&|| durable).expect("flushes");
                 }
-                15 => store.freeze_for_drain(),
+                15 => store.freeze_for_flush(),
                 16 => views.push((store.freeze(), states[states.len() - 1].clone())),
                 17 if !views.is_empty() => {
                     views.swap_remove(random.usize(0..views.len()));
@@ -56,7 +56,7 @@ fn random_entry(store: &Store, states: &mut Vec<Model>, random: &mut fastrand::R
     for _ in 0..random.usize(0..4) {
         let undone = random.u8(0..3) == 0;
         let before = state.clone();
-        entry.begin_part();
+        entry.begin_savepoint();
         for _ in 0..random.usize(0..6) {
             let row = random_row(random);
             if random.bool() {
@@ -70,10 +70,10 @@ fn random_entry(store: &Store, states: &mut Vec<Model>, random: &mut fastrand::R
             compare(&entry, &state, random, 0);
         }
         if undone {
-            entry.undo_part();
+            entry.rollback_savepoint();
             state = before;
         } else {
-            entry.keep_part();
+            entry.release_savepoint();
         }
     }
     compare(&entry, &state, random, 0);

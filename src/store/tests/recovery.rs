@@ -16,24 +16,24 @@ fn rebuilt_when_behind_the_synced_index() {
     let old = persistent.fork();
     let (store, _) = persistent.open();
     apply(&store, &["a"]);
-    drain(&store);
+    flush(&store);
     store.sync().expect("syncs");
     persistent.engine.wipe().expect("wipes");
     // Restore an older engine, as if the disk had lost synced data.
     let older = Persistent { engine: old.engine, ..persistent };
-    assert_wiped(&older, "boot 1", &Distrust::LostSyncedData { applied: 5, synced_index: 6 });
+    assert_wiped(&older, "boot 1", &RebuildReason::LostSyncedData { applied: 5, synced_index: 6 });
 }
 
 #[test]
 fn rebuilt_when_emptied() {
     let persistent = synced_state();
     persistent.engine.wipe().expect("wipes");
-    assert_wiped(&persistent, "boot 1", &Distrust::Emptied { synced_index: 5 });
+    assert_wiped(&persistent, "boot 1", &RebuildReason::Emptied { synced_index: 5 });
 }
 
 #[test]
 fn rebuilt_after_a_reboot_without_a_clean_stop() {
-    assert_wiped(&synced_state(), "boot 2", &Distrust::BootChanged);
+    assert_wiped(&synced_state(), "boot 2", &RebuildReason::BootChanged);
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn reused_after_a_clean_stop_and_a_reboot() {
 fn rebuilt_without_a_control_file() {
     let persistent = synced_state();
     persistent.control_file.set(None);
-    assert_wiped(&persistent, "boot 1", &Distrust::BadControlFile("missing"));
+    assert_wiped(&persistent, "boot 1", &RebuildReason::BadControlFile("missing"));
 }
 
 #[test]
@@ -61,7 +61,10 @@ fn rebuilt_after_any_bit_flip_in_the_control_file() {
         let mut damaged = bytes.clone();
         damaged[bit / 8] ^= 1 << (bit % 8);
         persistent.control_file.set(Some(damaged));
-        assert_eq!(persistent.open().1.rebuild_reason, Some(Distrust::BadControlFile("damaged")));
+        assert_eq!(
+            persistent.open().1.rebuild_reason,
+            Some(RebuildReason::BadControlFile("damaged"))
+        );
     }
 }
 
@@ -69,7 +72,7 @@ fn rebuilt_after_any_bit_flip_in_the_control_file() {
 fn rebuilt_after_an_engine_change() {
     let persistent = synced_state();
     let directory = tempfile::tempdir().expect("a directory");
-    let place = StorePlace {
+    let place = StoreLocation {
         engine: EngineChoice::sled(directory.path().join("sled")),
         journal: Box::new(persistent.journal.clone()),
         control_file: Box::new(persistent.control_file.clone()),
@@ -77,7 +80,7 @@ fn rebuilt_after_an_engine_change() {
         boot_clock_ms: || 0,
     };
     let (_, opened) = Store::open(options(), place).expect("opens");
-    assert_eq!(opened.rebuild_reason, Some(Distrust::OtherEngine { before: "memory".into() }));
+    assert_eq!(opened.rebuild_reason, Some(RebuildReason::OtherEngine { before: "memory".into() }));
 }
 
 #[test]
@@ -92,7 +95,7 @@ fn rebuilt_after_a_read_found_corruption() {
         assert!(matches!(read, Err(StoreError::Damaged(_))), "bit {bit}: {read:?}");
         drop(store);
         let (_, opened) = persistent.open();
-        assert!(matches!(opened.rebuild_reason, Some(Distrust::Marked(_))), "{opened:?}");
+        assert!(matches!(opened.rebuild_reason, Some(RebuildReason::Marked(_))), "{opened:?}");
     }
 }
 
@@ -101,9 +104,9 @@ fn rebuilt_when_an_interrupted_flush_has_no_valid_journal() {
     let persistent = synced_state();
     let (store, _) = persistent.open();
     apply(&store, &["a", "b", "c", "d", "e"]);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     for _ in 0..2 {
-        assert_eq!(store.drain_step(&|| 6).expect("flushes"), DrainProgress::Worked);
+        assert_eq!(store.flush_step(&|| 6).expect("flushes"), FlushProgress::Worked);
     }
     drop(store);
     persistent.engine.flush().expect("flushes");
@@ -115,7 +118,7 @@ fn rebuilt_when_an_interrupted_flush_has_no_valid_journal() {
         persistent.journal.set(journal);
         let rebuild_reason = persistent.open().1.rebuild_reason;
         assert!(
-            matches!(rebuild_reason, Some(Distrust::FlushInterrupted(_))),
+            matches!(rebuild_reason, Some(RebuildReason::FlushInterrupted(_))),
             "{rebuild_reason:?}"
         );
     }
@@ -132,7 +135,7 @@ fn an_interrupted_rebuild_restarts_and_a_finished_one_is_reused() {
         assert!(matches!(store.read().get(&row(1, "a")), Err(StoreError::Replaced)));
     }
     let half = persistent.fork();
-    assert_wiped(&half, "boot 1", &Distrust::Marked("a rebuild was interrupted".into()));
+    assert_wiped(&half, "boot 1", &RebuildReason::Marked("a rebuild was interrupted".into()));
     rebuild.finish(40).expect("finishes");
     assert_eq!((store.applied(), store.synced()), (40, 40));
     assert_eq!(apply(&store, &["b"]), 41);
@@ -156,12 +159,12 @@ fn a_stopped_rebuild_resumes_and_is_reused_once_finished() {
     // A power failure after a graceful stop is harmless.
     let (store, opened) = persistent.open_on("boot 2");
     let interrupted =
-        Opened { applied: 0, rebuild_reason: Some(Distrust::Marked(REBUILD_MARK.into())) };
+        Opened { applied: 0, rebuild_reason: Some(RebuildReason::Marked(REBUILD_MARK.into())) };
     assert_eq!(opened, interrupted);
     assert!(matches!(store.read().get(&row(1, "a")), Err(StoreError::Replaced)));
     // A kill after reopening discards the saved progress.
     let killed = persistent.fork();
-    assert_wiped(&killed, "boot 2", &Distrust::Marked(REBUILD_MARK.into()));
+    assert_wiped(&killed, "boot 2", &RebuildReason::Marked(REBUILD_MARK.into()));
     let mut rebuild = store.rebuild_from(b"snapshot 40").expect("resumes");
     assert_eq!(rebuild.last(), Some(&row(1, "c")));
     for name in ["d", "e"] {
@@ -195,16 +198,16 @@ fn a_rebuild_from_other_rows_starts_with_an_empty_engine() {
 fn rebuilt_when_the_boot_clock_went_backwards() {
     let persistent = Persistent::default();
     let open_at = |boot_clock_ms| {
-        let place = StorePlace { boot_clock_ms, ..persistent.place("boot") };
+        let place = StoreLocation { boot_clock_ms, ..persistent.place("boot") };
         Store::open(options(), place).expect("opens")
     };
     let (store, _) = open_at(|| 5_000);
     apply(&store, &["a"]);
-    drain(&store);
+    flush(&store);
     store.sync().expect("syncs");
     drop(store);
     assert_eq!(open_at(|| 6_000).1.rebuild_reason, None);
-    assert_eq!(open_at(|| 4_000).1.rebuild_reason, Some(Distrust::BootChanged));
+    assert_eq!(open_at(|| 4_000).1.rebuild_reason, Some(RebuildReason::BootChanged));
 }
 
 #[test]
@@ -212,14 +215,15 @@ fn rebuilt_when_the_journal_starts_at_another_index() {
     let persistent = Persistent::default();
     let (store, _) = persistent.open();
     apply(&store, &["a"]);
-    drain(&store);
+    flush(&store);
     apply(&store, &["b"]);
-    store.freeze_for_drain();
-    store.drain_step(&|| 2).expect("journals");
+    store.freeze_for_flush();
+    store.flush_step(&|| 2).expect("journals");
     drop(store);
     // Nothing was synced, so only the journal reveals that the engine was emptied.
     persistent.engine.wipe().expect("wipes");
-    let rebuild_reason =
-        Distrust::FlushInterrupted("the journal starts at index 1, but the engine is at 0".into());
+    let rebuild_reason = RebuildReason::FlushInterrupted(
+        "the journal starts at index 1, but the engine is at 0".into(),
+    );
     assert_wiped(&persistent, "boot 1", &rebuild_reason);
 }

@@ -1,7 +1,7 @@
 //! Tests that memtables are sorted on demand, and never slowly under the store's lock.
 
 use super::*;
-use crate::store::memtable::LayerRef;
+use crate::store::memtable::MemtableRef;
 use crate::store::memtable::changes::{Changes, HashedKey};
 
 fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
@@ -16,7 +16,7 @@ fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
 /// Scans with a short-lived view, which must not sort many rows.
 fn scan_under_lock(store: &Store) -> Result<Vec<Bytes>, StoreError> {
     let view = store.read();
-    view.refuse_to_put_in_order();
+    view.disallow_sorting();
     scan(&view)
 }
 
@@ -30,7 +30,7 @@ fn put(store: &Store, index: u64, names: std::ops::Range<usize>) {
 
 #[test]
 fn a_locked_scan_refuses_a_large_sort_and_the_next_memtable_is_presorted() {
-    let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
+    let options = StoreOptions { memtable_bytes: 1 << 30, ..options() };
     let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..100);
     assert_eq!(scan_under_lock(&store).expect("few rows").len(), 100);
@@ -40,7 +40,7 @@ fn a_locked_scan_refuses_a_large_sort_and_the_next_memtable_is_presorted() {
     // After enough memtables without a scan, sorting on insertion stops.
     let mut index = 3;
     for _ in 0..70 {
-        store.freeze_for_drain();
+        store.freeze_for_flush();
         put(&store, index, 0..1);
         index += 1;
     }
@@ -50,12 +50,12 @@ fn a_locked_scan_refuses_a_large_sort_and_the_next_memtable_is_presorted() {
         matches!(scan_under_lock(&store), Err(StoreError::WouldWait)),
         "a request alone does not sort"
     );
-    let frozen = store.frozen_layers();
+    let frozen = store.frozen_memtables();
     for _ in 0..3 {
-        store.put_in_order();
+        store.sort_memtables();
         assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 30_000);
     }
-    assert_eq!(store.frozen_layers(), frozen + 1, "frozen once");
+    assert_eq!(store.frozen_memtables(), frozen + 1, "frozen once");
     put(&store, index + 1, 30_000..50_000);
     let all = scan_under_lock(&store).expect("sorted on insertion");
     assert!(all.len() == 50_000 && all.is_sorted());
@@ -63,10 +63,10 @@ fn a_locked_scan_refuses_a_large_sort_and_the_next_memtable_is_presorted() {
 
 #[test]
 fn an_entry_scans_unsorted_memtables() {
-    let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
+    let options = StoreOptions { memtable_bytes: 1 << 30, ..options() };
     let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..10_000);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     put(&store, 2, 10_000..20_000);
     let mut entry = store.entry();
     entry.put(&row(1, "first"), Bytes::new());
@@ -87,23 +87,23 @@ fn an_entry_scans_unsorted_memtables() {
 
 #[test]
 fn frozen_memtables_can_be_sorted_in_the_background() {
-    let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
+    let options = StoreOptions { memtable_bytes: 1 << 30, ..options() };
     let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..10_000);
-    store.put_frozen_in_order();
+    store.sort_frozen_memtables();
     assert!(
         matches!(scan_under_lock(&store), Err(StoreError::WouldWait)),
         "the active memtable was not sorted"
     );
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     assert!(matches!(scan_under_lock(&store), Err(StoreError::WouldWait)));
-    store.put_frozen_in_order();
+    store.sort_frozen_memtables();
     assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 10_000);
 }
 
 #[test]
 fn a_few_long_keys_count_as_a_large_sort() {
-    let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
+    let options = StoreOptions { memtable_bytes: 1 << 30, ..options() };
     let (store, _) = Persistent::default().open_with(options, "boot 1");
     let mut entry = store.entry();
     for name in 0..100 {
@@ -118,18 +118,18 @@ fn a_sorted_slice_matches_its_memtable() {
     let name = |n: usize| Bytes::from(format!("{n:04}"));
     let changes: Changes = (0..500).map(|n| (name(n * 2), (n % 3 > 0).then(|| name(n)))).collect();
     let sorted = changes.sorted();
-    let layers = [LayerRef::Memory(&changes), LayerRef::Sorted(&sorted)];
+    let memtables = [MemtableRef::Memory(&changes), MemtableRef::Sorted(&sorted)];
     for n in [0, 1, 2, 499, 998, 999, 1000] {
         let [one, other] =
-            layers.map(|layer| layer.get(HashedKey::new(&name(n))).expect("in memory"));
+            memtables.map(|memtable| memtable.get(HashedKey::new(&name(n))).expect("in memory"));
         assert_eq!((&one, one.is_some()), (&other, n % 2 == 0 && n < 1000), "{n}");
     }
     for (first, end) in [("", None), ("0100", Some("0167")), ("0101", Some("0102")), ("0998", None)]
     {
         for reverse in [false, true] {
-            let [one, other] = layers.map(|layer| {
+            let [one, other] = memtables.map(|memtable| {
                 let end = end.map(str::as_bytes);
-                let rows = layer.scan(first.as_bytes(), end, reverse);
+                let rows = memtable.scan(first.as_bytes(), end, reverse);
                 rows.collect::<Result<Vec<_>, _>>().expect("in memory")
             });
             assert_eq!(one, other, "from {first} to {end:?}, reverse: {reverse}");
@@ -139,13 +139,13 @@ fn a_sorted_slice_matches_its_memtable() {
 
 #[test]
 fn scanning_non_bulk_rows_does_not_sort_bulk_rows() {
-    let options = StoreOptions { layer_bytes: 1 << 30, ..options() };
+    let options = StoreOptions { memtable_bytes: 1 << 30, ..options() };
     let (store, _) = Persistent::default().open_with(options, "boot 1");
     put(&store, 1, 0..10_000);
     let mut entry = store.entry();
     [3, 1, 2].iter().for_each(|n| entry.put(&row(1, &format!("D{n}")), Bytes::new()));
     entry.commit(2);
-    store.freeze_for_drain();
+    store.freeze_for_flush();
     put(&store, 3, 10_000..20_000);
     let non_bulk = |rows: &dyn Rows| {
         let mut found = Vec::new();
@@ -161,14 +161,14 @@ fn scanning_non_bulk_rows_does_not_sort_bulk_rows() {
     assert_eq!(non_bulk(&entry), [row(1, "D1"), row(1, "D3")]);
     entry.commit(4);
     let view = store.read();
-    view.refuse_to_put_in_order();
+    view.disallow_sorting();
     assert_eq!(non_bulk(&view), [row(1, "D1"), row(1, "D3")]);
     drop(view);
-    assert_eq!(store.frozen_layers(), 1, "the scan froze no memtable");
+    assert_eq!(store.frozen_memtables(), 1, "the scan froze no memtable");
     assert!(
         matches!(scan_under_lock(&store), Err(StoreError::WouldWait)),
         "the bulk rows are still unsorted"
     );
-    store.put_in_order();
+    store.sort_memtables();
     assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 20_002);
 }

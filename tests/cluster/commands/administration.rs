@@ -11,8 +11,8 @@ use test_support::{Client, Cluster, eventually};
 use crate::wire::Wire;
 
 /// Returns a field of INFO.
-fn field(cluster: &Cluster, seat: usize, name: &str) -> String {
-    let text = cluster.redis_cli(seat, &["INFO", "everything"]);
+fn field(cluster: &Cluster, member_id: usize, name: &str) -> String {
+    let text = cluster.redis_cli(member_id, &["INFO", "everything"]);
     let line = text.lines().find_map(|line| line.trim_end().strip_prefix(name)?.strip_prefix(':'));
     line.unwrap_or_else(|| panic!("INFO has no {name}")).to_owned()
 }
@@ -25,9 +25,10 @@ fn save_makes_every_node_write_a_snapshot() {
     assert_eq!(cluster.redis_cli(master, &["SAVE"]).trim(), "OK");
     assert_ne!(cluster.redis_cli(master, &["LASTSAVE"]).trim(), "0");
     assert_eq!(field(&cluster, master, "rdb_changes_since_last_save"), "0");
-    for seat in 0..3 {
-        let head = || cluster.report(seat).map(|_| field(&cluster, seat, "head_index"));
-        eventually("every node has a snapshot", || head().filter(|index| index != "0"));
+    for member_id in 0..3 {
+        let snapshot =
+            || cluster.report(member_id).map(|_| field(&cluster, member_id, "head_index"));
+        eventually("every node has a snapshot", || snapshot().filter(|index| index != "0"));
     }
 }
 
@@ -115,8 +116,8 @@ fn a_stop_does_not_wait_for_long_reads() {
 }
 
 /// Sends a command on a new connection, and returns that connection.
-fn send_on_new_connection(cluster: &Cluster, seat: usize, words: &[&[u8]]) -> TcpStream {
-    let mut stream = TcpStream::connect(cluster.address(seat)).expect("connect to the node");
+fn send_on_new_connection(cluster: &Cluster, member_id: usize, words: &[&[u8]]) -> TcpStream {
+    let mut stream = TcpStream::connect(cluster.address(member_id)).expect("connect to the node");
     stream.set_read_timeout(Some(Duration::from_secs(60))).expect("the connection is open");
     let mut out = format!("*{}\r\n", words.len()).into_bytes();
     for word in words {

@@ -66,7 +66,8 @@ fn a_waiter_is_served_before_the_write_that_follows_a_push() {
         wire.ask(&format!("{push}; {thief}"));
         assert_eq!(waiter.reply(), popped("jobs", "job"), "{push}; {thief}");
     }
-    // A transaction always goes through the log, so it often shares an entry with the push of another connection.
+    // A transaction always goes through the log, so it often shares an entry with the push of
+    // another connection.
     let mut other = wire.another(&cluster);
     for _ in 0..30 {
         let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 5", 1);

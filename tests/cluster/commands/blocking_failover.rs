@@ -21,12 +21,12 @@ struct Taken {
 
 /// Pops jobs from whichever node is the master, until `stop` is set.
 fn work(addresses: &[String], taken: &Taken) {
-    let mut seats = (0..addresses.len()).cycle();
+    let mut member_count = (0..addresses.len()).cycle();
     let mut client = None;
     while !taken.stop.load(Ordering::Relaxed) {
         let Some(open) = &mut client else {
-            let seat = seats.next().expect("a cycle has no end");
-            client = Client::connect(&addresses[seat], REPLY_TIMEOUT).ok();
+            let member_id = member_count.next().expect("a cycle has no end");
+            client = Client::connect(&addresses[member_id], REPLY_TIMEOUT).ok();
             continue;
         };
         match open.call(&["BLPOP", "jobs", "0.5"]) {
@@ -134,7 +134,9 @@ fn xread_on_a_replica_returns_entries_times_out_and_fails_without_a_master() {
     });
     assert!(format!("{entries:?}").contains("7-1"), "{entries:?}");
     let alone = read_during(&|cluster| {
-        (0..3).filter(|seat| *seat != replica).for_each(|seat| cluster.kill(seat));
+        (0..3)
+            .filter(|member_id| *member_id != replica)
+            .for_each(|member_id| cluster.kill(member_id));
     });
     assert!(matches!(&alone, Reply::Error(text) if text.starts_with("LOADING")), "{alone:?}");
 }

@@ -4,9 +4,9 @@
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
-fn listener(cluster: &Cluster, seat: usize) -> Client {
+fn listener(cluster: &Cluster, member_id: usize) -> Client {
     let mut client =
-        Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
+        Client::connect(cluster.address(member_id), WAIT_TIMEOUT).expect("connect to the node");
     client.call(&["PSUBSCRIBE", "__key*"]).expect("a reply");
     client
 }
@@ -16,15 +16,15 @@ fn expect(listener: &mut Client, channel: &str, payload: &str) {
     assert_eq!(listener.receive().expect("receive a message"), Reply::Array(words.to_vec()));
 }
 
-fn classes(cluster: &Cluster, seat: usize) -> String {
-    cluster.redis_cli(seat, &["config", "get", "notify-keyspace-events"])
+fn classes(cluster: &Cluster, member_id: usize) -> String {
+    cluster.redis_cli(member_id, &["config", "get", "notify-keyspace-events"])
 }
 
 #[test]
 fn all_nodes_send_notifications_across_a_failover() {
     let mut cluster = Cluster::start_with("notify_keyspace_events = \"E$\"\n");
     let master = cluster.master();
-    let mut listeners = [0, 1, 2].map(|seat| listener(&cluster, seat));
+    let mut listeners = [0, 1, 2].map(|member_id| listener(&cluster, member_id));
     assert_eq!(cluster.call(master, &["SET", "a", "1"]).expect("a reply"), Reply::OK);
     for listener in &mut listeners {
         expect(listener, "__keyevent@0__:set", "a");

@@ -7,9 +7,9 @@ use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually};
 
 const CHANNEL: &str = "news";
 
-fn subscriber(cluster: &Cluster, seat: usize) -> Client {
+fn subscriber(cluster: &Cluster, member_id: usize) -> Client {
     let mut client =
-        Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
+        Client::connect(cluster.address(member_id), WAIT_TIMEOUT).expect("connect to the node");
     let reply = client.call(&["SUBSCRIBE", CHANNEL]).expect("a reply");
     assert_eq!(reply, push(&["subscribe", CHANNEL], Some(1)));
     client
@@ -26,15 +26,15 @@ fn expect(subscriber: &mut Client, message: &str) {
     assert_eq!(received, push(&["message", CHANNEL, message], None));
 }
 
-fn publish(cluster: &Cluster, seat: usize, message: &str) -> std::io::Result<Reply> {
-    cluster.call(seat, &["PUBLISH", CHANNEL, message])
+fn publish(cluster: &Cluster, member_id: usize, message: &str) -> std::io::Result<Reply> {
+    cluster.call(member_id, &["PUBLISH", CHANNEL, message])
 }
 
 #[test]
 fn subscribers_on_all_nodes_receive_messages_across_a_failover() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
-    let others: Vec<usize> = (0..3).filter(|seat| *seat != master).collect();
+    let others: Vec<usize> = (0..3).filter(|member_id| *member_id != master).collect();
     let mut at_master = subscriber(&cluster, master);
     let mut at_replicas = [subscriber(&cluster, others[0]), subscriber(&cluster, others[1])];
 
@@ -77,7 +77,7 @@ fn subscribers_on_all_nodes_receive_messages_across_a_failover() {
 fn a_deposed_master_publishes_nothing() {
     let cluster = Cluster::start();
     let stalled = cluster.master();
-    let others: Vec<usize> = (0..3).filter(|seat| *seat != stalled).collect();
+    let others: Vec<usize> = (0..3).filter(|member_id| *member_id != stalled).collect();
     let mut subscribers = [subscriber(&cluster, others[0]), subscriber(&cluster, stalled)];
     let mut publisher =
         Client::connect(cluster.address(stalled), WAIT_TIMEOUT).expect("connect to the node");
@@ -85,7 +85,7 @@ fn a_deposed_master_publishes_nothing() {
 
     cluster.stall(stalled);
     let published = eventually("another node publishes", || {
-        let publish = |seat: &usize| publish(&cluster, *seat, "new").ok();
+        let publish = |member_id: &usize| publish(&cluster, *member_id, "new").ok();
         others.iter().filter_map(publish).find(|reply| matches!(reply, Reply::Integer(_)))
     });
     assert_eq!(published, Reply::Integer(1), "the stalled node's subscriber is not counted");

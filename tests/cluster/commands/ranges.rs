@@ -17,8 +17,8 @@ const KEPT: usize = 10_000;
 /// The reply timeout. Deleting `KEYS` keys takes 120 steps with a pause after each.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn connect(cluster: &Cluster, seat: usize) -> Client {
-    Client::connect(cluster.address(seat), TIMEOUT).expect("connect to the node")
+fn connect(cluster: &Cluster, member_id: usize) -> Client {
+    Client::connect(cluster.address(member_id), TIMEOUT).expect("connect to the node")
 }
 
 fn ask(client: &mut Client, words: &[&str]) -> Reply {
@@ -209,7 +209,8 @@ fn a_replica_serves_reads_only_after_reaching_the_requested_index() {
     assert_eq!(ask(&mut reader, &["AK.MASTER"]), Reply::Array(expected.to_vec()));
 }
 
-/// The keyspace runs 64 large deletions at once. The others must wait for a slot instead of failing.
+/// The keyspace runs 64 large deletions at once. The others must wait for a slot instead of
+/// failing.
 #[test]
 fn more_concurrent_range_deletions_than_slots_all_succeed() {
     let cluster = Cluster::single_node();

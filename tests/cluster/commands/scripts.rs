@@ -20,8 +20,8 @@ fn assert_error(reply: Reply, begin: &str) {
     assert!(matches!(&reply, Reply::Error(text) if text.starts_with(begin)), "{reply:?}");
 }
 
-fn connect(cluster: &Cluster, seat: usize) -> Client {
-    Client::connect(cluster.address(seat), REPLY_TIMEOUT).expect("connect to the node")
+fn connect(cluster: &Cluster, member_id: usize) -> Client {
+    Client::connect(cluster.address(member_id), REPLY_TIMEOUT).expect("connect to the node")
 }
 
 /// Starts a cluster whose instruction limit lets an endless script run for the whole test. Returns
@@ -42,9 +42,13 @@ fn start() -> (Cluster, usize, Client) {
     (cluster, master, client)
 }
 
-fn begin(cluster: &Cluster, seat: usize, call: [&'static str; 3]) -> JoinHandle<Option<Reply>> {
+fn begin(
+    cluster: &Cluster,
+    member_id: usize,
+    call: [&'static str; 3],
+) -> JoinHandle<Option<Reply>> {
     let mut client =
-        Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
+        Client::connect(cluster.address(member_id), WAIT_TIMEOUT).expect("connect to the node");
     thread::spawn(move || client.call(&call).ok())
 }
 

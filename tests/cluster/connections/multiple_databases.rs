@@ -12,8 +12,8 @@ fn without_a_redis_cluster_every_client_sees_all_databases() {
     assert_eq!(cluster.redis_cli(master, &["-n", "3", "set", "a", "1"]), "OK");
     assert_eq!(cluster.redis_cli(master, &["-n", "3", "get", "a"]), "1");
     let port = cluster.port(master);
-    for seat in 0..3 {
-        let ask = |words: &[&str]| cluster.redis_cli(seat, words);
+    for member_id in 0..3 {
+        let ask = |words: &[&str]| cluster.redis_cli(member_id, words);
         assert_eq!(ask(&["cluster", "slots"]), "ERR This instance has cluster support disabled");
         assert!(ask(&["info", "cluster"]).ends_with("cluster_enabled:0"));
         let named = ask(&["sentinel", "get-master-addr-by-name", "mymaster"]);

@@ -12,9 +12,9 @@ struct Listener {
 }
 
 impl Listener {
-    fn at(cluster: &Cluster, seat: usize) -> Listener {
+    fn at(cluster: &Cluster, member_id: usize) -> Listener {
         let mut client =
-            Client::connect(cluster.address(seat), WAIT_TIMEOUT).expect("connect to the node");
+            Client::connect(cluster.address(member_id), WAIT_TIMEOUT).expect("connect to the node");
         client.call(&["PSUBSCRIBE", "*"]).expect("a reply");
         Listener { client, received: Vec::new() }
     }
@@ -59,8 +59,10 @@ fn in_order(all: &[&str], wanted: &[&str]) -> bool {
 fn a_failover_publishes_the_events_that_sentinel_does() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
-    let mut listeners: Vec<Listener> =
-        (0..3).filter(|seat| *seat != master).map(|seat| Listener::at(&cluster, seat)).collect();
+    let mut listeners: Vec<Listener> = (0..3)
+        .filter(|member_id| *member_id != master)
+        .map(|member_id| Listener::at(&cluster, member_id))
+        .collect();
     let old = format!("127.0.0.1 {}", cluster.port(master));
     let replica = cluster.replica();
     cluster.kill(master);
@@ -96,7 +98,8 @@ fn a_failover_publishes_the_events_that_sentinel_does() {
 fn a_handover_publishes_a_switch_but_no_odown() {
     let cluster = Cluster::start();
     let (master, target) = (cluster.master(), cluster.replica());
-    let mut listeners: Vec<Listener> = (0..3).map(|seat| Listener::at(&cluster, seat)).collect();
+    let mut listeners: Vec<Listener> =
+        (0..3).map(|member_id| Listener::at(&cluster, member_id)).collect();
     assert_eq!(cluster.redis_cli(target, &["sentinel", "failover", "mymaster"]), "OK");
     for listener in &mut listeners {
         listener.wait_for("+switch-master", cluster.port(master));
@@ -113,7 +116,7 @@ fn the_last_master_is_reported_while_there_is_no_master() {
     let last = cluster.replica();
     let port = cluster.port(master).to_owned();
     let mut listener = Listener::at(&cluster, last);
-    (0..3).filter(|seat| *seat != last).for_each(|seat| cluster.kill(seat));
+    (0..3).filter(|member_id| *member_id != last).for_each(|member_id| cluster.kill(member_id));
     listener.wait_for("+odown", &port);
     let ask = |name: &str| {
         let asked = Instant::now();

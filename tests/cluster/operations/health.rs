@@ -11,7 +11,9 @@ use crate::operations::recover::set;
 fn a_healthy_start_logs_no_warning() {
     let mut cluster = Cluster::start_with("lease = \"1s\"");
     cluster.stop_all();
-    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path"));
+    (0..3).for_each(|member_id| {
+        std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
+    });
     // First a bootstrap, then a restart. In each, n1 runs alone until it logs that it is waiting.
     for waits in ["waits for ", "follows no master"] {
         cluster.start_node(0);
@@ -28,7 +30,7 @@ fn a_healthy_start_logs_no_warning() {
         });
         cluster.stop_all();
     }
-    for log in (0..3).map(|seat| cluster.log(seat)) {
+    for log in (0..3).map(|member_id| cluster.log(member_id)) {
         // The warning about the open file limit depends on the machine.
         let warns = |line: &&str| {
             (line.contains("WARN") || line.contains("ERROR")) && !line.contains("ulimit")
@@ -57,10 +59,10 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     cluster.start_node(2);
     // The copy has also forgotten a ballot. Electing a higher one keeps n1 from deposing the new
     // master.
-    for seat in [1, 2, 1, 2] {
+    for member_id in [1, 2, 1, 2] {
         set(&cluster, "b");
-        cluster.stop(seat);
-        cluster.start_node(seat);
+        cluster.stop(member_id);
+        cluster.start_node(member_id);
     }
     set(&cluster, "b");
     cluster.start_node(0);

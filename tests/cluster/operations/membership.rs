@@ -14,7 +14,7 @@ fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
     let mut parts = text.split("[[node]]");
     let preamble = parts.next().expect("split returns a first part").to_owned();
     let nodes: Vec<&str> = parts.collect();
-    order.iter().fold(preamble, |text, seat| text + "[[node]]" + nodes[*seat])
+    order.iter().fold(preamble, |text, member_id| text + "[[node]]" + nodes[*member_id])
 }
 
 fn write_config(cluster: &Cluster, text: &str) {
@@ -28,9 +28,9 @@ fn copy(from: &Path, to: &Path) {
 
 /// Waits until every data directory has the file that identifies its cluster.
 fn wait_until_known(cluster: &Cluster) {
-    for seat in 0..cluster.addresses().len() {
+    for member_id in 0..cluster.addresses().len() {
         eventually("the data directory has a cluster record", || {
-            cluster.dir(seat).join("cluster").exists().then_some(())
+            cluster.dir(member_id).join("cluster").exists().then_some(())
         });
     }
 }
@@ -46,7 +46,8 @@ fn a_config_that_lists_other_nodes_is_refused_with_both_lists() {
         write_config(&cluster, &with_nodes(&cluster, &listed));
         let (exit, output) = cluster.refuses_to_start(lone);
         assert!(!exit.success(), "{output}");
-        let names: Vec<String> = (0..3).filter(|seat| listed.contains(seat)).map(name).collect();
+        let names: Vec<String> =
+            (0..3).filter(|member_id| listed.contains(member_id)).map(name).collect();
         let expected = format!("but the config lists {};", names.join(", "));
         assert!(
             output.contains("of the nodes n1, n2, n3,") && output.contains(&expected),
@@ -58,8 +59,8 @@ fn a_config_that_lists_other_nodes_is_refused_with_both_lists() {
     cluster.wait_until_caught_up(lone);
 }
 
-fn name(seat: usize) -> String {
-    format!("n{}", seat + 1)
+fn name(member_id: usize) -> String {
+    format!("n{}", member_id + 1)
 }
 
 #[test]
@@ -69,13 +70,13 @@ fn nodes_can_be_reordered_in_the_config_even_for_a_wiped_node() {
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
     write_config(&cluster, &with_nodes(&cluster, &[2, 0, 1]));
-    for seat in 0..3 {
-        cluster.stop(seat);
-        if seat == 1 {
-            std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path");
+    for member_id in 0..3 {
+        cluster.stop(member_id);
+        if member_id == 1 {
+            std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path");
         }
-        cluster.start_node(seat);
-        cluster.wait_until_caught_up(seat);
+        cluster.start_node(member_id);
+        cluster.wait_until_caught_up(member_id);
     }
     assert_eq!(cluster.redis_cli(cluster.master(), &["get", "a"]), "1");
 }
@@ -89,7 +90,9 @@ fn a_node_with_data_of_another_cluster_serves_nothing_and_reports_why() {
     cluster.stop_all();
     let kept = TempDir::new().expect("create a directory");
     copy(cluster.dir(2), &kept.path().join("n3"));
-    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path"));
+    (0..3).for_each(|member_id| {
+        std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
+    });
     // This is a different cluster, although it has the same config, id and node names.
     cluster.start_all();
     cluster.wait_until_healthy();
@@ -121,7 +124,9 @@ fn a_node_with_data_of_another_cluster_serves_nothing_and_reports_why() {
 fn nodes_waiting_to_bootstrap_name_the_missing_node() {
     let mut cluster = Cluster::start();
     cluster.stop_all();
-    (0..3).for_each(|seat| std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path"));
+    (0..3).for_each(|member_id| {
+        std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
+    });
     cluster.start_node(0);
     cluster.start_node(2);
     eventually("n1 names n2 alone", || {
@@ -161,12 +166,14 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     });
     assert!(refused.contains(&rack), "{refused}");
     assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1", "reads are still served");
-    let other = (0..3).find(|seat| *seat != master && *seat != dead).expect("a third node exists");
-    for seat in [master, other] {
+    let other = (0..3)
+        .find(|member_id| *member_id != master && *member_id != dead)
+        .expect("a third node exists");
+    for member_id in [master, other] {
         eventually("the node reports the missing zone", || {
-            cluster.report(seat)?.text("trouble").contains(&rack).then_some(())
+            cluster.report(member_id)?.text("trouble").contains(&rack).then_some(())
         });
-        let info = cluster.redis_cli(seat, &["cluster", "info"]);
+        let info = cluster.redis_cli(member_id, &["cluster", "info"]);
         assert!(info.starts_with("cluster_state:fail"), "{info}");
     }
     let status = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));

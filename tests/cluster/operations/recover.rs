@@ -9,15 +9,15 @@ use resp::Reply;
 use test_support::{Cluster, eventually, program, run};
 
 /// Returns whether `arakoon recover` succeeded, and what it printed.
-fn recover(cluster: &Cluster, seat: usize, arguments: &[&str]) -> (bool, String) {
-    let command = ["recover", "--node", &format!("n{}", seat + 1), "--config"];
+fn recover(cluster: &Cluster, member_id: usize, arguments: &[&str]) -> (bool, String) {
+    let command = ["recover", "--node", &format!("n{}", member_id + 1), "--config"];
     let output = run(Command::new(program()).args(command).arg(cluster.file()).args(arguments));
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-fn wipe(cluster: &Cluster, seat: usize) {
-    std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the path");
+fn wipe(cluster: &Cluster, member_id: usize) {
+    std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path");
 }
 
 /// Sets a key on whichever node is the master.
@@ -32,14 +32,14 @@ fn assert_has(cluster: &Cluster, key: &str) {
     assert_eq!(cluster.redis_cli(cluster.master(), &["get", key]), "yes");
 }
 
-/// Leaves the master stopped with 20 or more entries that no other node has, and the other two running with a new
-/// master. Returns the deposed master.
+/// Leaves the master stopped with 20 or more entries that no other node has, and the other two
+/// running with a new master. Returns the deposed master.
 pub fn depose_master_with_a_tail(cluster: &mut Cluster) -> usize {
     let master = cluster.master();
     let others = [(master + 1) % 3, (master + 2) % 3];
     let last = |cluster: &Cluster| cluster.report(master)?.number("last_index");
     let before = eventually("the node reports its last index", || last(cluster));
-    others.iter().for_each(|seat| cluster.kill(*seat));
+    others.iter().for_each(|member_id| cluster.kill(*member_id));
     let mut clients = Vec::new();
     eventually("the master has a tail", || {
         let mut client = TcpStream::connect(cluster.address(master)).ok()?;
@@ -48,7 +48,7 @@ pub fn depose_master_with_a_tail(cluster: &mut Cluster) -> usize {
         (last(cluster)? >= before + 20).then_some(())
     });
     cluster.kill(master);
-    others.iter().for_each(|seat| cluster.start_node(*seat));
+    others.iter().for_each(|member_id| cluster.start_node(*member_id));
     cluster.master();
     master
 }
@@ -122,10 +122,10 @@ fn an_empty_node_that_met_the_old_cluster_joins_the_new_one_and_every_node_can_b
     wipe(&cluster, 0);
     cluster.start_node(0);
     assert_has(&cluster, "paid");
-    for seat in 0..3 {
-        cluster.kill(seat);
-        wipe(&cluster, seat);
-        cluster.start_node(seat);
+    for member_id in 0..3 {
+        cluster.kill(member_id);
+        wipe(&cluster, member_id);
+        cluster.start_node(member_id);
         assert_has(&cluster, "paid");
     }
 }

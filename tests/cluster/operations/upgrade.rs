@@ -1,7 +1,8 @@
-//! Cluster versions on real nodes: bootstrap, rolling upgrade, rollback, and the refusal of an old program.
+//! Cluster versions on real nodes: bootstrap, rolling upgrade, rollback, and the refusal of an old
+//! program.
 //!
-//! `ARAKOON_RELEASED` names the program of an earlier release; `.ci/soak` builds each. The tests that need it say
-//! when they are skipped.
+//! `ARAKOON_RELEASED` names the program of an earlier release; `.ci/soak` builds each. The tests
+//! that need it say when they are skipped.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -11,9 +12,9 @@ use tempfile::TempDir;
 use test_support::{Cluster, eventually, program, released_program, report_skipped, run};
 
 /// Waits until a node has applied this cluster version.
-pub fn wait_for_version(cluster: &Cluster, seat: usize, version: u16) {
+pub fn wait_for_version(cluster: &Cluster, member_id: usize, version: u16) {
     eventually(&format!("cluster version {version}"), || {
-        (cluster.report(seat)?.number("cluster_version")? == u64::from(version)).then_some(())
+        (cluster.report(member_id)?.number("cluster_version")? == u64::from(version)).then_some(())
     });
 }
 
@@ -56,9 +57,9 @@ impl Upgrading {
     }
 
     /// Switches the nodes to a program one after the other, with a write after each.
-    fn roll(&mut self, seats: std::ops::Range<usize>, program: PathBuf) {
-        for seat in seats {
-            self.cluster.switch_program(seat, &program);
+    fn roll(&mut self, member_count: std::ops::Range<usize>, program: PathBuf) {
+        for member_id in member_count {
+            self.cluster.switch_program(member_id, &program);
             self.write();
         }
     }
@@ -71,7 +72,7 @@ impl Upgrading {
 #[test]
 fn a_new_cluster_has_the_highest_version() {
     let cluster = Cluster::start();
-    (0..3).for_each(|seat| wait_for_version(&cluster, seat, CLUSTER_VERSION));
+    (0..3).for_each(|member_id| wait_for_version(&cluster, member_id, CLUSTER_VERSION));
     wait_for_status(&cluster, "Cluster version 2; highest supported: n1 2, n2 2, n3 2.");
     assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "2");
 }
@@ -79,11 +80,12 @@ fn a_new_cluster_has_the_highest_version() {
 #[test]
 fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     let Some(mut it) = Upgrading::start() else { return };
-    // The master goes last, as the manual says. It dies each time, so that each version takes over from the other.
+    // The master goes last, as the manual says. It dies each time, so that each version takes over
+    // from the other.
     for _ in 0..3 {
-        let old = |seat: &usize| it.cluster.program(*seat) == it.released;
+        let old = |member_id: &usize| it.cluster.program(*member_id) == it.released;
         let master = it.cluster.master();
-        let next = (0..3).filter(old).find(|seat| *seat != master).unwrap_or(master);
+        let next = (0..3).filter(old).find(|member_id| *member_id != master).unwrap_or(master);
         it.roll(next..next + 1, program());
         let master = it.cluster.master();
         it.cluster.kill(master);
@@ -92,8 +94,9 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
         it.cluster.wait_until_healthy();
         it.write();
     }
-    // Even a cluster of version 0 reaches version 1 without waiting. Version 2 waits for ten minutes.
-    (0..3).for_each(|seat| wait_for_version(&it.cluster, seat, 1));
+    // Even a cluster of version 0 reaches version 1 without waiting. Version 2 waits for ten
+    // minutes.
+    (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, 1));
     wait_for_status(&it.cluster, "Upgrade: version 2 begins in 9m");
     assert_eq!(it.upgrade_command(), "2");
     it.write();
@@ -103,7 +106,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
 fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let Some(mut it) = Upgrading::start() else { return };
     let report = eventually("a report", || it.cluster.report(0));
-    // A cluster of version 0 moves to version 1 with its last old node, so only the others can go back.
+    // A cluster of version 0 moves to version 1 with its last old node, so only the others can go
+    // back.
     let is_version_0 = !report.has("cluster_identity");
     let upgraded = if is_version_0 { 0..2 } else { 0..3 };
     it.roll(upgraded.clone(), program());
@@ -124,7 +128,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     it.cluster.set_program(2, &program());
     it.cluster.start_node(2);
     eventually("the raise", || (it.upgrade_command() == "2").then_some(()));
-    (0..3).for_each(|seat| wait_for_version(&it.cluster, seat, CLUSTER_VERSION));
+    (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, CLUSTER_VERSION));
 
     it.cluster.stop(2);
     it.cluster.set_program(2, &it.released);

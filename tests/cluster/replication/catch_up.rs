@@ -11,12 +11,12 @@ use crate::load::{Load, Written};
 /// The number of 64 KiB values in the snapshot, which is enough for its transfer to be observed.
 const KEYS: usize = 200;
 
-/// Kills a node other than `seat` and checks that a write succeeds, which now needs the vote of
-/// `seat`.
-fn require_its_vote(cluster: &mut Cluster, seat: usize) {
+/// Kills a node other than `member_id` and checks that a write succeeds, which now needs the vote
+/// of `member_id`.
+fn require_its_vote(cluster: &mut Cluster, member_id: usize) {
     let master = cluster.master();
-    let other = (0..3).find(|other| *other != seat && *other != master);
-    // If `seat` is the master, either of the other nodes can be killed.
+    let other = (0..3).find(|other| *other != member_id && *other != master);
+    // If `member_id` is the master, either of the other nodes can be killed.
     cluster.kill(other.expect("a third node exists"));
     let answer = eventually("the remaining nodes acknowledge a write", || {
         let answer = cluster.call(cluster.master_now()?, &["SET", "rest", "1"]).ok()?;
@@ -114,19 +114,19 @@ fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
             let key = format!("big:{number}");
             cluster.call(cluster.master_now()?, &["SET", &key, &value]).ok()?;
         }
-        let base = |seat: usize| cluster.report(seat)?.number("log_base_index");
-        (0..3).all(|seat| base(seat).is_some_and(|base| base > 0)).then_some(())
+        let base = |member_id: usize| cluster.report(member_id)?.number("log_base_index");
+        (0..3).all(|member_id| base(member_id).is_some_and(|base| base > 0)).then_some(())
     });
-    for seat in 0..3 {
-        cluster.kill(seat);
-        std::fs::remove_dir_all(cluster.dir(seat)).expect("remove the directory");
-        cluster.start_node(seat);
-        cluster.wait_until_caught_up(seat);
-        let log = cluster.log(seat);
+    for member_id in 0..3 {
+        cluster.kill(member_id);
+        std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the directory");
+        cluster.start_node(member_id);
+        cluster.wait_until_caught_up(member_id);
+        let log = cluster.log(member_id);
         assert!(log.contains("caught up from a snapshot"), "{log}");
         const SCHED_OTHER: &str = "0";
         eventually("no thread has idle priority", || {
-            let threads = threads(cluster.pid(seat));
+            let threads = threads(cluster.pid(member_id));
             assert!(threads.iter().any(|(name, _)| name == "flush"), "{threads:?}");
             let ordinary =
                 |(name, policy): &(String, String)| name == "awake" || policy == SCHED_OTHER;
@@ -152,7 +152,7 @@ fn a_node_behind_the_compacted_log_receives_a_snapshot() {
     // The value is random, so that the snapshot does not compress and its transfer takes a while.
     let value: String = (0..64 * 1024).map(|_| fastrand::alphanumeric()).collect();
     let mut number = 0;
-    let others: Vec<usize> = (0..3).filter(|seat| *seat != replica).collect();
+    let others: Vec<usize> = (0..3).filter(|member_id| *member_id != replica).collect();
     eventually("the others have compacted the entries that it needs", || {
         for _ in 0..16 {
             number += 1;
@@ -160,8 +160,8 @@ fn a_node_behind_the_compacted_log_receives_a_snapshot() {
             let answer = cluster.call(cluster.master_now()?, &["SET", &key, &value]).ok()?;
             assert_eq!(answer, Reply::OK);
         }
-        let base = |seat: &usize| cluster.report(*seat)?.number("log_base_index");
-        others.iter().all(|seat| base(seat).is_some_and(|base| base > last)).then_some(())
+        let base = |member_id: &usize| cluster.report(*member_id)?.number("log_base_index");
+        others.iter().all(|member_id| base(member_id).is_some_and(|base| base > last)).then_some(())
     });
     cluster.start_node(replica);
     let (mut progress, mut chosen) = (BTreeSet::new(), None);
@@ -174,10 +174,10 @@ fn a_node_behind_the_compacted_log_receives_a_snapshot() {
     load.wait_for(100);
     let current_at = Instant::now();
     assert!(progress.iter().any(|text| text.starts_with("head, ")), "progress: {progress:?}");
-    let head = eventually("the node reports its snapshot", || {
+    let snapshot = eventually("the node reports its snapshot", || {
         cluster.report(replica)?.number("head_index")
     });
-    assert!(head > last, "the snapshot at {head} is not beyond the old log end {last}");
+    assert!(snapshot > last, "the snapshot at {snapshot} is not beyond the old log end {last}");
     eprintln!("its progress as status shows it: {progress:?}");
     require_its_vote(&mut cluster, replica);
     load.wait_for(100);

@@ -87,9 +87,9 @@ fn a_stalled_master_serves_no_stale_read() {
 
     let stalled_at = Instant::now();
     cluster.stall(stalled);
-    let others: Vec<usize> = (0..3).filter(|seat| *seat != stalled).collect();
+    let others: Vec<usize> = (0..3).filter(|member_id| *member_id != stalled).collect();
     eventually("the other nodes acknowledge a write", || {
-        let write = |seat: &usize| cluster.call(*seat, &["SET", "x", "new"]).ok();
+        let write = |member_id: &usize| cluster.call(*member_id, &["SET", "x", "new"]).ok();
         others.iter().filter_map(write).find(|answer| *answer == Reply::OK)
     });
     let took = stalled_at.elapsed();

@@ -88,8 +88,8 @@ fn a_handover_to_a_stalled_replica_is_aborted() {
 fn a_replica_without_a_majority_does_not_become_master_by_force() {
     let mut cluster = Cluster::start();
     let last = cluster.replica();
-    for seat in (0..3).filter(|seat| *seat != last) {
-        cluster.kill(seat);
+    for member_id in (0..3).filter(|member_id| *member_id != last) {
+        cluster.kill(member_id);
     }
     eventually("the node reports no master", || {
         cluster.redis_cli(last, &["ak.master"]).is_empty().then_some(())
@@ -145,8 +145,8 @@ fn subscribers_are_notified_of_a_new_master_and_stay_connected() {
         listener.write_all(b"PING\r\n").expect("send the request");
         read_until(listener, "pong");
     }
-    for seat in 0..3 {
-        let answer = cluster.redis_cli(seat, &["sentinel", "get-master-addr-by-name", "test"]);
+    for member_id in 0..3 {
+        let answer = cluster.redis_cli(member_id, &["sentinel", "get-master-addr-by-name", "test"]);
         assert_eq!(answer, format!("127.0.0.1\n{new}"));
     }
 }
@@ -157,16 +157,16 @@ fn every_discovery_command_on_every_node_names_the_master() {
     let master = cluster.master();
     let port = cluster.port(master).to_owned();
     eventually("all nodes know each other", || {
-        let knows_all = |seat: usize| {
-            let nodes = cluster.redis_cli(seat, &["cluster", "nodes"]);
+        let knows_all = |member_id: usize| {
+            let nodes = cluster.redis_cli(member_id, &["cluster", "nodes"]);
             nodes.lines().count() == 3 && !nodes.contains("fail")
         };
         (0..3).all(knows_all).then_some(())
     });
     let ids: Vec<String> =
-        (0..3).map(|seat| cluster.redis_cli(seat, &["cluster", "myid"])).collect();
-    for seat in 0..3 {
-        let ask = |arguments: &[&str]| cluster.redis_cli(seat, arguments);
+        (0..3).map(|member_id| cluster.redis_cli(member_id, &["cluster", "myid"])).collect();
+    for member_id in 0..3 {
+        let ask = |arguments: &[&str]| cluster.redis_cli(member_id, arguments);
         assert!(ask(&["cluster", "info"]).starts_with("cluster_state:ok"));
         assert_eq!(ask(&["sentinel", "ckquorum", "mymaster"]).split(' ').next(), Some("OK"));
         let nodes = ask(&["cluster", "nodes"]);
@@ -176,7 +176,7 @@ fn every_discovery_command_on_every_node_names_the_master() {
             .expect("the master is listed");
         assert!(line.contains("master") && line.ends_with("connected 0-16383"), "{line}");
         let role = ask(&["role"]);
-        match seat == master {
+        match member_id == master {
             true => {
                 assert!(role.starts_with("master"), "{role}");
                 let info = ask(&["info", "replication"]);

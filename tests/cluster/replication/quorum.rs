@@ -15,9 +15,9 @@ fn a_node_without_a_quorum_refuses_commands_until_a_second_node_returns() {
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "before", "1"]), "OK");
-    let others: Vec<usize> = (0..3).filter(|seat| *seat != master).collect();
-    for seat in &others {
-        cluster.kill(*seat);
+    let others: Vec<usize> = (0..3).filter(|member_id| *member_id != master).collect();
+    for member_id in &others {
+        cluster.kill(*member_id);
     }
 
     // The lease is still valid, so this write is proposed, but it cannot be chosen.
@@ -67,7 +67,7 @@ fn answers_without_quorum(cluster: &Cluster, master: usize) -> Vec<String> {
     for client in &mut clients {
         assert_eq!(client.call(&["SET", "before", "1"]).expect("a reply"), Reply::OK);
     }
-    (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.stall(seat));
+    (0..3).filter(|member_id| *member_id != master).for_each(|member_id| cluster.stall(member_id));
     let asked = clients.into_iter().map(|mut client| {
         std::thread::spawn(move || {
             let started = Instant::now();
@@ -103,7 +103,9 @@ fn proposed_writes_fail_with_uncertain_within_the_bound() {
         }
         attempts += 1;
         assert!(attempts < 5, "no write arrived before the lease expired: {answers:?}");
-        (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.resume(seat));
+        (0..3)
+            .filter(|member_id| *member_id != master)
+            .for_each(|member_id| cluster.resume(member_id));
     };
     for command in [&["SET", "after", "1"][..], &["GET", "before"]] {
         let started = Instant::now();
@@ -115,7 +117,7 @@ fn proposed_writes_fail_with_uncertain_within_the_bound() {
         assert!(started.elapsed() < BOUND, "the reply took {:?}", started.elapsed());
     }
 
-    (0..3).filter(|seat| *seat != master).for_each(|seat| cluster.resume(seat));
+    (0..3).filter(|member_id| *member_id != master).for_each(|member_id| cluster.resume(member_id));
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["get", "after"]), "", "a refused write was applied");
     assert_eq!(cluster.redis_cli(master, &["set", "after", "2"]), "OK");

@@ -22,14 +22,14 @@ const TRANSACTION: &str = "MULTI\nSET a 3\nGET a\nEXEC\n";
 #[test]
 fn errors_are_fast_when_the_other_nodes_are_killed() {
     for master_is_left in [true, false] {
-        query_last_node(master_is_left, |cluster, seat| cluster.kill(seat));
+        query_last_node(master_is_left, |cluster, member_id| cluster.kill(member_id));
     }
 }
 
 #[test]
 fn errors_are_fast_when_the_other_nodes_are_stalled() {
     for master_is_left in [true, false] {
-        query_last_node(master_is_left, |cluster, seat| cluster.stall(seat));
+        query_last_node(master_is_left, |cluster, member_id| cluster.stall(member_id));
     }
 }
 
@@ -40,8 +40,8 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     let last = if master_is_left { master } else { cluster.replica() };
     cluster.wait_until_caught_up(last);
     let (port, master_port) = (cluster.port(last).to_owned(), cluster.port(master).to_owned());
-    for seat in (0..3).filter(|seat| *seat != last) {
-        fault(&mut cluster, seat);
+    for member_id in (0..3).filter(|member_id| *member_id != last) {
+        fault(&mut cluster, member_id);
     }
 
     let left_at = Instant::now();

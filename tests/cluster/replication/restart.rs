@@ -27,8 +27,8 @@ fn killing_all_nodes_and_deleting_their_stores_loses_no_write() {
     load.wait_for(1000);
     cluster.kill_all();
     let written = load.stop();
-    for seat in 0..3 {
-        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("the path exists");
+    for member_id in 0..3 {
+        std::fs::remove_dir_all(cluster.dir(member_id).join("store")).expect("the path exists");
     }
     cluster.start_all();
     cluster.wait_until_healthy();
@@ -42,8 +42,8 @@ fn partial_store_files_left_by_a_kill_are_harmless() {
     load.wait_for(1000);
     cluster.kill_all();
     let written = load.stop();
-    for seat in 0..3 {
-        let dir = cluster.dir(seat);
+    for member_id in 0..3 {
+        let dir = cluster.dir(member_id);
         // Leave a partial flush journal, a spill file and a partial sled snapshot.
         std::fs::create_dir_all(dir.join("spill")).expect("create the path");
         for file in ["store.journal", "spill/0", "store/snap.0000000000000000.generating"] {

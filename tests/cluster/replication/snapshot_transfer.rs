@@ -8,8 +8,8 @@ use test_support::{Cluster, eventually};
 const SHORT_LOG: &str = "head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
 
 /// Flips a bit in the first block of a node's newest snapshot.
-pub fn damage_newest_snapshot(cluster: &Cluster, seat: usize) {
-    let files = std::fs::read_dir(cluster.dir(seat).join("heads")).expect("the path exists");
+pub fn damage_newest_snapshot(cluster: &Cluster, member_id: usize) {
+    let files = std::fs::read_dir(cluster.dir(member_id).join("heads")).expect("the path exists");
     let paths = files.flatten().map(|file| file.path());
     let newest = paths.filter(|path| path.extension().is_some_and(|it| it == "head")).max();
     let file = std::fs::File::options()

@@ -26,8 +26,9 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     };
     let mut cluster = Cluster::start();
     eventually("all nodes understand corrections", || {
-        let known = |seat| Some(!cluster.report(seat)?.text("cluster_identity").is_empty());
-        (0..3).all(|seat| known(seat) == Some(true)).then_some(())
+        let known =
+            |member_id| Some(!cluster.report(member_id)?.text("cluster_identity").is_empty());
+        (0..3).all(|member_id| known(member_id) == Some(true)).then_some(())
     });
     cluster.kill_all();
     let offset = cluster.file().with_file_name("offset");
@@ -66,6 +67,6 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     let left = |key: &str| cluster.redis_cli(master, &["ttl", key]).parse::<u64>().unwrap_or(0);
     assert!((3590..=3600).contains(&left("token")), "an absolute expiry time is not shifted");
     assert!((3500..=3600).contains(&left("session")), "the correction does not shorten a TTL");
-    let is_logged = (0..3).any(|seat| cluster.log(seat).contains("off real time"));
+    let is_logged = (0..3).any(|member_id| cluster.log(member_id).contains("off real time"));
     assert!(is_logged, "a node logs the clock error");
 }

@@ -16,7 +16,8 @@ fn call(client: &mut Client, line: &str) -> Reply {
     client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply")
 }
 
-/// Together the transactions need many times the budget of one entry, so most are deferred at least once.
+/// Together the transactions need many times the budget of one entry, so most are deferred at least
+/// once.
 #[test]
 fn concurrent_transactions_get_the_results_that_each_gets_alone() {
     let cluster = Cluster::start_with("lease = \"2s\"");
@@ -70,8 +71,8 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
     });
 }
 
-/// The release of cluster version 1 wrote this log and crashed on it at every start. It holds an XADD of 21 MiB, which
-/// no snapshot could hold, and a GEOSEARCHSTORE that computes a NaN score.
+/// The release of cluster version 1 wrote this log and crashed on it at every start. It holds an
+/// XADD of 21 MiB, which no snapshot could hold, and a GEOSEARCHSTORE that computes a NaN score.
 #[test]
 fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
     let mut cluster = open("crash-loop-1-sled", "sled");

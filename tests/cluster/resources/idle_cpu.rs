@@ -23,8 +23,9 @@ fn an_idle_node_hardly_uses_the_processor() {
     let cluster = Cluster::start();
     // Wait until the first snapshot, flush and log segment are done.
     std::thread::sleep(Duration::from_secs(1));
-    let used =
-        || -> Vec<Duration> { (0..3).map(|seat| processor_time(cluster.pid(seat))).collect() };
+    let used = || -> Vec<Duration> {
+        (0..3).map(|member_id| processor_time(cluster.pid(member_id))).collect()
+    };
     let (before, started) = (used(), Instant::now());
     std::thread::sleep(Duration::from_secs(5));
     let (after, elapsed) = (used(), started.elapsed());

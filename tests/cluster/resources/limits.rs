@@ -74,11 +74,11 @@ fn keys_of_megabytes_are_written_flushed_and_read_again() {
         client.set_timeout(REPLY_TIMEOUT);
         assert_eq!(client.call(&["GET", key]).expect("a reply"), Reply::bulk("second"));
     }
-    for seat in 0..3 {
+    for member_id in 0..3 {
         assert!(
-            cluster.report(seat).is_some(),
-            "node {seat} does not reply:\n{}",
-            cluster.log(seat)
+            cluster.report(member_id).is_some(),
+            "node {member_id} does not reply:\n{}",
+            cluster.log(member_id)
         );
     }
 }

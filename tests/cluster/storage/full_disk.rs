@@ -88,11 +88,11 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
     });
     assert!(refused.starts_with("MISCONF "), "{refused}");
     assert!(number > 100, "refused at once, after {number} writes");
-    for seat in 0..3 {
+    for member_id in 0..3 {
         assert!(
-            cluster.report(seat).is_some(),
-            "node {seat} does not reply:\n{}",
-            cluster.log(seat)
+            cluster.report(member_id).is_some(),
+            "node {member_id} does not reply:\n{}",
+            cluster.log(member_id)
         );
     }
     for read in [1, number / 2, number - 1] {
@@ -160,15 +160,15 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
             .map(|writer| writer.join().expect("the thread does not panic"))
             .collect()
     });
-    for seat in 0..3 {
+    for member_id in 0..3 {
         eventually("the flush waits for free space or has finished", || {
-            let waits = cluster.log(seat).contains("not enough disk space to flush");
-            let info = cluster.redis_cli(seat, &["INFO", "memory"]);
+            let waits = cluster.log(member_id).contains("not enough disk space to flush");
+            let info = cluster.redis_cli(member_id, &["INFO", "memory"]);
             (waits || info.contains("used_memory_dataset:0\r")).then_some(())
         });
     }
-    let waited =
-        (0..3).filter(|&seat| cluster.log(seat).contains("not enough disk space to flush"));
+    let waited = (0..3)
+        .filter(|&member_id| cluster.log(member_id).contains("not enough disk space to flush"));
     assert!(waited.count() > 0, "no node ran out of space");
     std::fs::remove_file(&ballast).expect("remove the path");
     eventually("writes are accepted again", || {
@@ -186,11 +186,11 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
             assert!(client.call(&command).expect("a reply") == expected, "{writer} {batch}");
         }
     }
-    for seat in 0..3 {
+    for member_id in 0..3 {
         assert!(
-            cluster.report(seat).is_some(),
-            "node {seat} does not reply:\n{}",
-            cluster.log(seat)
+            cluster.report(member_id).is_some(),
+            "node {member_id} does not reply:\n{}",
+            cluster.log(member_id)
         );
     }
     drop(cluster);

@@ -7,13 +7,13 @@ use test_support::{Cluster, eventually};
 const POISON: [(&str, &str); 1] = [("ARAKOON_PLANTED_PANIC", "poison")];
 
 /// Returns a cluster in which commands with the argument `poison` panic on these nodes.
-fn cluster_that_panics_on(seats: &[usize]) -> Cluster {
+fn cluster_that_panics_on(member_count: &[usize]) -> Cluster {
     let mut cluster = Cluster::start();
     write(&cluster, "before");
     cluster.set_environment(&POISON);
-    for &seat in seats {
-        cluster.stop(seat);
-        cluster.start_node(seat);
+    for &member_id in member_count {
+        cluster.stop(member_id);
+        cluster.start_node(member_id);
         cluster.wait_until_healthy();
     }
     cluster
@@ -25,10 +25,10 @@ fn write(cluster: &Cluster, key: &str) {
     });
 }
 
-fn make_master(cluster: &Cluster, seat: usize) {
+fn make_master(cluster: &Cluster, member_id: usize) {
     eventually("the node is master", || {
-        cluster.call(seat, &["CLUSTER", "FAILOVER"]).ok()?;
-        (cluster.master() == seat).then_some(())
+        cluster.call(member_id, &["CLUSTER", "FAILOVER"]).ok()?;
+        (cluster.master() == member_id).then_some(())
     });
 }
 
@@ -41,14 +41,14 @@ fn assert_recovered(cluster: &Cluster, is_applied: bool) {
     eventually("all nodes have the same snapshot", || {
         (cluster.call(cluster.master_now()?, &["SAVE"]).ok()? == Reply::OK).then_some(())?;
         cluster.wait_until_healthy();
-        let hash = |seat| Some(cluster.report(seat)?.text("head_hash").to_owned());
+        let hash = |member_id| Some(cluster.report(member_id)?.text("head_hash").to_owned());
         (hash(0)? == hash(1)? && hash(1)? == hash(2)?).then_some(())
     });
-    assert!((0..3).all(|seat| !cluster.log(seat).contains("STORES DIFFER")));
+    assert!((0..3).all(|member_id| !cluster.log(member_id).contains("STORES DIFFER")));
 }
 
-fn send_poison(cluster: &Cluster, seat: usize) -> String {
-    cluster.redis_cli(seat, &["MSET", "before", "2", "poison", "1"])
+fn send_poison(cluster: &Cluster, member_id: usize) -> String {
+    cluster.redis_cli(member_id, &["MSET", "before", "2", "poison", "1"])
 }
 
 #[test]
@@ -83,19 +83,20 @@ fn a_master_that_panics_alone_steps_down() {
     assert_recovered(&cluster, true);
 }
 
-/// The command was acknowledged, and panics only when all nodes replay it, as after an upgrade to a faulty version.
+/// The command was acknowledged, and panics only when all nodes replay it, as after an upgrade to a
+/// faulty version.
 #[test]
 fn an_acknowledged_command_is_skipped_only_at_the_operators_request() {
     let mut cluster = cluster_that_panics_on(&[]);
     assert_eq!(send_poison(&cluster, cluster.master()), "OK");
     cluster.kill_all();
-    for seat in 0..3 {
-        std::fs::remove_dir_all(cluster.dir(seat).join("store")).expect("remove the store");
+    for member_id in 0..3 {
+        std::fs::remove_dir_all(cluster.dir(member_id).join("store")).expect("remove the store");
     }
     cluster.start_all();
     eventually("a node asks for the flag", || {
         assert_eq!(cluster.master_now(), None);
-        (0..3).find(|seat| cluster.log(*seat).contains("--skip-failed-commands"))
+        (0..3).find(|member_id| cluster.log(*member_id).contains("--skip-failed-commands"))
     });
     cluster.stop(1);
     cluster.start_node_with_flag(1, "--skip-failed-commands");

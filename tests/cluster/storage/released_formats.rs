@@ -87,8 +87,8 @@ fn collections_in_their_first_format_open_without_loss() {
     }
 }
 
-/// The log has commands whose effect differs at cluster version 2. Its last entry asks for a snapshot, so the replay
-/// writes one at the same index as the old release did.
+/// The log has commands whose effect differs at cluster version 2. Its last entry asks for a
+/// snapshot, so the replay writes one at the same index as the old release did.
 #[test]
 fn a_log_of_cluster_version_1_replays_to_the_same_state() {
     // Replay once from the first snapshot, and once from the start of the log.

@@ -79,7 +79,7 @@ pub fn turn(
     node: &OneNode,
 ) -> Step {
     match session.handle(requests, out, node) {
-        Step::Long => session.handle_for_long(requests, out, node),
+        Step::Long => session.handle_blocking(requests, out, node),
         step => step,
     }
 }

@@ -69,18 +69,18 @@ impl RowsMut for MapRows {
         rows.cloned().collect::<Vec<_>>().iter().for_each(|row| self.delete(row));
     }
 
-    fn begin_part(&mut self) {
+    fn begin_savepoint(&mut self) {
         self.parts.push(self.replaced.len());
     }
 
-    fn keep_part(&mut self) {
+    fn release_savepoint(&mut self) {
         assert!(self.parts.pop().is_some(), "no part to keep");
         if self.parts.is_empty() {
             self.replaced.clear();
         }
     }
 
-    fn undo_part(&mut self) {
+    fn rollback_savepoint(&mut self) {
         let begin = self.parts.pop().expect("a part was begun");
         for (row, old) in self.replaced.drain(begin..).rev() {
             match old {

@@ -4,10 +4,10 @@ use arakoon::command::apply::{Mode, apply_batch_as};
 use arakoon::command::{Replies, batch};
 use arakoon::config::Allowed;
 use arakoon::keyspace::{
-    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Filled, Identity, Published,
+    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Published, ReadyKey,
     ScriptLimits,
 };
-use arakoon::node::{Answers, Keepers};
+use arakoon::node::{SubmissionReplies, TrackingClients};
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
     PeerInfo, Synced, Target,
@@ -41,9 +41,9 @@ pub struct Node {
     /// The number of long reads so far.
     pub long_reads: usize,
     /// The index of the newest snapshot.
-    pub head_index: u64,
+    pub snapshot_index: u64,
     /// The time of the newest snapshot.
-    pub head_stamp_ms: u64,
+    pub snapshot_stamp_ms: u64,
     /// The number of changes since that snapshot.
     pub changes: u64,
     /// Whether a client has requested a shutdown.
@@ -51,14 +51,14 @@ pub struct Node {
     /// Which clients may use DEBUG.
     pub debug_command: Allowed,
     /// Keys that received elements. The test takes them to wake blocked clients.
-    pub filled: Vec<Filled>,
+    pub filled: Vec<ReadyKey>,
     /// Whether SWAPDB has run since the test last cleared this flag.
     pub swapped: bool,
     /// Messages and events for subscribers, until the test takes them.
     pub published: Vec<Published>,
     /// The enabled classes of keyspace notifications.
     pub events: EventClasses,
-    pub changed: Vec<(Changed, Keepers)>,
+    pub changed: Vec<(Changed, TrackingClients)>,
 }
 
 /// The backend that sessions use.
@@ -88,7 +88,7 @@ impl Backend for OneNode {
         true
     }
 
-    fn put_in_order(&self) {}
+    fn sort_memtables(&self) {}
 
     fn lease(&self, _view_index: u64) -> Result<(), ClientRefusal> {
         self.0.lock().lease.clone().map_or(Ok(()), Err)
@@ -137,9 +137,9 @@ impl Backend for OneNode {
             peers: vec![peer],
             ballot: "1.n1".to_owned(),
             applied_index: node.index,
-            head_index: node.head_index,
-            head_stamp_ms: node.head_stamp_ms,
-            changes_since_head: node.changes,
+            snapshot_index: node.snapshot_index,
+            snapshot_stamp_ms: node.snapshot_stamp_ms,
+            changes_since_snapshot: node.changes,
             debug_command: node.debug_command,
             events: node.events,
             script_limits: ScriptLimits::read(&node.rows).expect("read the script limits"),
@@ -148,10 +148,10 @@ impl Backend for OneNode {
         }
     }
 
-    fn write_head(&self) -> Result<(), ClientRefusal> {
+    fn write_snapshot(&self) -> Result<(), ClientRefusal> {
         self.may_write()?;
         let mut node = self.0.lock();
-        (node.head_index, node.head_stamp_ms) = (node.index, node.stamp_ms);
+        (node.snapshot_index, node.snapshot_stamp_ms) = (node.index, node.stamp_ms);
         node.changes = 0;
         Ok(())
     }
@@ -212,14 +212,17 @@ impl OneNode {
             items: items.freeze(),
             count: 1,
             charge: 0,
-            keepers: Keepers::default(),
+            tracking_clients: TrackingClients::default(),
         };
         // A test may inject a failure, in which case the log clock does not advance.
         let _ = self.propose(submission);
     }
 
     /// Applies a submission immediately, in as many entries as its budget requires.
-    pub fn propose(&self, submission: ClientSubmission) -> Result<Answers, ClientRefusal> {
+    pub fn propose(
+        &self,
+        submission: ClientSubmission,
+    ) -> Result<SubmissionReplies, ClientRefusal> {
         let mut answers = self.apply_entry(submission.clone())?;
         while answers.replies.len() < submission.count as usize {
             let done = answers.replies.len() as u32;
@@ -232,7 +235,10 @@ impl OneNode {
         Ok(answers)
     }
 
-    fn apply_entry(&self, submission: ClientSubmission) -> Result<Answers, ClientRefusal> {
+    fn apply_entry(
+        &self,
+        submission: ClientSubmission,
+    ) -> Result<SubmissionReplies, ClientRefusal> {
         let mut node = self.0.lock();
         node.submissions += 1;
         if let Some(refusal) = &node.outcome {
@@ -243,7 +249,7 @@ impl OneNode {
         let index = node.index;
         node.rows.index = None;
         let mode = Mode::read(&node.rows, Replies::Wanted).expect("a map cannot fail");
-        let mode = Mode { notes_reads: submission.keepers.keep_reads(), ..mode };
+        let mode = Mode { notes_reads: submission.tracking_clients.tracks_any_reads(), ..mode };
         let effects =
             apply_batch_as(index, &entry, &mut node.rows, mode).expect("a map cannot fail");
         node.rows.index = Some(index);
@@ -252,8 +258,12 @@ impl OneNode {
         node.swapped |= effects.swapped;
         node.published.extend(effects.published);
         node.events = effects.events;
-        node.changed.push((effects.changed, submission.keepers));
+        node.changed.push((effects.changed, submission.tracking_clients));
         let time_ms = effects.stamp_ms;
-        Ok(Answers { replies: effects.replies, counted_later: effects.counted_later, time_ms })
+        Ok(SubmissionReplies {
+            replies: effects.replies,
+            pending_counts: effects.pending_counts,
+            time_ms,
+        })
     }
 }

@@ -51,11 +51,11 @@ fn all_or_nothing(
     keyspace: &mut Keyspace,
     change: impl FnOnce(&mut Keyspace) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    keyspace.begin_part();
+    keyspace.begin_savepoint();
     let changed = change(keyspace);
     match changed {
-        Ok(()) => keyspace.keep_part(),
-        Err(_) => keyspace.undo_part(),
+        Ok(()) => keyspace.release_savepoint(),
+        Err(_) => keyspace.rollback_savepoint(),
     }
     changed
 }

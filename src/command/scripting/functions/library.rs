@@ -31,7 +31,7 @@ impl Library {
         check_pair(&name, code.len())?;
         let limits =
             Limits::new(INSTRUCTIONS.min(INSTRUCTIONS_TOGETHER / count as u64), MEMORY_BYTES);
-        let ended = match with_engine(|engine| engine.load_library(body, limits.cautious())) {
+        let ended = match with_engine(|engine| engine.load_library(body, limits.conservative())) {
             Err(Stop::Memory) => Engine::new().load_library(body, limits),
             ended => ended,
         };

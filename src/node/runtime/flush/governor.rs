@@ -8,7 +8,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::store::Undrained;
+use crate::store::MemtableUsage;
 
 /// A flush starts once the memtables, or the unflushed log, reach this fraction of their limit.
 const FLUSH_THRESHOLD: f64 = 3.0 / 8.0;
@@ -23,11 +23,11 @@ const DELAY_MAX: Duration = Duration::from_millis(500);
 /// The limit on unflushed log, in bytes. A restart replays it.
 const LOG_BYTES_MAX: f64 = 2e9;
 /// The same limit in snapshot intervals. Log below a snapshot is kept only for the engine.
-const LOG_HEADS_MAX: f64 = 8.0;
+const LOG_SNAPSHOTS_MAX: f64 = 8.0;
 /// Even on a full disk, the limit on unflushed log is at least this many bytes.
 const LOG_BYTES_MIN: f64 = 128e6;
 /// A flush starts at this many frozen memtables, because each lookup searches all of them.
-const FROZEN_LAYERS_MAX: usize = 4;
+const FROZEN_MEMTABLES_MAX: usize = 4;
 /// Any backlog is flushed this long after the last flush.
 const INTERVAL: Duration = Duration::from_secs(300);
 /// The same interval while no writes arrive.
@@ -46,13 +46,13 @@ pub struct Backlog {
     /// The last index applied to the store.
     pub applied: u64,
     /// The last index flushed to the engine.
-    pub drained: u64,
+    pub flushed: u64,
     /// The size of the log between these two indexes.
     pub log_bytes: u64,
     /// The number of bytes that flushes may still write to the disk.
     pub budget_bytes: u64,
-    pub frozen_layers: usize,
-    pub layers: Undrained,
+    pub frozen_memtables: usize,
+    pub memtables: MemtableUsage,
 }
 
 /// The governor's decision.
@@ -63,7 +63,7 @@ pub enum Decision {
     /// Freeze the active memtable, then flush.
     Freeze,
     /// Flush the frozen memtables.
-    Drain,
+    Flush,
 }
 
 /// The flush policy of one node. The caller passes in the time.
@@ -71,18 +71,18 @@ pub enum Decision {
 pub struct Governor {
     log_bytes_max: f64,
     is_flushing: bool,
-    drained_at: Instant,
+    flushed_at: Instant,
     applied: u64,
     applied_at: Instant,
     released_at: Instant,
 }
 
 impl Governor {
-    pub fn new(applied: u64, head_every_bytes: u64, now: Instant) -> Governor {
+    pub fn new(applied: u64, snapshot_every_bytes: u64, now: Instant) -> Governor {
         Governor {
-            log_bytes_max: LOG_BYTES_MAX.min(LOG_HEADS_MAX * head_every_bytes as f64),
+            log_bytes_max: LOG_BYTES_MAX.min(LOG_SNAPSHOTS_MAX * snapshot_every_bytes as f64),
             is_flushing: false,
-            drained_at: now,
+            flushed_at: now,
             applied,
             applied_at: now,
             released_at: now,
@@ -92,20 +92,20 @@ impl Governor {
     pub fn decide(&mut self, backlog: &Backlog, now: Instant) -> Decision {
         self.note_updates(backlog.applied, now);
         if self.is_flushing {
-            if backlog.frozen_layers > 0 {
-                return Decision::Drain;
+            if backlog.frozen_memtables > 0 {
+                return Decision::Flush;
             }
             self.is_flushing = false;
-            self.drained_at = now;
+            self.flushed_at = now;
         }
         let interval = if self.is_paused(now) { INTERVAL_PAUSED } else { INTERVAL };
-        let waited = (now - self.drained_at).as_secs_f64() / interval.as_secs_f64();
+        let waited = (now - self.flushed_at).as_secs_f64() / interval.as_secs_f64();
         let is_due = self.filled(backlog) / FLUSH_THRESHOLD + waited >= 1.0;
-        let freezes = is_due && backlog.applied > backlog.drained;
-        self.is_flushing = freezes || backlog.frozen_layers >= FROZEN_LAYERS_MAX;
+        let freezes = is_due && backlog.applied > backlog.flushed;
+        self.is_flushing = freezes || backlog.frozen_memtables >= FROZEN_MEMTABLES_MAX;
         match self.is_flushing {
             true if freezes => Decision::Freeze,
-            true => Decision::Drain,
+            true => Decision::Flush,
             false => Decision::Wait,
         }
     }
@@ -142,12 +142,12 @@ impl Governor {
     fn filled(&self, backlog: &Backlog) -> f64 {
         let budget_bytes = (backlog.budget_bytes as f64).max(LOG_BYTES_MIN);
         let log = backlog.log_bytes as f64 / self.log_bytes_max.min(budget_bytes);
-        log.max(memory_filled(&backlog.layers))
+        log.max(memory_filled(&backlog.memtables))
     }
 }
 
-fn memory_filled(layers: &Undrained) -> f64 {
-    layers.memory_bytes as f64 / layers.memory_bytes_max.max(1) as f64
+fn memory_filled(memtables: &MemtableUsage) -> f64 {
+    memtables.memory_bytes as f64 / memtables.memory_bytes_max.max(1) as f64
 }
 
 /// Returns a value from 0, without a backlog, to 1, when a flush must not sleep.
@@ -156,16 +156,16 @@ fn urgency(filled: f64) -> f64 {
 }
 
 /// Returns how urgent it is to finish work that pins memtables in memory, from 0 to 1.
-pub fn memory_urgency(layers: &Undrained) -> f64 {
-    urgency(memory_filled(layers))
+pub fn memory_urgency(memtables: &MemtableUsage) -> f64 {
+    urgency(memory_filled(memtables))
 }
 
 /// Returns the write stall: the shortest time between two entries with client writes.
-pub fn write_delay(layers: &Undrained) -> Duration {
+pub fn write_delay(memtables: &MemtableUsage) -> Duration {
     // Count the changes that the engine has not received yet, as far as they are in memory.
-    let lacking_bytes = layers.changes_bytes.saturating_sub(layers.handed_bytes);
+    let lacking_bytes = memtables.changes_bytes.saturating_sub(memtables.written_bytes);
     let filled =
-        lacking_bytes.min(layers.memory_bytes) as f64 / layers.memory_bytes_max.max(1) as f64;
+        lacking_bytes.min(memtables.memory_bytes) as f64 / memtables.memory_bytes_max.max(1) as f64;
     let excess = (filled - STALL_THRESHOLD) / (FULL_STALL_THRESHOLD - STALL_THRESHOLD);
     DELAY_MAX.mul_f64(excess.clamp(0.0, 1.0).powi(3))
 }
@@ -174,27 +174,27 @@ pub fn write_delay(layers: &Undrained) -> Duration {
 mod tests {
     use super::*;
 
-    const HEAD_EVERY_BYTES: u64 = 1 << 28;
+    const SNAPSHOT_EVERY_BYTES: u64 = 1 << 28;
     const MEMORY_BYTES: usize = 512 << 20;
 
-    fn layers(filled: f64) -> Undrained {
+    fn memtables(filled: f64) -> MemtableUsage {
         let memory_bytes = (filled * MEMORY_BYTES as f64) as usize;
-        Undrained {
+        MemtableUsage {
             memory_bytes,
             memory_bytes_max: MEMORY_BYTES,
             changes_bytes: memory_bytes,
-            handed_bytes: 0,
+            written_bytes: 0,
         }
     }
 
     fn backlog(applied: u64) -> Backlog {
         Backlog {
             applied,
-            drained: 5,
+            flushed: 5,
             log_bytes: 1000,
             budget_bytes: u64::MAX,
-            frozen_layers: 0,
-            layers: layers(0.01),
+            frozen_memtables: 0,
+            memtables: memtables(0.01),
         }
     }
 
@@ -202,7 +202,7 @@ mod tests {
     /// continued until then or were `paused`.
     fn decision(backlog: Backlog, second: u64, paused: bool) -> Decision {
         let start = Instant::now();
-        let mut governor = Governor::new(5, HEAD_EVERY_BYTES, start);
+        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
         if paused {
             governor.decide(&Backlog { applied: backlog.applied, ..self::backlog(6) }, start);
         }
@@ -211,15 +211,15 @@ mod tests {
 
     #[test]
     fn each_threshold_starts_a_flush() {
-        let full = |part: f64| Backlog { layers: layers(part), ..backlog(6) };
+        let full = |part: f64| Backlog { memtables: memtables(part), ..backlog(6) };
         assert_eq!(decision(full(FLUSH_THRESHOLD - 0.01), 0, false), Decision::Wait);
         assert_eq!(decision(full(FLUSH_THRESHOLD), 0, false), Decision::Freeze);
         let log = |log_bytes| Backlog { log_bytes, ..backlog(6) };
         assert_eq!(decision(log(700 << 20), 0, false), Decision::Wait);
         assert_eq!(decision(log(800 << 20), 0, false), Decision::Freeze);
-        let frozen = |frozen_layers| Backlog { frozen_layers, ..backlog(6) };
-        assert_eq!(decision(frozen(FROZEN_LAYERS_MAX - 1), 0, false), Decision::Wait);
-        assert_eq!(decision(frozen(FROZEN_LAYERS_MAX), 0, false), Decision::Drain);
+        let frozen = |frozen_memtables| Backlog { frozen_memtables, ..backlog(6) };
+        assert_eq!(decision(frozen(FROZEN_MEMTABLES_MAX - 1), 0, false), Decision::Wait);
+        assert_eq!(decision(frozen(FROZEN_MEMTABLES_MAX), 0, false), Decision::Flush);
         assert_eq!(
             decision(backlog(6), 299, false),
             Decision::Freeze,
@@ -245,27 +245,27 @@ mod tests {
     #[test]
     fn a_flush_continues_until_no_frozen_memtable_is_left() {
         let now = Instant::now();
-        let mut governor = Governor::new(5, HEAD_EVERY_BYTES, now);
-        for (frozen_layers, decision) in [
-            (4, Decision::Drain),
-            (1, Decision::Drain),
-            (2, Decision::Drain),
+        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, now);
+        for (frozen_memtables, decision) in [
+            (4, Decision::Flush),
+            (1, Decision::Flush),
+            (2, Decision::Flush),
             (0, Decision::Wait),
             (3, Decision::Wait),
         ] {
-            let backlog = Backlog { frozen_layers, ..backlog(6) };
-            assert_eq!(governor.decide(&backlog, now), decision, "{frozen_layers} memtables");
+            let backlog = Backlog { frozen_memtables, ..backlog(6) };
+            assert_eq!(governor.decide(&backlog, now), decision, "{frozen_memtables} memtables");
         }
     }
 
     #[test]
     fn sleeps_shrink_as_the_backlog_grows() {
         let start = Instant::now();
-        let mut governor = Governor::new(5, HEAD_EVERY_BYTES, start);
+        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
         let worked = Duration::from_millis(1);
         let mut rests = |applied, part, second| {
             let (backlog, now) = (
-                Backlog { layers: layers(part), ..backlog(applied) },
+                Backlog { memtables: memtables(part), ..backlog(applied) },
                 start + Duration::from_secs(second),
             );
             governor.sleep_time(worked, &backlog, now).as_secs_f64() / worked.as_secs_f64()
@@ -286,7 +286,7 @@ mod tests {
     #[test]
     fn disk_space_is_released_sooner_when_writes_pause_or_space_is_scarce() {
         let start = Instant::now();
-        let mut governor = Governor::new(5, HEAD_EVERY_BYTES, start);
+        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
         let mut should_release_space = |applied, is_scarce, second| {
             let now = start + Duration::from_secs(second);
             governor.decide(&backlog(applied), now);
@@ -304,29 +304,29 @@ mod tests {
     fn saturated(entry_bytes: usize) -> (f64, f64, Duration) {
         const PIECE_BYTES: usize = 128 << 20;
         const PIECE_US: u64 = 2_000_000 + PIECE_BYTES as u64 / 25;
-        let (mut layers, mut proposed_us, mut admitted_bytes) = (layers(0.0), 0, 0);
+        let (mut memtables, mut proposed_us, mut admitted_bytes) = (memtables(0.0), 0, 0);
         let (mut memory_most, mut delay_most, mut began_us) = (0, Duration::ZERO, 0);
         let (warm_us, end_us) = (60_000_000, 300_000_000);
         for now_us in (0..end_us).step_by(1_000) {
-            let delay = write_delay(&layers);
-            if !layers.is_full() && now_us >= proposed_us + delay.as_micros() as u64 {
+            let delay = write_delay(&memtables);
+            if !memtables.is_full() && now_us >= proposed_us + delay.as_micros() as u64 {
                 proposed_us = now_us;
-                layers.memory_bytes += entry_bytes;
-                layers.changes_bytes += entry_bytes;
+                memtables.memory_bytes += entry_bytes;
+                memtables.changes_bytes += entry_bytes;
                 if now_us >= warm_us {
                     admitted_bytes += entry_bytes;
                 }
             }
             let worked_us = now_us - began_us;
-            layers.handed_bytes = (worked_us.saturating_sub(2_000_000) * 25) as usize;
+            memtables.written_bytes = (worked_us.saturating_sub(2_000_000) * 25) as usize;
             if worked_us >= PIECE_US {
                 began_us = now_us;
-                layers.handed_bytes = 0;
-                layers.memory_bytes -= PIECE_BYTES.min(layers.memory_bytes);
-                layers.changes_bytes = layers.memory_bytes;
+                memtables.written_bytes = 0;
+                memtables.memory_bytes -= PIECE_BYTES.min(memtables.memory_bytes);
+                memtables.changes_bytes = memtables.memory_bytes;
             }
             (memory_most, delay_most) =
-                (memory_most.max(layers.memory_bytes), delay_most.max(delay));
+                (memory_most.max(memtables.memory_bytes), delay_most.max(delay));
         }
         let pace = PIECE_BYTES as f64 / PIECE_US as f64;
         let updates_pace = admitted_bytes as f64 / (end_us - warm_us) as f64;

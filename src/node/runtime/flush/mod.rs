@@ -12,7 +12,7 @@ use super::disk_watch::DataDirectory;
 use super::report::timed;
 use super::shared::{IDLE_SLEEP, SLEEP_MAX, ThreadContext};
 use crate::paxos::Index;
-use crate::store::{DrainLimits, DrainProgress, StoreError};
+use crate::store::{FlushLimits, FlushProgress, StoreError};
 use crate::transaction_log::Reader;
 
 pub(super) use governor::{memory_urgency, write_delay};
@@ -26,12 +26,12 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Flushes until the node stops.
 pub(super) fn run(
     log: &Reader,
-    head_every_bytes: u64,
+    snapshot_every_bytes: u64,
     data_directory: &DataDirectory,
     context: &ThreadContext,
 ) {
     let now = Instant::now();
-    let governor = RefCell::new(Governor::new(context.store.applied(), head_every_bytes, now));
+    let governor = RefCell::new(Governor::new(context.store.applied(), snapshot_every_bytes, now));
     let mut flusher =
         Flusher { log, data_directory, context, governor, sync_at: now, lacks_space: false };
     while !context.stopping.load(Ordering::SeqCst) {
@@ -58,14 +58,14 @@ fn failed(error: StoreError) -> String {
 impl Flusher<'_> {
     fn backlog(&self) -> Result<Backlog, String> {
         let store = &self.context.store;
-        let drained = store.drained();
+        let flushed = store.flushed();
         Ok(Backlog {
             applied: store.applied(),
-            drained,
-            log_bytes: self.log.bytes_since(Index(drained + 1)),
+            flushed,
+            log_bytes: self.log.bytes_since(Index(flushed + 1)),
             budget_bytes: self.data_directory.flush_budget_bytes()?,
-            frozen_layers: store.frozen_layers(),
-            layers: store.undrained(),
+            frozen_memtables: store.frozen_memtables(),
+            memtables: store.unflushed(),
         })
     }
 
@@ -74,18 +74,18 @@ impl Flusher<'_> {
         let backlog = self.backlog()?;
         let decision = self.governor.get_mut().decide(&backlog, Instant::now());
         if decision == Decision::Freeze {
-            store.freeze_for_drain();
+            store.freeze_for_flush();
         }
         self.sync()?;
         let began = Instant::now();
-        let has_space = backlog.budget_bytes >= store.drain_step_bytes() as u64;
+        let has_space = backlog.budget_bytes >= store.flush_step_bytes() as u64;
         let progress = match has_space {
             true => self.flush_step(decision != Decision::Wait, backlog.budget_bytes)?,
-            false => DrainProgress::NoRoom,
+            false => FlushProgress::DiskFull,
         };
         let lacked_space =
-            std::mem::replace(&mut self.lacks_space, progress == DrainProgress::NoRoom);
-        if self.lacks_space && !lacked_space && backlog.frozen_layers > 0 {
+            std::mem::replace(&mut self.lacks_space, progress == FlushProgress::DiskFull);
+        if self.lacks_space && !lacked_space && backlog.frozen_memtables > 0 {
             tracing::warn!(
                 backlog.budget_bytes,
                 "not enough disk space to flush; memtables stay in memory until space is freed"
@@ -94,16 +94,16 @@ impl Flusher<'_> {
         match progress {
             // The engine serves no reads while it writes a batch, so the applier's scans need the
             // pauses in between.
-            DrainProgress::Worked | DrainProgress::Tidied => {
+            FlushProgress::Worked | FlushProgress::Maintenance => {
                 let worked = began.elapsed();
                 let is_urgent = self.throttle(worked).is_zero();
-                store.note_step(if is_urgent { 0 } else { worked.as_micros() as u64 });
+                store.adapt_batch_size(if is_urgent { 0 } else { worked.as_micros() as u64 });
             }
             // The step was short, or has already slept between its batches.
-            DrainProgress::Drained(_) => {}
-            DrainProgress::NoRoom if has_space => thread::sleep(RETRY),
-            DrainProgress::NoRoom => thread::sleep(IDLE_SLEEP),
-            DrainProgress::Idle => {
+            FlushProgress::Flushed(_) => {}
+            FlushProgress::DiskFull if has_space => thread::sleep(RETRY),
+            FlushProgress::DiskFull => thread::sleep(IDLE_SLEEP),
+            FlushProgress::Idle => {
                 let is_scarce = self.context.disk_watch.is_scarce();
                 if self.governor.get_mut().should_release_space(is_scarce, Instant::now()) {
                     store.reclaim_space().map_err(failed)?;
@@ -111,7 +111,7 @@ impl Flusher<'_> {
                 if decision != Decision::Wait {
                     // An open view may block the flush for a long time. Sort the memtables now, so
                     // that scans need not.
-                    store.put_frozen_in_order();
+                    store.sort_frozen_memtables();
                 }
                 thread::sleep(IDLE_SLEEP);
             }
@@ -120,25 +120,25 @@ impl Flusher<'_> {
     }
 
     /// Does one step of the store's background work, which includes flushing: see
-    /// [`crate::store::Store::drain_step`].
-    fn flush_step(&self, may_start: bool, budget_bytes: u64) -> Result<DrainProgress, String> {
+    /// [`crate::store::Store::flush_step`].
+    fn flush_step(&self, may_start: bool, budget_bytes: u64) -> Result<FlushProgress, String> {
         // No memtable ends at index 0, so this starts no new flush. One in progress continues.
         let log_durable =
             || if may_start { self.context.log_durable.load(Ordering::SeqCst) } else { 0 };
-        let limits = DrainLimits {
+        let limits = FlushLimits {
             log_durable: &log_durable,
             bytes_max: usize::try_from(budget_bytes).unwrap_or(usize::MAX),
             pause: &|worked| {
                 self.throttle(worked);
             },
         };
-        self.context.store.drain_step_within(&limits).map_err(failed)
+        self.context.store.flush_step_within(&limits).map_err(failed)
     }
 
     /// Syncs the engine, so that the log can be compacted up to the flushed index.
     fn sync(&mut self) -> Result<(), String> {
         let store = &self.context.store;
-        if store.drained() > store.synced() && Instant::now() >= self.sync_at {
+        if store.flushed() > store.synced() && Instant::now() >= self.sync_at {
             timed("slow store sync", || store.sync()).map_err(failed)?;
             self.context.log_writer.retry_compaction();
             self.sync_at = Instant::now() + RETRY;
@@ -155,7 +155,7 @@ impl Flusher<'_> {
             self.governor.borrow_mut().sleep_time(worked, &backlog, Instant::now())
         });
         let must_continue =
-            || self.context.stopping.load(Ordering::SeqCst) || store.drain_is_awaited();
+            || self.context.stopping.load(Ordering::SeqCst) || store.flush_is_awaited();
         if !sleep.is_zero() && !must_continue() {
             thread::sleep(sleep.min(SLEEP_MAX));
         }

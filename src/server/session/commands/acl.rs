@@ -31,8 +31,8 @@ pub fn auth(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     }
 }
 
-/// Accepts the default user, whatever the password, as Redis does when none is configured. A failure
-/// is recorded in the ACL log. `command` is AUTH or HELLO, as the client sent it.
+/// Accepts the default user, whatever the password, as Redis does when none is configured. A
+/// failure is recorded in the ACL log. `command` is AUTH or HELLO, as the client sent it.
 pub fn check_user(cx: Context, command: &[u8], user: &[u8]) -> Result<(), Reply> {
     if user == USER.as_bytes() {
         return Ok(());

@@ -41,7 +41,7 @@ pub fn bgsave(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
 
 /// Requests a snapshot without waiting for it, and replies with `status`.
 pub fn start_snapshot(cx: Context, status: &'static str) -> Result<Reply, Reply> {
-    cx.backend.write_head().map_err(|refusal| cx.refuse(&refusal, None))?;
+    cx.backend.write_snapshot().map_err(|refusal| cx.refuse(&refusal, None))?;
     Ok(Reply::Simple(status.into()))
 }
 

@@ -40,7 +40,7 @@ pub(super) fn stats(info: &NodeInfo) -> Reply {
         ("last_index", info.last_index),
         ("chosen_index", info.chosen_index),
         ("applied_index", info.applied_index),
-        ("head_index", info.head_index),
+        ("head_index", info.snapshot_index),
         ("lease_left_ms", info.lease_left_ms),
         ("uptime_ms", info.uptime_ms),
         ("memory_bytes", info.memory_bytes),

@@ -63,7 +63,7 @@ fn object(cx: Context, key: &[u8]) -> Reply {
                 Some(stored) => Ok(Some((encoding(&view, &stored)?, stored.bytes()?))),
                 None => Ok(None),
             });
-            found.map_err(ReadError::of_unlimited)
+            found.map_err(ReadError::into_store_error)
         });
     });
     let permitted = viewed.and_then(|index| backend.lease(index));

@@ -23,7 +23,7 @@ fn memory_stats(backend: &dyn Backend) -> Reply {
     let info = backend.info_with_process();
     let integer = |number: u64| Reply::Integer(number as i64);
     let keys = info.keys;
-    let part = info.layers_bytes as f64 * 100.0 / info.memory_bytes.max(1) as f64;
+    let part = info.memtables_bytes as f64 * 100.0 / info.memory_bytes.max(1) as f64;
     map([
         ("peak.allocated", integer(info.memory_peak_bytes)),
         ("total.allocated", integer(info.memory_bytes)),
@@ -31,10 +31,10 @@ fn memory_stats(backend: &dyn Backend) -> Reply {
         ("clients.slaves", integer(0)),
         ("clients.normal", integer(0)),
         ("aof.buffer", integer(0)),
-        ("overhead.total", integer(info.memory_bytes.saturating_sub(info.layers_bytes))),
+        ("overhead.total", integer(info.memory_bytes.saturating_sub(info.memtables_bytes))),
         ("keys.count", integer(keys)),
-        ("keys.bytes-per-key", integer(info.layers_bytes.checked_div(keys).unwrap_or(0))),
-        ("dataset.bytes", integer(info.layers_bytes)),
+        ("keys.bytes-per-key", integer(info.memtables_bytes.checked_div(keys).unwrap_or(0))),
+        ("dataset.bytes", integer(info.memtables_bytes)),
         ("dataset.percentage", Reply::Double(part)),
         (
             "peak.percentage",
@@ -46,9 +46,9 @@ fn memory_stats(backend: &dyn Backend) -> Reply {
 fn memory_doctor(backend: &dyn Backend) -> String {
     let info = backend.info_with_process();
     let mib = |bytes: u64| bytes >> 20;
-    let (used, layers) = (mib(info.memory_bytes), mib(info.layers_bytes));
+    let (used, unflushed) = (mib(info.memory_bytes), mib(info.memtables_bytes));
     let mut text = format!(
-        "The process uses {used} MiB, {layers} MiB of it for \
+        "The process uses {used} MiB, {unflushed} MiB of it for \
          memtables.\n"
     );
     if info.memory_total_bytes > 0 && info.memory_bytes > info.memory_total_bytes / 10 * 8 {

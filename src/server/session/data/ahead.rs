@@ -1,8 +1,9 @@
 //! Read-ahead: consecutive reads of a pipeline share one view and one lease check.
 //!
-//! The first read also runs the admitted reads that follow it, and their replies are kept here until
-//! their requests come up. This is linearizable because all of them had arrived when the view was
-//! taken, and no write lies between them. A reply is dropped if its request has to wait after all.
+//! The first read also runs the admitted reads that follow it, and their replies are kept here
+//! until their requests come up. This is linearizable because all of them had arrived when the view
+//! was taken, and no write lies between them. A reply is dropped if its request has to wait after
+//! all.
 
 use std::collections::VecDeque;
 
@@ -78,7 +79,7 @@ impl ReadAhead {
     pub fn read(&mut self, run: &Run, view: &View, rows: &dyn Rows) -> Result<(), StoreError> {
         let mut bytes = 0;
         let mut before = view.hits_and_misses();
-        rows.refuse_to_wait();
+        rows.disallow_engine_reads();
         for (read, call) in run.0.iter().skip(1) {
             let reply = match read(view, call.args()) {
                 Ok(reply) => reply,
@@ -89,7 +90,7 @@ impl ReadAhead {
                 }
                 Err(error) => return Err(error),
             };
-            if view.met_due() || view.exceeded().is_some() {
+            if view.saw_due_key() || view.exceeded().is_some() {
                 break;
             }
             let after = view.hits_and_misses();

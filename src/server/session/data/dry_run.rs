@@ -5,7 +5,7 @@ use resp::Reply;
 use super::reader::{NoResult, Observed};
 use super::{DataContext, scripts};
 use crate::command::admission::Admitted;
-use crate::command::outcome::{Failure, settle, within_allowance};
+use crate::command::outcome::{Failure, settle, within_quota};
 use crate::keyspace::View;
 use crate::server::session::context::Handled;
 use crate::store::StoreError;
@@ -17,7 +17,7 @@ pub fn on_view(call: Admitted, view: &View) -> Result<Option<Reply>, StoreError>
         view.note_write();
     }
     match call.dry_run().map_or(Ok(None), |dry_run| dry_run(view, call.args())) {
-        Ok(reply) => reply.map(|reply| within_allowance(reply, view, before)).transpose(),
+        Ok(reply) => reply.map(|reply| within_quota(reply, view, before)).transpose(),
         // The command is tried again with a larger budget, or else goes to the log. A script that
         // exceeds every budget gets the error instead, because it would delay all writes there.
         Err(Failure::Exceeded(_)) if !is_script => Ok(None),
@@ -44,7 +44,7 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
     let (cx, seed) = (data.cx, data.reader.seed());
     let (mut published, script_reads) = (Vec::new(), data.tracking.script_reads(cx));
     let reply = data.reader.view(cx, &mut |rows, now_ms, budget| {
-        let view = View::open(rows, cx.client.db(), now_ms, seed)?.allowing(budget);
+        let view = View::open(rows, cx.client.db(), now_ms, seed)?.with_quota(budget);
         let _running = scripts::register_running(cx, call, &view, budget);
         let reply = on_view(call, &view)?;
         script_reads.iter().for_each(|reads| reads.track(&view, budget));

@@ -1,7 +1,8 @@
 //! Commands that read or write the keyspace.
 //!
-//! A read runs on a view of the applied state ([`read`], `reader`). A write is added to the pipeline
-//! for the log ([`mod@write`]), unless a trial on a view shows that it changes nothing ([`dry_run`]).
+//! A read runs on a view of the applied state ([`read`], `reader`). A write is added to the
+//! pipeline for the log ([`mod@write`]), unless a trial on a view shows that it changes nothing
+//! ([`dry_run`]).
 
 mod ahead;
 pub mod dry_run;
@@ -29,7 +30,7 @@ pub struct DataContext<'a> {
 pub fn sort_rows(cx: Context) -> Result<(), Wait> {
     if !cx.backend.is_in_order() {
         cx.require_long_step()?;
-        cx.backend.put_in_order();
+        cx.backend.sort_memtables();
     }
     Ok(())
 }

@@ -47,7 +47,7 @@ pub fn run(
     let mut ahead = std::mem::take(&mut data.reader.ahead);
     let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
         let view = View::open(rows, db, now_ms, seed)?.until(cx.client.kill_flag());
-        let view = view.allowing(budget);
+        let view = view.with_quota(budget);
         if let Some(run) = &run {
             run.prefetch_rows(&view);
         }
@@ -64,7 +64,8 @@ pub fn run(
         }
         Ok((reply, observed))
     });
-    // Without a result the lease was not confirmed, so the replies that were read ahead are dropped.
+    // Without a result the lease was not confirmed, so the replies that were read ahead are
+    // dropped.
     let reply = match result {
         Ok(reply) => reply,
         Err(no_result) => return no_result.handle(cx, call.first_key()),

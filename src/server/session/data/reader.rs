@@ -15,7 +15,7 @@ use resp::Reply;
 
 use super::ahead::ReadAhead;
 use crate::command::scripting::trace;
-use crate::keyspace::{Allowance, Exceeded, View};
+use crate::keyspace::{Exceeded, ReadQuota, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response, Wait};
@@ -28,9 +28,9 @@ const ATTEMPTS_MAX: u32 = 3;
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
 /// The budget of a read that delays the next entry: a few milliseconds of work.
-pub const BRIEF: Allowance = Allowance { steps: 5000, reply_bytes: REPLY_BYTES_MAX };
+pub const BRIEF: ReadQuota = ReadQuota { steps: 5000, reply_bytes: REPLY_BYTES_MAX };
 /// The budget of a read on a frozen view: minutes of work.
-pub const LONG: Allowance = Allowance { steps: 200_000_000, reply_bytes: REPLY_BYTES_MAX };
+pub const LONG: ReadQuota = ReadQuota { steps: 200_000_000, reply_bytes: REPLY_BYTES_MAX };
 
 /// The reply to a command that panicked before it reached the log.
 pub const PANICKED: Reply = Reply::Error(Cow::Borrowed(
@@ -38,7 +38,7 @@ pub const PANICKED: Reply = Reply::Error(Cow::Borrowed(
 ));
 
 /// Reads rows at a time in milliseconds since the epoch, within a budget.
-type ReadAt<'a, T> = dyn FnMut(&dyn Rows, u64, Allowance) -> Result<(T, Observed), StoreError> + 'a;
+type ReadAt<'a, T> = dyn FnMut(&dyn Rows, u64, ReadQuota) -> Result<(T, Observed), StoreError> + 'a;
 
 /// The conditions that a read has met on its view.
 #[derive(Default)]
@@ -53,13 +53,17 @@ pub struct Observed {
 
 impl Observed {
     pub fn of(view: &View) -> Observed {
-        Observed { expired_key: view.met_due(), exceeded: view.exceeded(), write: view.met_write() }
+        Observed {
+            expired_key: view.saw_due_key(),
+            exceeded: view.exceeded(),
+            write: view.saw_write(),
+        }
     }
 
     /// Adds the conditions of another read, and clears the view's exceeded limit.
     pub fn add(&mut self, view: &View) {
-        self.expired_key |= view.met_due();
-        self.write |= view.met_write();
+        self.expired_key |= view.saw_due_key();
+        self.write |= view.saw_write();
         if let Some(limit) = view.take_exceeded() {
             self.exceeded = Some(limit.and(self.exceeded));
         }
@@ -250,7 +254,7 @@ fn read_on_suitable_view<T>(
     let mut result = None;
     let mut read_briefly = |result: &mut Option<_>| {
         let viewed = cx.backend.with_rows(&mut |rows| {
-            rows.refuse_to_put_in_order();
+            rows.disallow_sorting();
             *result = Some(read(rows, now_ms, BRIEF));
         });
         viewed.map_err(NoResult::Refused)

@@ -7,7 +7,7 @@ use super::reader::LONG;
 use crate::command::admission::Admitted;
 use crate::command::scripting::LuaCall;
 use crate::command::spec::Behaviour;
-use crate::keyspace::{Allowance, View};
+use crate::keyspace::{ReadQuota, View};
 use crate::lua::name_of;
 use crate::server::scripts::running::RunningGuard;
 use crate::server::session::context::Context;
@@ -21,7 +21,7 @@ pub fn register_running<'a>(
     cx: Context<'a>,
     call: Admitted,
     view: &View,
-    budget: Allowance,
+    budget: ReadQuota,
 ) -> Option<RunningGuard<'a>> {
     if budget != LONG {
         return None;
@@ -57,7 +57,7 @@ pub fn is_slow_to_compile(cx: Context, call: Admitted) -> bool {
 pub fn add_local_state(cx: Context, call: Admitted, mut reply: Reply) -> Reply {
     let (scripts, spec) = (&cx.shared.scripts, call.spec());
     match &mut reply {
-        Reply::Array(exists) if spec.does(Behaviour::AsksForScripts) => {
+        Reply::Array(exists) if spec.does(Behaviour::ChecksScriptsExist) => {
             for (exists, name) in exists.iter_mut().zip(&call.args()[2..]) {
                 if scripts.cache.find(name).is_some() {
                     *exists = Reply::Integer(1);

@@ -6,8 +6,8 @@ use resp::Reply;
 
 use super::reader::BRIEF;
 use crate::command::parse::{SYNTAX, integer, is};
-use crate::keyspace::{Allowance, View};
-use crate::node::Keeper;
+use crate::keyspace::{ReadQuota, View};
+use crate::node::TrackingClient;
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::tracking::Tracking;
 use crate::server::session::context::Context;
@@ -115,10 +115,10 @@ pub struct ScriptReads<'a> {
 impl ScriptReads<'_> {
     /// Tracks the keys that were read with this budget. It must be called before the view is
     /// released.
-    pub fn track(&self, view: &View, allowance: Allowance) {
+    pub fn track(&self, view: &View, quota: ReadQuota) {
         match view.take_read_by_script() {
             // A brief view delays the next entry, so no change can have been missed.
-            Some(keys) if allowance == BRIEF => self.tracking.note(self.client, keys.iter()),
+            Some(keys) if quota == BRIEF => self.tracking.note(self.client, keys.iter()),
             keys => self.tracking.invalidate_for(self.client, keys.as_deref()),
         }
     }
@@ -244,18 +244,22 @@ impl ClientTracking {
     }
 
     /// Returns the settings that accompany this client's items in the log.
-    pub fn keeper(&self, client: &ClientState) -> Option<Keeper> {
+    pub fn tracking_client(&self, client: &ClientState) -> Option<TrackingClient> {
         let mode = self.0.as_ref()?;
-        Some(Keeper { client: client.id(), reads: mode.reads_in_log, no_loop: mode.no_loop })
+        Some(TrackingClient {
+            client: client.id(),
+            reads: mode.reads_in_log,
+            no_loop: mode.no_loop,
+        })
     }
 
     /// Returns the settings for a submission that ends now, and resets them for the next one.
-    pub fn take_keeper(&mut self, client: &ClientState) -> Option<Keeper> {
-        let keeper = self.keeper(client);
+    pub fn take_tracking_client(&mut self, client: &ClientState) -> Option<TrackingClient> {
+        let tracking_client = self.tracking_client(client);
         if let Some(mode) = &mut self.0 {
             mode.reads_in_log = false;
         }
-        keeper
+        tracking_client
     }
 
     /// Ends the effect of CLIENT CACHING, which applies to one command.

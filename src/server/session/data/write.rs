@@ -68,7 +68,7 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     }
     data.pipeline.push_command(cx.client.db(), call, seed, estimate);
     data.tracking.track_in_log();
-    Ok(Response::Batched { is_last: spec.does(Behaviour::AnswersLater) })
+    Ok(Response::Batched { is_last: spec.does(Behaviour::RepliesLater) })
 }
 
 /// Estimates the size of a command's result in bytes. Earlier commands that have not been applied
@@ -81,9 +81,9 @@ pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
     let mut found = None;
     // If the view is refused or fails, the write itself will too.
     let _ = cx.backend.with_rows(&mut |rows| {
-        let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.allowing(BRIEF));
+        let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.with_quota(BRIEF));
         found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());
     });
     let estimate = found.unwrap_or_else(|| size_estimate::worst(spec, args));
-    if size_estimate::multiplies(spec, args) { estimate.max(largest) } else { estimate }
+    if size_estimate::duplicates_value(spec, args) { estimate.max(largest) } else { estimate }
 }

@@ -69,7 +69,7 @@ impl BlockedCall {
         let timeout_ms = (waits.timeout_ms)(waits.timeout)?;
         let until_us =
             (timeout_ms > 0).then(|| cx.now_us().saturating_add(timeout_ms.saturating_mul(1000)));
-        let client = (cx.client.connection().cloned(), data.tracking.keeper(cx.client));
+        let client = (cx.client.connection().cloned(), data.tracking.tracking_client(cx.client));
         let id = cx.shared.blocked.enter(client, cx.client.db(), call, (waits.keys, waits.sharing));
         Ok(BlockedCall { id, until_us, found_empty: false, rounds: 0, repeated_args: None })
     }
@@ -106,7 +106,7 @@ impl BlockedCall {
         let cx = data.cx;
         data.tracking.track(cx, call.keys());
         let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
-            let view = View::open(rows, cx.client.db(), now_ms, 0)?.allowing(budget);
+            let view = View::open(rows, cx.client.db(), now_ms, 0)?.with_quota(budget);
             let args = match &self.repeated_args {
                 Some(args) => Ok(args.clone()),
                 None => with_last_ids(&view, call.args()).map(Arc::new),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use resp::Reply;
 
-use crate::command::apply::CountedLater;
+use crate::command::apply::PendingCount;
 use crate::keyspace::Removal;
 use crate::server::session::transaction::layout::Layout;
 use crate::server::{Backend, ClientRefusal};
@@ -23,7 +23,7 @@ pub struct IncompleteReply {
     reply: Reply,
     /// The layout, if the reply is that of a transaction.
     layout: Option<Layout>,
-    missing: Vec<CountedLater>,
+    missing: Vec<PendingCount>,
     /// When the wait began, by the log clock.
     since_ms: Option<u64>,
 }
@@ -38,7 +38,7 @@ impl IncompleteReply {
     pub fn new(
         reply: Reply,
         layout: Option<Layout>,
-        missing: Vec<CountedLater>,
+        missing: Vec<PendingCount>,
     ) -> IncompleteReply {
         IncompleteReply { reply, layout, missing, since_ms: None }
     }

@@ -30,7 +30,7 @@ impl DeletionSlots {
         transaction: &TransactionState,
         spec: &Spec,
     ) -> Result<(), Wait> {
-        let deletes_range = |spec: &Spec| spec.does(Behaviour::AnswersLater);
+        let deletes_range = |spec: &Spec| spec.does(Behaviour::RepliesLater);
         let slots = match spec.kind {
             Kind::Connection(Connection::Exec) => {
                 transaction.calls(0).filter(|(_, call)| deletes_range(call.spec())).count()

@@ -1,8 +1,8 @@
 //! Commands that wait for something other than their own submission.
 //!
 //! Such a command checks its condition. If it does not hold, the session is parked: the connection
-//! sleeps until it is woken (`server/blocking`) or a timeout passes, and the command checks again. A
-//! session waits for one thing at a time.
+//! sleeps until it is woken (`server/blocking`) or a timeout passes, and the command checks again.
+//! A session waits for one thing at a time.
 
 pub mod blocked;
 pub mod counted;

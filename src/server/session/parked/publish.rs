@@ -19,8 +19,8 @@ use crate::server::session::context::{Context, Handled, Lookahead, Response, Wai
 /// The most messages of one client that are sent together.
 const RUN_MAX: usize = 1000;
 
-/// The messages that a session has sent but not replied to. They belong to the first requests of its
-/// queue, in order.
+/// The messages that a session has sent but not replied to. They belong to the first requests of
+/// its queue, in order.
 #[derive(Default)]
 pub struct Publisher {
     in_flight: VecDeque<InFlight>,

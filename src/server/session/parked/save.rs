@@ -21,7 +21,7 @@ const SAVE_FAILURES_MAX: u64 = 3;
 /// Implements SAVE: waits until this node has a snapshot that includes everything applied so far.
 pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
     let permitted =
-        if parking.is_parked() { cx.backend.may_write() } else { cx.backend.write_head() };
+        if parking.is_parked() { cx.backend.may_write() } else { cx.backend.write_snapshot() };
     if let Err(refusal) = permitted {
         return Ok(cx.refuse_read(refusal, None));
     }
@@ -33,10 +33,11 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
     let step = saving.check(&info, now_us);
     let retry_in_us = (saving.quiet_since_us + SAVE_ASKS_EVERY_US).saturating_sub(now_us);
     parking.parked = Some(Parked::Save(saving));
-    let wait = Wait::Park(Some(Awaited::HeadEnded), Some(Duration::from_micros(retry_in_us)));
+    let wait =
+        Wait::Park(Some(Awaited::SnapshotFinished), Some(Duration::from_micros(retry_in_us)));
     match step {
         SaveStep::Wait => Err(wait),
-        SaveStep::Ask => match cx.backend.write_head() {
+        SaveStep::Ask => match cx.backend.write_snapshot() {
             Ok(()) => Err(wait),
             Err(refusal) => Ok(cx.refuse_read(refusal, None)),
         },
@@ -75,30 +76,30 @@ impl Saving {
     fn new(info: &NodeInfo, now_us: u64) -> Saving {
         Saving {
             wanted: info.applied_index,
-            newest: info.head_index,
+            newest: info.snapshot_index,
             since_us: now_us,
             quiet_since_us: now_us,
             in_progress: false,
-            failures_before: info.head_failures,
+            failures_before: info.snapshot_failures,
         }
     }
 
     fn check(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
-        if info.head_index >= self.wanted {
+        if info.snapshot_index >= self.wanted {
             return SaveStep::Done;
         }
-        let was_in_progress = std::mem::replace(&mut self.in_progress, info.head_in_progress);
-        if info.head_index != self.newest {
+        let was_in_progress = std::mem::replace(&mut self.in_progress, info.snapshot_in_progress);
+        if info.snapshot_index != self.newest {
             // This snapshot was requested earlier, and no other could be requested while it was
             // pending.
-            self.newest = info.head_index;
+            self.newest = info.snapshot_index;
             (self.since_us, self.quiet_since_us) = (now_us, now_us);
             return SaveStep::Ask;
         }
-        if info.head_failures - self.failures_before >= SAVE_FAILURES_MAX {
+        if info.snapshot_failures - self.failures_before >= SAVE_FAILURES_MAX {
             return SaveStep::GiveUp;
         }
-        if info.head_in_progress || was_in_progress {
+        if info.snapshot_in_progress || was_in_progress {
             self.quiet_since_us = now_us;
             return SaveStep::Wait;
         }
@@ -119,12 +120,12 @@ mod tests {
 
     const S: u64 = 1_000_000;
 
-    fn node(head_index: u64, head_in_progress: bool) -> NodeInfo {
-        NodeInfo { applied_index: 10, head_index, head_in_progress, ..NodeInfo::default() }
+    fn node(snapshot_index: u64, snapshot_in_progress: bool) -> NodeInfo {
+        NodeInfo { applied_index: 10, snapshot_index, snapshot_in_progress, ..NodeInfo::default() }
     }
 
     #[test]
-    fn save_asks_again_and_gives_up_when_no_head_comes() {
+    fn save_asks_again_and_gives_up_when_no_snapshot_comes() {
         let mut saving = Saving::new(&node(4, false), 0);
         let mut asked = Vec::new();
         let gave_up_s = (0..1000).find(|second| match saving.check(&node(4, false), second * S) {
@@ -158,11 +159,11 @@ mod tests {
     }
 
     #[test]
-    fn save_gives_up_when_heads_fail_one_after_the_other() {
+    fn save_gives_up_when_snapshots_fail_one_after_the_other() {
         let mut saving = Saving::new(&node(4, false), 0);
         for round in 0..3 {
-            let step =
-                saving.check(&NodeInfo { head_failures: round + 1, ..node(4, false) }, round * S);
+            let step = saving
+                .check(&NodeInfo { snapshot_failures: round + 1, ..node(4, false) }, round * S);
             assert_eq!(step, if round < 2 { SaveStep::Wait } else { SaveStep::GiveUp });
         }
     }

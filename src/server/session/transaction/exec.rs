@@ -9,7 +9,7 @@ use super::{Transaction, TransactionState, on_view};
 use crate::command::admission::Admitted;
 use crate::command::batch::{self, Watch};
 use crate::command::delete_only::adds_nothing;
-use crate::command::size_estimate::of_many;
+use crate::command::size_estimate::of_multi_key_read;
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
@@ -75,7 +75,8 @@ fn run_queued(
         watches.clear();
     }
     data.tracking.track_in_log();
-    let unbounded = transaction.calls().map(|call| of_many(call.spec(), call.args())).max();
+    let unbounded =
+        transaction.calls().map(|call| of_multi_key_read(call.spec(), call.args())).max();
     let item = TransactionItem {
         level: level(transaction),
         seed: transaction.any(Spec::runs_lua).then(|| data.reader.seed()),
@@ -86,7 +87,7 @@ fn run_queued(
         let db = cx.client.db();
         let calls = transaction.calls().map(|call| (db, call.args()));
         data.pipeline.push_transaction(exec, item, calls, Layout::of_writes(db, transaction));
-        let is_last = transaction.any(|spec| spec.does(Behaviour::AnswersLater));
+        let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater));
         return Ok(Response::Batched { is_last });
     }
     Ok(match Layout::split(cx, data.tracking, transaction) {

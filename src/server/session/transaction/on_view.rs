@@ -17,7 +17,7 @@ use crate::command::limits::may_be_limit_error;
 use crate::command::outcome::run_read;
 use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Spec};
-use crate::keyspace::{Allowance, ChannelMessage, Exceeded, ReadError, View};
+use crate::keyspace::{ChannelMessage, Exceeded, ReadError, ReadQuota, View};
 use crate::server::session::commands;
 use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
@@ -185,7 +185,8 @@ impl<'a> Job<'a> {
                 break;
             }
         }
-        // Only the log can roll a transaction back, so a script in one that hits a limit has to run there.
+        // Only the log can roll a transaction back, so a script in one that hits a limit has to run
+        // there.
         let hit_limit =
             parts.iter().any(|part| part.reply.as_ref().is_some_and(may_be_limit_error));
         let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
@@ -201,7 +202,7 @@ struct Views<'a> {
     rows: &'a dyn Rows,
     now_ms: u64,
     seed: u64,
-    left: Allowance,
+    left: ReadQuota,
     killed: &'a AtomicBool,
     opened: BTreeMap<u8, View<'a>>,
     observed: Observed,

@@ -3,11 +3,11 @@
 use std::io::Write;
 
 use super::format::{BLOCK_BYTES, block_checksum, encode_footer, header};
-use super::{HeadError, HeadFooter, HeadMeta, ROW_BYTES_MAX};
+use super::{ROW_BYTES_MAX, SnapshotError, SnapshotFooter, SnapshotMeta};
 
 /// The totals of a finished snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HeadSummary {
+pub struct SnapshotSummary {
     /// The BLAKE3 hash of the uncompressed rows. It is the same on every node for the same index.
     pub hash: [u8; 32],
     /// The uncompressed size of all rows and values.
@@ -19,9 +19,9 @@ pub struct HeadSummary {
 }
 
 /// Writes one snapshot. The caller syncs and renames the finished file.
-pub struct HeadWriter<W: Write> {
+pub struct SnapshotWriter<W: Write> {
     file: W,
-    meta: HeadMeta,
+    meta: SnapshotMeta,
     /// The number of bytes written to `file`.
     offset: u64,
     /// The uncompressed rows of the current block.
@@ -35,15 +35,15 @@ pub struct HeadWriter<W: Write> {
     bytes: u64,
 }
 
-impl<W: Write> HeadWriter<W> {
+impl<W: Write> SnapshotWriter<W> {
     /// Starts a snapshot. It is written one block at a time, about 64 KiB before compression.
-    pub fn new(mut file: W, meta: HeadMeta) -> Result<Self, HeadError> {
+    pub fn new(mut file: W, meta: SnapshotMeta) -> Result<Self, SnapshotError> {
         let cluster_id_bytes = meta.cluster_id.len();
         assert!(cluster_id_bytes <= 0xffff, "the cluster id is too long: {cluster_id_bytes} bytes");
         assert!(meta.members.len() <= 255, "too many members: {}", meta.members.len());
         let header = header();
         file.write_all(&header)?;
-        Ok(HeadWriter {
+        Ok(SnapshotWriter {
             file,
             meta,
             offset: header.len() as u64,
@@ -60,7 +60,7 @@ impl<W: Write> HeadWriter<W> {
 
     /// Adds a row. Rows must be strictly ascending, and a row with its value must not exceed
     /// [`ROW_BYTES_MAX`].
-    pub fn push(&mut self, row: &[u8], value: &[u8]) -> Result<(), HeadError> {
+    pub fn push(&mut self, row: &[u8], value: &[u8]) -> Result<(), SnapshotError> {
         assert!(
             self.last.as_deref().is_none_or(|last| last < row),
             "row {} does not ascend after {}",
@@ -89,7 +89,7 @@ impl<W: Write> HeadWriter<W> {
         Ok(())
     }
 
-    fn end_block(&mut self) -> Result<(), HeadError> {
+    fn end_block(&mut self) -> Result<(), SnapshotError> {
         // Hash the whole block at once: BLAKE3 uses SIMD for a long input, but not for single rows.
         self.hasher.update(&self.block);
         let stored = lz4_flex::block::compress(&self.block);
@@ -109,19 +109,19 @@ impl<W: Write> HeadWriter<W> {
         Ok(())
     }
 
-    fn write(&mut self, bytes: &[u8]) -> Result<(), HeadError> {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
         self.file.write_all(bytes)?;
         self.offset += bytes.len() as u64;
         Ok(())
     }
 
     /// Writes the index and the footer, and flushes the writer.
-    pub fn finish(mut self) -> Result<HeadSummary, HeadError> {
+    pub fn finish(mut self) -> Result<SnapshotSummary, SnapshotError> {
         if self.block_rows > 0 {
             self.end_block()?;
         }
         let index = std::mem::take(&mut self.index);
-        let footer = HeadFooter {
+        let footer = SnapshotFooter {
             meta: std::mem::take(&mut self.meta),
             rows: self.rows,
             bytes: self.bytes,
@@ -133,7 +133,7 @@ impl<W: Write> HeadWriter<W> {
         self.write(&index)?;
         self.write(&encode_footer(&footer))?;
         self.file.flush()?;
-        Ok(HeadSummary {
+        Ok(SnapshotSummary {
             hash: footer.hash,
             bytes: footer.bytes,
             rows: footer.rows,

@@ -6,20 +6,20 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn meta() -> HeadMeta {
-    HeadMeta {
+fn meta() -> SnapshotMeta {
+    SnapshotMeta {
         cluster_id: "demo".into(),
         index: 42,
-        ballot: HeadBallot { round: 7, node: 2, incarnation: 9 },
+        ballot: SnapshotBallot { round: 7, node: 2, incarnation: 9 },
         members: vec![1, 9, 3],
         keys: 5,
         stamp_ms: 1_700_000_000_000,
     }
 }
 
-fn write(rows: &BTreeMap<Vec<u8>, Vec<u8>>) -> (Vec<u8>, HeadSummary) {
+fn write(rows: &BTreeMap<Vec<u8>, Vec<u8>>) -> (Vec<u8>, SnapshotSummary) {
     let mut file = Vec::new();
-    let mut writer = HeadWriter::new(&mut file, meta()).expect("starts");
+    let mut writer = SnapshotWriter::new(&mut file, meta()).expect("starts");
     for (row, value) in rows {
         writer.push(row, value).expect("takes a row");
     }
@@ -28,10 +28,10 @@ fn write(rows: &BTreeMap<Vec<u8>, Vec<u8>>) -> (Vec<u8>, HeadSummary) {
     (file, summary)
 }
 
-fn read(file: Vec<u8>) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, HeadError> {
-    let head = HeadReader::open(file)?;
-    head.verify()?;
-    head.rows().map(|row| row.map(|(row, value)| (row.to_vec(), value.to_vec()))).collect()
+fn read(file: Vec<u8>) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, SnapshotError> {
+    let snapshot = SnapshotReader::open(file)?;
+    snapshot.verify()?;
+    snapshot.rows().map(|row| row.map(|(row, value)| (row.to_vec(), value.to_vec()))).collect()
 }
 
 /// Returns rows that fill at least three blocks. One row is larger than a block.
@@ -52,10 +52,10 @@ fn sample() -> BTreeMap<Vec<u8>, Vec<u8>> {
 fn read_back_as_written() {
     for rows in [BTreeMap::new(), BTreeMap::from([(vec![1], vec![2])]), sample()] {
         let (file, summary) = write(&rows);
-        let head = HeadReader::open(file.clone()).expect("opens");
-        assert_eq!(head.footer().meta, meta());
-        assert_eq!(head.footer().hash, summary.hash);
-        assert_eq!(head.footer().rows, rows.len() as u64);
+        let snapshot = SnapshotReader::open(file.clone()).expect("opens");
+        assert_eq!(snapshot.footer().meta, meta());
+        assert_eq!(snapshot.footer().hash, summary.hash);
+        assert_eq!(snapshot.footer().rows, rows.len() as u64);
         assert_eq!(read(file).expect("verifies"), rows);
     }
 }
@@ -63,9 +63,9 @@ fn read_back_as_written() {
 #[test]
 fn rows_are_found_from_any_row_on() {
     let rows = sample();
-    let head = HeadReader::open(write(&rows).0).expect("opens");
+    let snapshot = SnapshotReader::open(write(&rows).0).expect("opens");
     for first in rows.keys().step_by(97).cloned().chain([vec![0, 0, 3, 3, 0], vec![255; 9]]) {
-        let found: Vec<_> = head
+        let found: Vec<_> = snapshot
             .rows_from(&first)
             .expect("finds")
             .map(|row| row.expect("reads").0.to_vec())
@@ -108,13 +108,13 @@ fn every_truncation_and_extension_is_found() {
 fn a_newer_format_version_is_reported() {
     let (mut file, _) = write(&BTreeMap::new());
     file[8] = 2;
-    assert!(matches!(HeadReader::open(file), Err(HeadError::Version(2))));
+    assert!(matches!(SnapshotReader::open(file), Err(SnapshotError::Version(2))));
 }
 
 #[test]
 #[should_panic(expected = "does not ascend")]
 fn the_writer_panics_on_rows_out_of_order() {
-    let mut writer = HeadWriter::new(Vec::new(), meta()).expect("starts");
+    let mut writer = SnapshotWriter::new(Vec::new(), meta()).expect("starts");
     writer.push(b"b", b"").expect("takes a row");
     let _ = writer.push(b"a", b"");
 }
@@ -160,10 +160,10 @@ proptest! {
             damaged[offset] = byte;
         }
         repair_checksums(&mut damaged);
-        if let Ok(head) = HeadReader::open(damaged) {
-            let _ = head.verify();
-            let _ = head.rows().count();
-            if let Ok(rows) = head.rows_from(&[20]) {
+        if let Ok(snapshot) = SnapshotReader::open(damaged) {
+            let _ = snapshot.verify();
+            let _ = snapshot.rows().count();
+            if let Ok(rows) = snapshot.rows_from(&[20]) {
                 let _ = rows.count();
             }
         }

@@ -10,7 +10,7 @@ use super::format::{
     BLOCK_BYTES, BLOCK_HEADER_BYTES, Fields, HEADER_BYTES, TAIL_BYTES, block_checksum,
     check_header, damaged, decode_footer, decode_tail,
 };
-use super::{HeadError, HeadFooter, ROW_BYTES_MAX};
+use super::{ROW_BYTES_MAX, SnapshotError, SnapshotFooter};
 
 /// The largest uncompressed size of a block.
 const RAW_BYTES_MAX: usize = BLOCK_BYTES + ROW_BYTES_MAX + 8;
@@ -47,7 +47,7 @@ impl ReadAt for Vec<u8> {
     }
 }
 
-fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), HeadError> {
+fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), SnapshotError> {
     let mut done = 0;
     while done < buffer.len() {
         match file.read_at(&mut buffer[done..], offset + done as u64) {
@@ -62,14 +62,14 @@ fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), 
 
 /// An open snapshot with a verified footer. Its blocks are verified as they are read.
 #[derive(Debug)]
-pub struct HeadReader<F> {
+pub struct SnapshotReader<F> {
     file: F,
-    footer: HeadFooter,
+    footer: SnapshotFooter,
 }
 
-impl<F: ReadAt> HeadReader<F> {
+impl<F: ReadAt> SnapshotReader<F> {
     /// Opens a snapshot and verifies its header and footer.
-    pub fn open(file: F) -> Result<Self, HeadError> {
+    pub fn open(file: F) -> Result<Self, SnapshotError> {
         let length = file.length()?;
         let Some(after_header) = length.checked_sub((HEADER_BYTES + TAIL_BYTES) as u64) else {
             return damaged(format!("the file is too small: {length} bytes"));
@@ -91,21 +91,21 @@ impl<F: ReadAt> HeadReader<F> {
         if footer.index_offset < HEADER_BYTES as u64 || index_end != Some(footer_offset) {
             return damaged("the index does not end where the footer starts");
         }
-        Ok(HeadReader { file, footer })
+        Ok(SnapshotReader { file, footer })
     }
 
     /// Returns the footer.
-    pub fn footer(&self) -> &HeadFooter {
+    pub fn footer(&self) -> &SnapshotFooter {
         &self.footer
     }
 
     /// Returns all rows in ascending order. The iterator ends after an error.
-    pub fn rows(&self) -> HeadRows<'_, F> {
+    pub fn rows(&self) -> SnapshotRows<'_, F> {
         self.rows_at(HEADER_BYTES as u64, Some(self.footer.rows))
     }
 
     /// Returns the rows from `first` on, in ascending order. It reads the block index to find them.
-    pub fn rows_from(&self, first: &[u8]) -> Result<HeadRows<'_, F>, HeadError> {
+    pub fn rows_from(&self, first: &[u8]) -> Result<SnapshotRows<'_, F>, SnapshotError> {
         let index = self.read_index()?;
         // Only the last block that starts at or before `first` can contain it.
         let mut start = (HEADER_BYTES as u64, 0);
@@ -127,9 +127,9 @@ impl<F: ReadAt> HeadReader<F> {
         Ok(found)
     }
 
-    fn rows_at(&self, offset: u64, left: Option<u64>) -> HeadRows<'_, F> {
-        HeadRows {
-            head: self,
+    fn rows_at(&self, offset: u64, left: Option<u64>) -> SnapshotRows<'_, F> {
+        SnapshotRows {
+            snapshot: self,
             offset,
             block: Bytes::new(),
             last: None,
@@ -139,7 +139,7 @@ impl<F: ReadAt> HeadReader<F> {
         }
     }
 
-    fn read_index(&self) -> Result<Vec<u8>, HeadError> {
+    fn read_index(&self) -> Result<Vec<u8>, SnapshotError> {
         // `open` has checked that the index is within the file, which bounds this allocation.
         let Ok(index_bytes) = usize::try_from(self.footer.index_bytes) else {
             return damaged("the index is too large for memory");
@@ -154,7 +154,7 @@ impl<F: ReadAt> HeadReader<F> {
 
     /// Reads the whole file and verifies every checksum, the row order, the totals, the index and
     /// the hash.
-    pub fn verify(&self) -> Result<(), HeadError> {
+    pub fn verify(&self) -> Result<(), SnapshotError> {
         let index = self.read_index()?;
         let mut bytes = 0;
         let mut rows = self.rows();
@@ -181,14 +181,14 @@ impl<F: ReadAt> HeadReader<F> {
 }
 
 /// Decodes the next index entry: the block's offset, its number of rows and its first row.
-fn index_entry<'a>(fields: &mut Fields<'a>) -> Result<(u64, u32, &'a [u8]), HeadError> {
+fn index_entry<'a>(fields: &mut Fields<'a>) -> Result<(u64, u32, &'a [u8]), SnapshotError> {
     let (offset, rows, first_bytes) = (fields.u64()?, fields.u32()?, fields.u32()? as usize);
     Ok((offset, rows, fields.take(first_bytes)?))
 }
 
 /// An iterator over a snapshot's rows in ascending order. It keeps one block in memory.
-pub struct HeadRows<'a, F> {
-    head: &'a HeadReader<F>,
+pub struct SnapshotRows<'a, F> {
+    snapshot: &'a SnapshotReader<F>,
     /// The offset of the next block.
     offset: u64,
     /// The unread part of the current block, uncompressed.
@@ -208,8 +208,8 @@ struct Checks<'a> {
     hasher: blake3::Hasher,
 }
 
-impl<F: ReadAt> HeadRows<'_, F> {
-    fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, HeadError> {
+impl<F: ReadAt> SnapshotRows<'_, F> {
+    fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, SnapshotError> {
         if self.block.is_empty() && !self.next_block()? {
             return match self.rows_left {
                 Some(0) | None => Ok(None),
@@ -236,8 +236,8 @@ impl<F: ReadAt> HeadRows<'_, F> {
     }
 
     /// Reads the next block. Returns false after the last one.
-    fn next_block(&mut self) -> Result<bool, HeadError> {
-        let end = self.head.footer.index_offset;
+    fn next_block(&mut self) -> Result<bool, SnapshotError> {
+        let end = self.snapshot.footer.index_offset;
         if self.offset == end {
             return Ok(false);
         }
@@ -248,7 +248,7 @@ impl<F: ReadAt> HeadRows<'_, F> {
             return damaged(format!("the block at offset {} is incomplete", self.offset));
         };
         let mut header = [0; BLOCK_HEADER_BYTES];
-        read_exact(&self.head.file, &mut header, self.offset)?;
+        read_exact(&self.snapshot.file, &mut header, self.offset)?;
         let mut fields = Fields(&header);
         let (stored_bytes, raw_bytes, checksum) = (fields.u32()?, fields.u32()?, fields.u32()?);
         if u64::from(stored_bytes) > stored_max
@@ -257,7 +257,7 @@ impl<F: ReadAt> HeadRows<'_, F> {
             return damaged(format!("invalid block size {stored_bytes} at offset {}", self.offset));
         }
         let mut stored = vec![0; stored_bytes as usize];
-        read_exact(&self.head.file, &mut stored, self.offset + BLOCK_HEADER_BYTES as u64)?;
+        read_exact(&self.snapshot.file, &mut stored, self.offset + BLOCK_HEADER_BYTES as u64)?;
         if block_checksum(stored_bytes, raw_bytes, &stored) != checksum {
             return damaged(format!("the block at offset {} fails its checksum", self.offset));
         }
@@ -293,7 +293,12 @@ impl<F: ReadAt> HeadRows<'_, F> {
 }
 
 /// Checks a block against its index entry.
-fn check_indexed(raw: &[u8], offset_fits: bool, rows: u32, first: &[u8]) -> Result<(), HeadError> {
+fn check_indexed(
+    raw: &[u8],
+    offset_fits: bool,
+    rows: u32,
+    first: &[u8],
+) -> Result<(), SnapshotError> {
     let mut fields = Fields(raw);
     let mut count = 0;
     let mut first_found = None;
@@ -310,8 +315,8 @@ fn check_indexed(raw: &[u8], offset_fits: bool, rows: u32, first: &[u8]) -> Resu
     Ok(())
 }
 
-impl<F: ReadAt> Iterator for HeadRows<'_, F> {
-    type Item = Result<(Bytes, Bytes), HeadError>;
+impl<F: ReadAt> Iterator for SnapshotRows<'_, F> {
+    type Item = Result<(Bytes, Bytes), SnapshotError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.rows_left?;

@@ -27,7 +27,7 @@ const DISCOVER_EVERY_US: u64 = 50_000;
 const LEARNER_DISCOVER_EVERY_US: u64 = 500_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Founding {
+pub(super) struct Bootstrap {
     /// The other members that told this incarnation that they are empty, with the bases of their
     /// logs.
     empty: Vec<(NodeId, Incarnation, Position)>,
@@ -44,7 +44,7 @@ fn predate_recovery(members: &[Incarnation], origin: Position) -> bool {
 impl Replica {
     /// Returns the origin that this node holds or has heard of from another node without a cluster.
     fn origin(&self) -> Option<Position> {
-        let heard = self.founding.empty.iter().map(|(.., base)| *base);
+        let heard = self.bootstrap.empty.iter().map(|(.., base)| *base);
         std::iter::once(self.log.base()).chain(heard).find(|base| base.index > Index(0))
     }
 
@@ -68,23 +68,23 @@ impl Replica {
         let Ballot { node, incarnation, .. } = origin.ballot;
         let below = node == self.settings.node && incarnation > self.settings.incarnation;
         if below {
-            self.event(Event::Outlived { above: incarnation });
+            self.event(Event::Superseded { above: incarnation });
         }
         below
     }
 
     /// Returns the members that have not yet reported that they are empty. The list is empty once
     /// this node has a cluster.
-    pub fn founding_lacks(&self) -> Vec<NodeId> {
-        let heard = |node: &NodeId| self.founding.empty.iter().any(|(empty, ..)| empty == node);
+    pub fn bootstrap_missing(&self) -> Vec<NodeId> {
+        let heard = |node: &NodeId| self.bootstrap.empty.iter().any(|(empty, ..)| empty == node);
         match self.state.members.is_empty() {
             true => self.others().filter(|node| !heard(node)).collect(),
             false => Vec::new(),
         }
     }
 
-    pub(super) fn begin_founding(&mut self) {
-        self.founding.discover_at_us = self.now_us;
+    pub(super) fn begin_bootstrap(&mut self) {
+        self.bootstrap.discover_at_us = self.now_us;
         // An earlier release may have saved the old cluster's members on a recovered node.
         let base = self.log.base();
         self.leave_cluster_before(base);
@@ -93,13 +93,13 @@ impl Replica {
         }
     }
 
-    pub(super) fn tick_founding(&mut self) {
+    pub(super) fn tick_bootstrap(&mut self) {
         let joined = !self.state.members.is_empty();
-        if self.now_us < self.founding.discover_at_us || (joined && self.state.voting) {
+        if self.now_us < self.bootstrap.discover_at_us || (joined && self.state.voting) {
             return;
         }
         let every_us = if joined { LEARNER_DISCOVER_EVERY_US } else { DISCOVER_EVERY_US };
-        self.founding.discover_at_us = self.now_us + every_us;
+        self.bootstrap.discover_at_us = self.now_us + every_us;
         self.broadcast(&Message::Discover);
     }
 
@@ -143,29 +143,29 @@ impl Replica {
             let own_index = usize::from(self.settings.node.0);
             let known = members.get(own_index).copied().unwrap_or_default().max(newest);
             if !self.state.voting && known > self.settings.incarnation {
-                self.event(Event::Outlived { above: known });
+                self.event(Event::Superseded { above: known });
             }
             return;
         }
-        self.founding.empty.retain(|(node, ..)| *node != from);
+        self.bootstrap.empty.retain(|(node, ..)| *node != from);
         if !members.is_empty() {
             return self.join_cluster(members);
         }
-        self.founding.empty.push((from, incarnation, base));
+        self.bootstrap.empty.push((from, incarnation, base));
         if base.index > self.log.base().index && !self.restart_if_below(base) {
-            return self.event(Event::HeadNeeded { from });
+            return self.event(Event::SnapshotNeeded { from });
         }
         self.bootstrap_if_all_are_empty();
     }
 
     fn bootstrap_if_all_are_empty(&mut self) {
         let own = self.log.base();
-        let ready = self.founding.empty.iter().filter(|(.., base)| *base == own).count();
+        let ready = self.bootstrap.empty.iter().filter(|(.., base)| *base == own).count();
         if self.settings.node != NodeId(0) || ready + 1 < self.settings.member_count {
             return;
         }
-        self.founding.empty.sort_by_key(|(node, ..)| *node);
-        let others = self.founding.empty.iter().map(|(_, incarnation, _)| *incarnation);
+        self.bootstrap.empty.sort_by_key(|(node, ..)| *node);
+        let others = self.bootstrap.empty.iter().map(|(_, incarnation, _)| *incarnation);
         let members: Vec<_> = std::iter::once(self.settings.incarnation).chain(others).collect();
         if predate_recovery(&members, own) {
             return;
@@ -173,7 +173,7 @@ impl Replica {
         self.state.members = members;
         self.state.voting = true;
         self.save_state();
-        self.after_saves(Deferred::Founded { announce: true });
+        self.after_saves(Deferred::Bootstrapped { announce: true });
     }
 
     pub(super) fn join_cluster(&mut self, members: Vec<Incarnation>) {
@@ -183,10 +183,10 @@ impl Replica {
         if self.origin().is_some_and(|origin| predate_recovery(&members, origin)) {
             return;
         }
-        self.founding.empty.clear();
+        self.bootstrap.empty.clear();
         let (known, me) = (members[usize::from(self.settings.node.0)], self.settings.incarnation);
         if known > me {
-            return self.event(Event::Outlived { above: known });
+            return self.event(Event::Superseded { above: known });
         }
         // If the list names this incarnation, it took part in the bootstrap and may vote. Otherwise
         // it is a learner.
@@ -202,7 +202,7 @@ impl Replica {
         // This node can campaign from now on, but gives the first member time to become the leader.
         self.election_at_us = self.now_us + self.settings.lease_us / 2 + self.jitter_us();
         self.save_state();
-        self.after_saves(Deferred::Founded { announce: false });
+        self.after_saves(Deferred::Bootstrapped { announce: false });
     }
 
     pub(super) fn on_cluster_saved(&mut self, announce: bool) {

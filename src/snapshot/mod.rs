@@ -9,9 +9,9 @@
 //! block, the index and the footer have a CRC32C. The header and the tail are fixed, and there are
 //! no gaps, so a change to any byte is detected. `docs/formats.md` has the layout.
 //!
-//! Invariants: rows are strictly ascending. [`HeadFooter::hash`] covers the lengths and bytes of
-//! each row and value in that order, and nothing else. No input makes the reader panic, or allocate
-//! more than the file's size justifies.
+//! Invariants: rows are strictly ascending. [`SnapshotFooter::hash`] covers the lengths and bytes
+//! of each row and value in that order, and nothing else. No input makes the reader panic, or
+//! allocate more than the file's size justifies.
 //!
 //! Temporary files, syncing, renaming, scheduling and transfer are left to `src/node/snapshot/`.
 
@@ -24,16 +24,17 @@ mod writer;
 use std::io;
 
 pub use format::VERSION;
-pub use reader::{HeadReader, HeadRows, ReadAt};
-pub use writer::{HeadSummary, HeadWriter};
+pub use reader::{ReadAt, SnapshotReader, SnapshotRows};
+pub use writer::{SnapshotSummary, SnapshotWriter};
 
-/// The largest row with its value that the format's 32-bit lengths can hold, with space for compression overhead.
-/// The keyspace allows far less, but cluster version 1 had no such guard, and every row that exists must be written.
+/// The largest row with its value that the format's 32-bit lengths can hold, with space for
+/// compression overhead. The keyspace allows far less, but cluster version 1 had no such guard, and
+/// every row that exists must be written.
 pub const ROW_BYTES_MAX: usize = 3 << 30;
 
 /// Why a snapshot cannot be written or read.
 #[derive(Debug, thiserror::Error)]
-pub enum HeadError {
+pub enum SnapshotError {
     /// A file system operation failed.
     #[error("snapshot I/O error: {0}")]
     Io(#[from] io::Error),
@@ -47,7 +48,7 @@ pub enum HeadError {
 
 /// A ballot as plain numbers. The fields are in the order in which ballots compare.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct HeadBallot {
+pub struct SnapshotBallot {
     /// The round.
     pub round: u64,
     /// The node's member id.
@@ -58,13 +59,13 @@ pub struct HeadBallot {
 
 /// The metadata of a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HeadMeta {
+pub struct SnapshotMeta {
     /// The cluster that the snapshot belongs to; at most 64 KiB.
     pub cluster_id: String,
     /// The last entry that the snapshot includes.
     pub index: u64,
     /// The ballot of that entry.
-    pub ballot: HeadBallot,
+    pub ballot: SnapshotBallot,
     /// The incarnation of each member at that index, by member id; at most 255 members.
     pub members: Vec<u64>,
     /// The number of keys in the state, as clients count them.
@@ -75,9 +76,9 @@ pub struct HeadMeta {
 
 /// The footer of a snapshot: its metadata, and the totals that its rows must match.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeadFooter {
+pub struct SnapshotFooter {
     /// The metadata that was given to the writer.
-    pub meta: HeadMeta,
+    pub meta: SnapshotMeta,
     /// The number of rows in the file.
     pub rows: u64,
     /// The uncompressed size of all rows and values.

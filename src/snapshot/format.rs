@@ -1,6 +1,6 @@
 //! The fixed parts of a snapshot file, and the encoding of its footer.
 
-use super::{HeadBallot, HeadError, HeadFooter, HeadMeta};
+use super::{SnapshotBallot, SnapshotError, SnapshotFooter, SnapshotMeta};
 
 /// The format version that this program writes, and the highest that it reads.
 pub const VERSION: u32 = 1;
@@ -19,8 +19,8 @@ pub(super) const BLOCK_BYTES: usize = 64 << 10;
 /// The largest valid footer.
 pub(super) const FOOTER_BYTES_MAX: usize = 128 << 10;
 
-pub(super) fn damaged<T>(what: impl Into<String>) -> Result<T, HeadError> {
-    Err(HeadError::Damaged(what.into()))
+pub(super) fn damaged<T>(what: impl Into<String>) -> Result<T, SnapshotError> {
+    Err(SnapshotError::Damaged(what.into()))
 }
 
 /// Returns the file's header.
@@ -32,14 +32,14 @@ pub(super) fn header() -> [u8; HEADER_BYTES] {
 }
 
 /// Checks the magic number and the version in the file's header.
-pub(super) fn check_header(bytes: &[u8; HEADER_BYTES]) -> Result<(), HeadError> {
+pub(super) fn check_header(bytes: &[u8; HEADER_BYTES]) -> Result<(), SnapshotError> {
     let mut fields = Fields(bytes);
     if fields.array::<8>()? != HEADER_MAGIC {
         return damaged("the header's magic number is wrong");
     }
     match fields.u32()? {
         VERSION => Ok(()),
-        version if version > VERSION => Err(HeadError::Version(version)),
+        version if version > VERSION => Err(SnapshotError::Version(version)),
         version => damaged(format!("invalid format version {version}")),
     }
 }
@@ -53,8 +53,8 @@ pub(super) fn block_checksum(stored_bytes: u32, raw_bytes: u32, stored: &[u8]) -
 }
 
 /// Encodes the footer, followed by the tail.
-pub(super) fn encode_footer(footer: &HeadFooter) -> Vec<u8> {
-    let HeadMeta { cluster_id, index, ballot, members, keys, stamp_ms } = &footer.meta;
+pub(super) fn encode_footer(footer: &SnapshotFooter) -> Vec<u8> {
+    let SnapshotMeta { cluster_id, index, ballot, members, keys, stamp_ms } = &footer.meta;
     let mut bytes = Vec::new();
     let cluster_id_bytes =
         u16::try_from(cluster_id.len()).expect("the writer has checked the length");
@@ -84,7 +84,7 @@ pub(super) fn encode_footer(footer: &HeadFooter) -> Vec<u8> {
 }
 
 /// Returns the footer's length and checksum.
-pub(super) fn decode_tail(bytes: &[u8; TAIL_BYTES]) -> Result<(usize, u32), HeadError> {
+pub(super) fn decode_tail(bytes: &[u8; TAIL_BYTES]) -> Result<(usize, u32), SnapshotError> {
     let mut fields = Fields(bytes);
     let (footer_bytes, checksum) = (fields.u32()? as usize, fields.u32()?);
     if fields.array::<8>()? != TAIL_MAGIC {
@@ -97,7 +97,7 @@ pub(super) fn decode_tail(bytes: &[u8; TAIL_BYTES]) -> Result<(usize, u32), Head
 }
 
 /// Verifies and decodes the footer, which precedes the tail.
-pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<HeadFooter, HeadError> {
+pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<SnapshotFooter, SnapshotError> {
     if crc32c::crc32c(bytes) != checksum {
         return damaged("the footer fails its checksum");
     }
@@ -107,15 +107,15 @@ pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<HeadFooter, H
         return damaged("the cluster id is not UTF-8");
     };
     let index = fields.u64()?;
-    let ballot = HeadBallot {
+    let ballot = SnapshotBallot {
         round: fields.u64()?,
         node: fields.array::<1>()?[0],
         incarnation: fields.u64()?,
     };
     let members = (0..fields.array::<1>()?[0]).map(|_| fields.u64()).collect::<Result<_, _>>()?;
     let (keys, stamp_ms) = (fields.u64()?, fields.u64()?);
-    let footer = HeadFooter {
-        meta: HeadMeta { cluster_id, index, ballot, members, keys, stamp_ms },
+    let footer = SnapshotFooter {
+        meta: SnapshotMeta { cluster_id, index, ballot, members, keys, stamp_ms },
         rows: fields.u64()?,
         bytes: fields.u64()?,
         hash: fields.array()?,
@@ -133,7 +133,7 @@ pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<HeadFooter, H
 pub(super) struct Fields<'a>(pub &'a [u8]);
 
 impl<'a> Fields<'a> {
-    pub fn take(&mut self, count: usize) -> Result<&'a [u8], HeadError> {
+    pub fn take(&mut self, count: usize) -> Result<&'a [u8], SnapshotError> {
         let Some((taken, rest)) = self.0.split_at_checked(count) else {
             return damaged(format!(
                 "a field needs {count} bytes, but only {} are left",
@@ -144,17 +144,17 @@ impl<'a> Fields<'a> {
         Ok(taken)
     }
 
-    pub fn array<const COUNT: usize>(&mut self) -> Result<[u8; COUNT], HeadError> {
+    pub fn array<const COUNT: usize>(&mut self) -> Result<[u8; COUNT], SnapshotError> {
         let mut array = [0; COUNT];
         array.copy_from_slice(self.take(COUNT)?);
         Ok(array)
     }
 
-    pub fn u32(&mut self) -> Result<u32, HeadError> {
+    pub fn u32(&mut self) -> Result<u32, SnapshotError> {
         Ok(u32::from_le_bytes(self.array()?))
     }
 
-    pub fn u64(&mut self) -> Result<u64, HeadError> {
+    pub fn u64(&mut self) -> Result<u64, SnapshotError> {
         Ok(u64::from_le_bytes(self.array()?))
     }
 }
