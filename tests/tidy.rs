@@ -219,7 +219,7 @@ fn the_checks_detect_violations() {
         ("paxos", "let x = fastrand::u64(..);", "draws from the global generator"),
         ("paxos", "let x = rand::random();", "names rand::"),
         ("paxos", "use crate::disk::Disk;", "paxos imports disk"),
-        ("snapshot", "use crate::paxos::Index;", "head imports paxos"),
+        ("snapshot", "use crate::paxos::Index;", "snapshot imports paxos"),
         ("store", "fn f(x: crate::node::Driver) {}", "store imports node"),
         ("node", "use crate::{store::Store, server::Node};", "node imports server"),
         ("command", "use crate::{store::{Row, Rows}, paxos::Index};", "command imports paxos"),

@@ -1,9 +1,7 @@
 //! `arakoon recover`: starts a new cluster from one survivor after a majority is permanently lost.
 //!
-//! This file reports to the operator, `survivors.rs` compares the nodes, and
+//! This file reports to the operator, `server::startup::survivors` compares the nodes, and
 //! `node::disaster_recovery` rewrites the directory.
-
-mod survivors;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -11,7 +9,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 
-use self::survivors::Others;
+use super::status::query;
 use super::{RecoverArgs, print};
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
@@ -19,6 +17,8 @@ use crate::keyspace::Identity;
 use crate::node::disaster_recovery::{self, NewCluster, Progress, Survivor};
 use crate::node::startup::STAGING;
 use crate::paxos::Index;
+use crate::server::NodeInfo;
+use crate::server::startup::survivors::{self, Others};
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory, open};
 use crate::transaction_log;
 
@@ -40,7 +40,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
             args.config.display()
         );
     }
-    let reports = survivors::query_all(config);
+    let reports = query_all(config);
     let no_master = survivors::refuse_master(config, &reports);
     let dir = &options.node().dir;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
@@ -102,6 +102,12 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         kept.display()
     ))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Queries every node of the config. The result is `None` for an unreachable node.
+fn query_all(config: &Config) -> Vec<Option<NodeInfo>> {
+    let reports = query::fetch_all(&query::config_members(config));
+    reports.into_iter().map(|report| report.ok().map(|report| report.status)).collect()
 }
 
 fn describe(name: &str, own: &Survivor) -> String {

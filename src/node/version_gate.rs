@@ -107,7 +107,7 @@ impl VersionGate {
         self.requested = self.requested.max(version);
     }
 
-    /// Returns the version to propose in a cluster that is at `current`, if a raise is due.
+    /// Returns the version to propose in a cluster that is at `current`, if an upgrade is due.
     pub fn due(&self, current: u16) -> Option<u16> {
         let agreed = self.members.agreed();
         let has_waited = self.members.raise_in_us == Some(0);

@@ -93,7 +93,9 @@ impl Inbound {
                     // The likely cause is a lack of file descriptors. Keep retrying, because it may
                     // be temporary.
                     if self.log_limit.permits() {
-                        tracing::warn!("cannot accept peer connections: {error}");
+                        tracing::warn!(
+                            "cannot accept peer connections: {error}; retrying. Check the limit on open files"
+                        );
                     }
                     sleep(Duration::from_millis(100)).await;
                     continue;

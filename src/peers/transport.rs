@@ -107,7 +107,7 @@ impl Peers {
         assert!(to != self.config.membership.own_id(), "{to} sent a frame to itself");
         if !(1..=FRAME_BYTES_MAX).contains(&frame.len()) {
             let bytes = frame.len();
-            tracing::warn!(%to, bytes, "dropped a peer message that is empty or exceeds {FRAME_BYTES_MAX} bytes");
+            tracing::warn!(%to, bytes, "dropped a peer message that is empty or exceeds {FRAME_BYTES_MAX} bytes; please report this bug");
             return false;
         }
         self.queues

@@ -33,10 +33,11 @@ impl PartialLog {
         Some(PartialLog { cut, ..PartialLog::of(disk, file, ..=name)? })
     }
 
-    /// Returns the segments after `file`, or `None` if there are none.
-    pub fn after(disk: &Arc<dyn Disk>, file: &Path) -> Option<PartialLog> {
-        use std::ops::Bound::{Excluded, Unbounded};
-        PartialLog::of(disk, file, (Excluded(name_of(file)?), Unbounded))
+    /// Returns views of the last segment in `directory`, of the last two, and so on.
+    pub fn suffixes(disk: &Arc<dyn Disk>, directory: &Path) -> Vec<PartialLog> {
+        let names = disk.list(directory).unwrap_or_default().into_iter().rev();
+        let segments = names.filter(|name| name.ends_with(".log"));
+        segments.filter_map(|name| PartialLog::of(disk, &directory.join(&name), name..)).collect()
     }
 
     fn of(disk: &Arc<dyn Disk>, file: &Path, shown: impl RangeBounds<String>) -> Option<Self> {

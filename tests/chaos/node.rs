@@ -17,7 +17,7 @@ use crate::network;
 /// The exit code of a node whose disk failed, as `arakoon serve` documents it.
 const EXIT_STORAGE_FAILED: i32 = 3;
 /// Texts in a node's log that are a violation under any fault.
-const FORBIDDEN_LOG_TEXTS: [&str; 2] = ["panicked at", "STORES DIFFER"];
+const FORBIDDEN_LOG_TEXTS: [&str; 2] = ["panicked at", "SNAPSHOT MISMATCH"];
 
 /// The state of a node's process, as the runner knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

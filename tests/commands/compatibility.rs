@@ -52,7 +52,7 @@ const LIMITS: &[(&str, &str)] = &[
     ("client|no-evict", "only shown in CLIENT LIST"),
     ("client|no-touch", "only shown in CLIENT LIST"),
     ("config|rewrite", "an error"),
-    ("config|set", "see above"),
+    ("config|set", "changes [a few settings](configuration.md#config-set)"),
     ("debug", "only if the config file enables it; HELP lists the subcommands"),
     ("memory|malloc-stats", "reports that there are no statistics"),
     ("memory|purge", "does nothing: the allocator gives memory back by itself"),
@@ -77,7 +77,8 @@ fn find(rows: &[(&'static str, &'static str)], name: &str) -> Option<&'static st
 /// Returns a command's state and note for the table.
 fn state(name: &str) -> (&'static str, &'static str) {
     if is_done(name) {
-        return ("done", find(LIMITS, name).unwrap_or(""));
+        let note = find(LIMITS, name).unwrap_or("");
+        return (if note.starts_with("an error") { "always fails" } else { "done" }, note);
     }
     let why = find(NOT_PLANNED, name);
     (
@@ -106,14 +107,18 @@ fn section() -> String {
     // Writing to a string cannot fail.
     let _ = write!(
         text,
-        "\n{} commands, counting each subcommand: {} done, {} not planned.\n\n| Command | Group | State | Note |\n|---|---|---|---|\n",
+        "\nOf {} commands and subcommands, {} work, {} always fail and {} are not planned. The table lists those with a note.\n\n| Command | Group | State | Note |\n|---|---|---|---|\n",
         all.len(),
         count("done"),
+        count("always fails"),
         count("not planned")
     );
     for (group, names) in groups() {
         for name in names {
             let (state, note) = state(name);
+            if note.is_empty() {
+                continue;
+            }
             let shown = name.to_ascii_uppercase().replace('|', " ");
             let _ = writeln!(text, "| {shown} | {group} | {state} | {note} |");
         }

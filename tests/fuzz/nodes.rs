@@ -18,7 +18,7 @@ const NODES: usize = 3;
 const POLL_EVERY: Duration = Duration::from_millis(20);
 const SETTINGS: &str = "lease = \"1s\"";
 /// A log line that contains one of these reports a bug.
-const FAULTS_IN_LOG: [&str; 2] = ["panicked", "STORES DIFFER"];
+const FAULTS_IN_LOG: [&str; 2] = ["panicked", "SNAPSHOT MISMATCH"];
 
 pub struct Nodes {
     pub cluster: Cluster,

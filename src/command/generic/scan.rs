@@ -18,7 +18,7 @@
 //! is a number. The session maps between the two. The handler here takes and returns an encoded
 //! `Position`, so it depends only on its arguments and the keyspace, and can run in a transaction.
 //!
-//! [`Header::created`]: crate::keyspace::Header::born
+//! [`Header::created`]: crate::keyspace::Header::created
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use resp::Reply;

@@ -79,8 +79,8 @@ impl Keyspace<'_> {
             self.remove_gone(database, key, &header)?;
         }
         if let Some((deadline_ms, key)) = expired.last() {
-            // This range stays empty, because a new expiry time is always after the log clock,
-            // which never goes back.
+            // The expiry index stays empty up to this row: new expiry times are later than this
+            // entry's timestamp, and timestamps never decrease.
             let last = deadline_row(space, *deadline_ms, key);
             self.rows.declare_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
         }

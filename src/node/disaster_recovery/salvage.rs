@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::disk::Disk;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::startup::{StartError, finish_switch};
+use crate::paxos::Index;
 use crate::transaction_log::{LogError, Options, PartialLog, TransactionLog};
 
 /// A node's files, without the part of its log that cannot be used.
@@ -16,8 +17,8 @@ pub struct Salvaged {
     pub ends_at: Option<(PathBuf, u64)>,
 }
 
-/// Returns the usable files of the stopped node in `directory`. Damage in a segment that the newest
-/// snapshot covers loses nothing. Any other damage ends the log, because a later entry cannot be
+/// Returns the usable files of the stopped node in `directory`. Damage in a segment that the
+/// newest snapshot covers entirely loses nothing. Any other damage ends the log, because a later entry cannot be
 /// applied without it.
 ///
 /// # Errors
@@ -31,31 +32,48 @@ pub fn salvage(
     finish_switch(&**disk, directory)?;
     let snapshot =
         SnapshotDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
+    let path = directory.join("log");
     let base_of = |disk: &Arc<dyn Disk>| {
-        let path = directory.join("log");
         TransactionLog::open(disk.clone(), &path, &Options::default(), cluster_id, node_name)
             .map(|(_, found)| found.base.index)
     };
-    let mut salvaged = Salvaged { disk: disk.clone(), ends_at: None };
+    match base_of(disk) {
+        Err(LogError::Damaged { .. }) => {}
+        Ok(_) | Err(LogError::Empty(_)) => {
+            return Ok(Salvaged { disk: disk.clone(), ends_at: None });
+        }
+        Err(error) => return Err(error.into()),
+    }
+    // The shortest suffix that reaches back to the snapshot contains the least damage.
+    if let Some(snapshot) = snapshot {
+        for suffix in PartialLog::suffixes(disk, &path) {
+            if let Ok((salvaged, base)) = cut_at_damage(Arc::new(suffix), base_of)
+                && base <= snapshot.position.index
+            {
+                return Ok(salvaged);
+            }
+        }
+    }
+    Ok(cut_at_damage(disk.clone(), base_of)?.0)
+}
+
+/// Returns the log up to its first damage, and the index after which it starts.
+fn cut_at_damage(
+    disk: Arc<dyn Disk>,
+    base_of: impl Fn(&Arc<dyn Disk>) -> Result<Index, LogError>,
+) -> Result<(Salvaged, Index), LogError> {
+    let mut salvaged = Salvaged { disk, ends_at: None };
     loop {
         let (file, offset, reason) = match base_of(&salvaged.disk) {
             Err(LogError::Damaged { file, offset, reason }) => (file, offset, reason),
-            Ok(_) | Err(LogError::Empty(_)) => return Ok(salvaged),
-            Err(error) => return Err(error.into()),
+            opened => return Ok((salvaged, opened?)),
         };
-        if let (Some(later), Some(snapshot)) = (PartialLog::after(&salvaged.disk, &file), &snapshot)
-        {
-            let later: Arc<dyn Disk> = Arc::new(later);
-            if base_of(&later).is_ok_and(|base| base <= snapshot.position.index) {
-                return Ok(Salvaged { disk: later, ..salvaged });
-            }
-        }
         // Damage at the cut itself means that the segment's end cannot be found, so all of it goes.
         let is_at_cut =
             salvaged.ends_at.as_ref().is_some_and(|(it, end)| *it == file && *end <= offset);
         let offset = if is_at_cut { 0 } else { offset };
         let Some(earlier) = PartialLog::before(&salvaged.disk, &file, offset) else {
-            return Err(LogError::Damaged { file, offset, reason }.into());
+            return Err(LogError::Damaged { file, offset, reason });
         };
         salvaged = Salvaged { disk: Arc::new(earlier), ends_at: Some((file, offset)) };
     }

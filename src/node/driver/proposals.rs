@@ -31,6 +31,7 @@ struct Proposed {
     waiters: Vec<Waiter>,
     /// The earliest deadline of its waiters; `u64::MAX` once they have timed out.
     deadline_us: u64,
+    proposed_us: u64,
     bytes: usize,
 }
 
@@ -126,9 +127,10 @@ impl Proposals {
             if extra_us > 0 {
                 // One sync may cover all entries in flight, so the earlier ones get the time too.
                 deadline_us = self.progress_us + self.write_timeout_us;
-                self.proposed
-                    .iter_mut()
-                    .for_each(|it| it.deadline_us = it.deadline_us.max(deadline_us));
+                for entry in &mut self.proposed {
+                    let extended_us = entry.proposed_us + extra_us + self.write_timeout_us;
+                    entry.deadline_us = entry.deadline_us.max(extended_us);
+                }
             }
         }
         (!items.is_empty())
@@ -136,8 +138,8 @@ impl Proposals {
     }
 
     pub fn proposed(&mut self, position: Position, waiters: Vec<Waiter>, deadline_us: u64) {
-        let bytes = self.sealed_bytes;
-        self.proposed.push_back(Proposed { position, waiters, deadline_us, bytes });
+        let (bytes, proposed_us) = (self.sealed_bytes, self.now_us);
+        self.proposed.push_back(Proposed { position, waiters, deadline_us, proposed_us, bytes });
     }
 
     fn deadline_us(&self, submission: &Submission) -> u64 {

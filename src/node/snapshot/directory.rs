@@ -126,7 +126,9 @@ impl SnapshotDirectory {
             match this.read_info(&directory.join(&name)) {
                 Ok(info) => snapshots.push(info),
                 Err(error @ SnapshotFileError::Foreign { .. }) => return Err(error),
-                Err(error) => tracing::error!(%error, "ignoring an unreadable snapshot"),
+                Err(error) => {
+                    tracing::error!(%error, "ignoring an unreadable snapshot; check the disk")
+                }
             }
         }
         snapshots.sort_by_key(|snapshot: &SnapshotInfo| snapshot.name.index);

@@ -151,8 +151,8 @@ impl SnapshotSchedule {
         {
             tracing::error!(
                 index = %name.index, %node, %other,
-                "STORES DIFFER: two nodes hold different states at one index; \
-                 delete the data directory of the wrong node and restart it"
+                "SNAPSHOT MISMATCH: two nodes have different data at this index; keep copies of their \
+                 directories for a bug report, then wipe the node that differs from the others"
             );
             self.mismatch = Some((name.index, [node, *other]));
         }

@@ -54,7 +54,7 @@ pub trait Backend: Send + Sync {
     /// clock item that is submitted after this call advances the log clock at least this far.
     fn stamp_ms(&self) -> u64;
 
-    /// Returns the real time according to the log clock, in ms since the epoch.
+    /// Returns the time of day on the clock that stamps log entries, in ms since the epoch.
     fn real_time_ms(&self) -> u64 {
         self.stamp_ms()
     }

@@ -4,6 +4,9 @@
 //! command's result does not depend on other clients, a session first reserves one slot for each
 //! range deletion that it is about to submit. A slot is taken by a reservation until the entry is
 //! applied, and from then on by the removal in the store. Sessions get slots in order of arrival.
+//!
+//! A session does not run while its client leaves replies unread. Its ticket therefore stops
+//! counting after [`TICKET_TIMEOUT_US`], so that it cannot hold up other clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +16,40 @@ use parking_lot::Mutex;
 use crate::keyspace::REMOVALS_MAX;
 use crate::server::clients::registry::Client;
 
+/// A ticket counts for this long after its session last tried to reserve slots.
+const TICKET_TIMEOUT_US: u64 = 2_000_000;
+
 /// The sessions of one node that hold slots or wait for them.
 #[derive(Default)]
 pub struct DeletionQueue(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    reserved: usize,
     next_ticket: u64,
-    /// By ticket number. A session without a connection is not woken, and polls.
-    waiting: BTreeMap<u64, Option<Arc<Client>>>,
+    /// The time of the latest attempt of any session.
+    now_us: u64,
+    tickets: BTreeMap<u64, Entry>,
+}
+
+struct Entry {
+    /// A session without a connection is not woken, and polls.
+    client: Option<Arc<Client>>,
+    /// 0 while the session waits.
+    slots: usize,
+    attempted_us: u64,
 }
 
 impl State {
+    fn live(&self) -> impl Iterator<Item = (&u64, &Entry)> {
+        self.tickets.iter().filter(|(_, it)| self.now_us < it.attempted_us + TICKET_TIMEOUT_US)
+    }
+
+    fn first_waiting(&self) -> Option<(&u64, &Entry)> {
+        self.live().find(|(_, entry)| entry.slots == 0)
+    }
+
     fn wake_first(&self) {
-        if let Some((_, Some(client))) = self.waiting.first_key_value() {
+        if let Some((_, Entry { client: Some(client), .. })) = self.first_waiting() {
             client.call();
         }
     }
@@ -37,10 +59,10 @@ impl DeletionQueue {
     /// Joins the end of the queue.
     pub fn join(&self, client: Option<Arc<Client>>) -> Ticket {
         let mut state = self.0.lock();
-        let number = state.next_ticket;
+        let (number, attempted_us) = (state.next_ticket, state.now_us);
         state.next_ticket += 1;
-        state.waiting.insert(number, client);
-        Ticket { state: self.0.clone(), number, slots: 0 }
+        state.tickets.insert(number, Entry { client, slots: 0, attempted_us });
+        Ticket { state: self.0.clone(), number }
     }
 }
 
@@ -48,32 +70,33 @@ impl DeletionQueue {
 pub struct Ticket {
     state: Arc<Mutex<State>>,
     number: u64,
-    slots: usize,
 }
 
 impl Ticket {
     /// Reserves the slots if this ticket is first and enough are free, and returns whether it holds
     /// them. `in_progress` counts the removals in the store. A request for more slots than exist
     /// waits for all of them.
-    pub fn reserve(&mut self, slots: usize, in_progress: impl FnOnce() -> usize) -> bool {
-        if self.slots > 0 {
+    pub fn reserve(&self, slots: usize, now_us: u64, in_progress: impl FnOnce() -> usize) -> bool {
+        let mut state = self.state.lock();
+        state.now_us = state.now_us.max(now_us);
+        let entry = state.tickets.get_mut(&self.number).expect("a ticket has an entry");
+        entry.attempted_us = now_us;
+        if entry.slots > 0 {
             return true;
         }
-        let state = self.state.lock();
-        if state.waiting.keys().next() != Some(&self.number) {
+        if state.first_waiting().is_none_or(|(first, _)| *first != self.number) {
             return false;
         }
         // Reservations are read before the store, so a slot that passes from one to the other is
         // counted at least once. Only the first ticket adds reservations.
-        let (reserved, slots) = (state.reserved, slots.min(REMOVALS_MAX));
+        let reserved: usize = state.live().map(|(_, entry)| entry.slots).sum();
         drop(state);
+        let slots = slots.min(REMOVALS_MAX);
         if reserved + in_progress() + slots > REMOVALS_MAX {
             return false;
         }
         let mut state = self.state.lock();
-        state.waiting.remove(&self.number);
-        state.reserved += slots;
-        self.slots = slots;
+        state.tickets.get_mut(&self.number).expect("a ticket has an entry").slots = slots;
         state.wake_first();
         true
     }
@@ -82,8 +105,22 @@ impl Ticket {
 impl Drop for Ticket {
     fn drop(&mut self) {
         let mut state = self.state.lock();
-        state.waiting.remove(&self.number);
-        state.reserved -= self.slots;
+        state.tickets.remove(&self.number);
         state.wake_first();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_that_stops_running_holds_up_others_only_briefly() {
+        let queue = DeletionQueue::default();
+        let [holding, waiting, active] = [(); 3].map(|()| queue.join(None));
+        assert!(holding.reserve(REMOVALS_MAX, 0, || 0));
+        assert!(!waiting.reserve(1, 0, || 0));
+        assert!(!active.reserve(1, TICKET_TIMEOUT_US - 1, || 0));
+        assert!(active.reserve(1, TICKET_TIMEOUT_US, || 0));
     }
 }

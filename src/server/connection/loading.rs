@@ -9,7 +9,8 @@ use bytes::{Bytes, BytesMut};
 use resp::{Protocol, Reply, Request};
 
 use super::{ConnectionHandler, Step};
-use crate::command::parse::is;
+use crate::command::admission::{Action, ClientMode, NodePolicy, Origin, admit};
+use crate::command::connection::Connection;
 use crate::config::ClusterConfig;
 use crate::node::clock;
 use crate::paxos::Membership;
@@ -45,6 +46,16 @@ impl Loading {
     }
 }
 
+impl NodePolicy for Loading {
+    fn allows_debug(&self) -> bool {
+        false
+    }
+
+    fn has_cluster_version(&self, _version: u16) -> bool {
+        false
+    }
+}
+
 /// Handles a connection to a loading node. The connection is closed when loading ends, so that the
 /// client reconnects and repeats setup commands such as SELECT that were refused.
 pub struct LoadingHandler(Arc<Loading>);
@@ -61,9 +72,12 @@ impl ConnectionHandler for LoadingHandler {
 
     fn handle(&mut self, requests: &mut VecDeque<Request>, out: &mut BytesMut) -> Step<Ready<()>> {
         for request in requests.drain(..) {
-            let reply = match is(request.name(), "info") {
-                true => Reply::bulk(self.0.info(&request.arguments[1..])),
-                false => ClientRefusal::Loading.reply(None),
+            let origin = Origin::Client(ClientMode::default(), &*self.0);
+            let reply = match admit(&request.arguments, origin).map(|call| call.action()) {
+                Ok(Action::Connection(Connection::Info)) => {
+                    Reply::bulk(self.0.info(&request.arguments[1..]))
+                }
+                _ => ClientRefusal::Loading.reply(None),
             };
             reply.encode(Protocol::Resp2, out);
         }

@@ -13,6 +13,7 @@ pub mod data_directory;
 mod load;
 pub mod open;
 mod peer_links;
+pub mod survivors;
 
 use std::fs::File;
 use std::path::Path;

@@ -44,7 +44,7 @@ fn assert_recovered(cluster: &Cluster, is_applied: bool) {
         let hash = |member_id| Some(cluster.report(member_id)?.text("head_hash").to_owned());
         (hash(0)? == hash(1)? && hash(1)? == hash(2)?).then_some(())
     });
-    assert!((0..3).all(|member_id| !cluster.log(member_id).contains("STORES DIFFER")));
+    assert!((0..3).all(|member_id| !cluster.log(member_id).contains("SNAPSHOT MISMATCH")));
 }
 
 fn send_poison(cluster: &Cluster, member_id: usize) -> String {

@@ -51,7 +51,7 @@ impl DeletionSlots {
             let (count, stepped_ms) = found.unwrap_or_default();
             if cx.backend.stamp_ms() < stepped_ms.saturating_add(STALLED_MS) { count } else { 0 }
         };
-        if self.0.get_or_insert_with(join).reserve(slots, in_progress) {
+        if self.0.get_or_insert_with(join).reserve(slots, cx.shared.clock.now_us(), in_progress) {
             return Ok(());
         }
         pipeline.require_empty()?;

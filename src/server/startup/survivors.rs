@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use anyhow::bail;
 
-use crate::cli::status::query;
 use crate::config::{Config, NodeConfig};
 use crate::disk::{Disk, RealDisk};
 use crate::node::disaster_recovery::{self, Survivor};
@@ -32,7 +31,7 @@ enum Found {
 }
 
 /// The other nodes of the old cluster.
-pub(super) struct Others {
+pub struct Others {
     own: Rank,
     /// The number of members of the old cluster.
     member_count: usize,
@@ -41,14 +40,8 @@ pub(super) struct Others {
     voters: Vec<String>,
 }
 
-/// Queries every node of the config. The result is `None` for an unreachable node.
-pub(super) fn query_all(config: &Config) -> Vec<Option<NodeInfo>> {
-    let reports = query::fetch_all(&query::config_members(config));
-    reports.into_iter().map(|report| report.ok().map(|report| report.status)).collect()
-}
-
 /// Fails if a node is a master, because its cluster would keep running beside the new one.
-pub(super) fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> anyhow::Result<()> {
+pub fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> anyhow::Result<()> {
     for (node, report) in config.nodes.iter().zip(reports) {
         if report.as_ref().is_some_and(NodeInfo::is_master) {
             bail!(
@@ -61,13 +54,13 @@ pub(super) fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> an
 }
 
 /// Formats a rank so that an operator can compare the numbers from left to right.
-pub(super) fn rank_text(rank: Rank) -> String {
+pub fn rank_text(rank: Rank) -> String {
     format!("rank {}.{}/{}", rank.ballot.round, rank.ballot.node.0, rank.index)
 }
 
 impl Others {
-    /// Inspects every node of the config that was a member. `reports` is the result of
-    /// [`query_all`].
+    /// Inspects every node of the config that was a member. `reports` has the status of each
+    /// node of the config, or `None` if it is unreachable.
     pub fn find(
         options: &ServerOptions,
         reports: Vec<Option<NodeInfo>>,
@@ -160,7 +153,7 @@ impl Others {
 }
 
 /// Replaces the usual advice for a damaged log, which assumes a running majority.
-pub(super) fn explain(error: StartError) -> anyhow::Error {
+pub fn explain(error: StartError) -> anyhow::Error {
     match error {
         StartError::Log(LogError::Damaged { file, .. }) => anyhow::anyhow!(
             "the log is damaged from its beginning ({}); to continue with the node's snapshot alone, move the log \
