@@ -54,7 +54,9 @@ impl Replica {
         let last = self.log.last();
         let holds_nothing = last.index == Index(0) || (last == origin && last == self.log.base());
         if !self.state.voting && holds_nothing && predate_recovery(&self.state.members, origin) {
-            tracing::info!("leaving the old cluster for the recovered one");
+            tracing::info!(
+                "the cluster was rebuilt by `arakoon recover`; this empty node forgets the old members and joins the new cluster"
+            );
             self.state.members.clear();
             self.following.start(self.state.promised);
             self.save_state();

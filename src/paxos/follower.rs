@@ -136,7 +136,7 @@ impl Replica {
     fn note_conflict(&mut self, ballot: Ballot, index: Index) {
         let outdated = self.log.ballot_at(self.chosen).is_some_and(|chosen| chosen > ballot);
         if !outdated && self.following.conflict.is_none() {
-            tracing::error!(%ballot, %index, "the leader's log conflicts with entries committed or acknowledged on this node; see trouble in INFO");
+            tracing::error!(%ballot, %index, "the leader's log conflicts with entries committed or acknowledged on this node; run `arakoon status` for details");
             self.following.conflict = Some(index);
         }
     }

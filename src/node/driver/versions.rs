@@ -64,7 +64,10 @@ impl Driver {
         let Some(version) = due.filter(|_| self.now_us >= self.cluster_proposed_until_us) else {
             return;
         };
-        tracing::info!(version, "raising the cluster version");
+        tracing::info!(
+            version,
+            "raising the cluster version; older releases cannot join afterwards"
+        );
         let identity = self.applied.cluster.map(|(identity, _)| identity);
         let identity = identity.unwrap_or_else(|| Identity(self.random.u128(..)));
         let mut items = BytesMut::new();

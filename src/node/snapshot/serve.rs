@@ -77,7 +77,7 @@ impl SnapshotDirectory {
                 Err(DamagedSnapshot(name))
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot serve a snapshot now");
+                tracing::warn!(%error, "cannot serve a snapshot to a lagging node now; that node will retry");
                 Ok(None)
             }
         }

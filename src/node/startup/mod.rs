@@ -324,7 +324,7 @@ fn rebuild(
                 };
             }
             Err(error) => {
-                tracing::error!(%error, "cannot rebuild the store from a damaged snapshot")
+                tracing::error!(%error, "cannot rebuild the store from a damaged snapshot; check the disk")
             }
         }
     }

@@ -44,6 +44,10 @@ impl State {
         self.tickets.iter().filter(|(_, it)| self.now_us < it.attempted_us + TICKET_TIMEOUT_US)
     }
 
+    fn reserved(&self) -> usize {
+        self.live().map(|(_, entry)| entry.slots).sum()
+    }
+
     fn first_waiting(&self) -> Option<(&u64, &Entry)> {
         self.live().find(|(_, entry)| entry.slots == 0)
     }
@@ -80,6 +84,10 @@ impl Ticket {
         let mut state = self.state.lock();
         state.now_us = state.now_us.max(now_us);
         let entry = state.tickets.get_mut(&self.number).expect("a ticket has an entry");
+        if now_us >= entry.attempted_us + TICKET_TIMEOUT_US {
+            // Its slots may have gone to other sessions.
+            entry.slots = 0;
+        }
         entry.attempted_us = now_us;
         if entry.slots > 0 {
             return true;
@@ -89,13 +97,17 @@ impl Ticket {
         }
         // Reservations are read before the store, so a slot that passes from one to the other is
         // counted at least once. Only the first ticket adds reservations.
-        let reserved: usize = state.live().map(|(_, entry)| entry.slots).sum();
+        let reserved = state.reserved();
         drop(state);
         let slots = slots.min(REMOVALS_MAX);
         if reserved + in_progress() + slots > REMOVALS_MAX {
             return false;
         }
         let mut state = self.state.lock();
+        if state.reserved() > reserved {
+            // An older ticket came back and reserved meanwhile.
+            return false;
+        }
         state.tickets.get_mut(&self.number).expect("a ticket has an entry").slots = slots;
         state.wake_first();
         true
@@ -122,5 +134,6 @@ mod tests {
         assert!(!waiting.reserve(1, 0, || 0));
         assert!(!active.reserve(1, TICKET_TIMEOUT_US - 1, || 0));
         assert!(active.reserve(1, TICKET_TIMEOUT_US, || 0));
+        assert!(!holding.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || 0), "its slots have expired");
     }
 }

@@ -71,7 +71,9 @@ pub(super) fn order_handler(
         let Some(identity) = description.identity.map(Identity) else { return };
         match (ClusterIdentity { identity, members: description.members }).write(&directory) {
             Ok(()) => member_order.set(),
-            Err(error) => tracing::error!(%error, "cannot write the file `cluster`"),
+            Err(error) => {
+                tracing::error!(%error, "cannot write the file `cluster` in the data directory; check the disk")
+            }
         }
     })
 }
