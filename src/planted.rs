@@ -60,10 +60,10 @@ pub enum Bug {
     ServedTwice,
     /// A disconnected client stays in the queue of blocked clients, and is served.
     DisconnectedWaiterServed,
-    /// A consumer that needs the log only to register causes an older, idle one to be proposed
-    /// repeatedly.
+    /// When a blocked stream consumer needs a log entry only to be added to its group, the command
+    /// of an older, idle consumer is proposed repeatedly.
     IdleWaiterProposed,
-    /// A blocked client whose command has been through the log loses its timeout.
+    /// A blocked client loses its timeout once its command has been proposed and applied.
     WaiterTimeoutLost,
     /// A pop that follows a push takes the element that a blocked client was waiting for.
     WaiterOvertaken,
@@ -77,7 +77,7 @@ pub enum Bug {
     OnlyFirstKeyInvalidated,
     /// The reads of a transaction that also writes are not tracked.
     TransactionReadsUntracked,
-    /// A deleted field is still counted.
+    /// A deleted field still counts towards the length of its collection.
     RemovedStillCounted,
     /// When two tree nodes of a collection are merged, one is lost.
     MergedTreeNodeLost,
@@ -95,7 +95,7 @@ pub enum Bug {
     ExpiryUsesLocalClock,
     /// EXEC compares watched versions before it is proposed, not when it is applied.
     WatchComparedEarly,
-    /// A reply that belongs to no request is sent.
+    /// A client is sent an extra reply that belongs to none of its requests.
     ReplyOfClockItemSent,
     /// The replies of one entry go to the wrong clients.
     RepliesSwapped,
@@ -128,13 +128,14 @@ pub enum Bug {
     OverwrittenKeyIsNew,
     /// The deletion of a large range also hides keys that were set in it afterwards.
     RemovalHidesNewerKeys,
-    /// Each step of a large range deletion misses one row, which reappears when the deletion ends.
+    /// Each round of a large range deletion misses one row, which reappears when the deletion ends.
     RemovalSkipsRows,
     /// A candidate adopts the chosen index of a promise, although its own log has different entries
     /// there.
     ChosenIndexAdoptedUnchecked,
-    /// A node that lost its disk stops waiting at the release of a ballot, although its earlier
-    /// incarnation may have granted a lease to another one.
+    /// A node that lost its disk stops waiting for old leases to end as soon as one leader releases
+    /// its lease, although the node's earlier incarnation may have granted a lease to another
+    /// leader.
     ReleaseEndsInheritedWait,
     /// A leader that cannot get entries chosen stays the leader as long as its heartbeats are
     /// acknowledged.
@@ -155,15 +156,17 @@ pub enum Bug {
     ScriptUsesLocalSeed,
     /// A transaction that hits a limit is refused, but its earlier writes stay.
     LimitKeepsWrites,
-    /// A deferred command is reported as refused, and proposed again all the same.
+    /// A command that did not fit in its entry's budget is reported as refused, but is still
+    /// proposed again.
     DeferredAndRefused,
     /// A node that skipped a command after a panic continues without asking the others.
     SkipNotConfirmed,
-    /// The last bit of a power in a script depends on the node.
+    /// The lowest bit of the result of an exponentiation in a script depends on the node.
     ScriptUsesLocalRounding,
-    /// The cluster version is raised although a learner does not support it.
+    /// The cluster version is upgraded although a learner does not support the new version.
     GateIgnoresLearner,
-    /// A node's version still counts after its connections have closed.
+    /// The version that a node reported still counts towards an upgrade after its connections have
+    /// closed.
     GateTrustsClosedLink,
     /// A script can call a command that is newer than the cluster version.
     ScriptBypassesVersionGate,

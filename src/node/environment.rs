@@ -82,7 +82,8 @@ pub enum Input {
     },
     /// Writes from a client.
     Submission(Submission),
-    /// The items of a submission that did not fit in their entry's budget.
+    /// The commands of a submission that did not fit in their entry's budget, and must be proposed
+    /// again.
     Deferred(Submission),
     /// This save and all earlier ones are durable.
     Saved(SaveId),
@@ -97,8 +98,9 @@ pub enum Input {
         /// The snapshot's size.
         size: SnapshotSize,
     },
-    /// The snapshot at this index was not written, because the disk was full, or because its state
-    /// was replaced or is unconfirmed.
+    /// The snapshot at this index was not written. Either the disk was full, or a fetched snapshot
+    /// replaced the state, or the state lacks a command that panicked and the cluster has not
+    /// confirmed the skip.
     SnapshotFailed(Index),
     /// This snapshot was found damaged while it was served, and has been removed.
     SnapshotDamaged(SnapshotId),
@@ -136,8 +138,8 @@ pub enum Input {
     /// Requests a snapshot on all nodes. It is ignored unless this node leads and has no earlier
     /// request outstanding.
     WriteSnapshot,
-    /// Requests an immediate raise to this cluster version. It takes effect only if this node leads
-    /// and all members support the version.
+    /// Requests an immediate upgrade to this cluster version. It takes effect only if this node
+    /// leads and all members support the version.
     RaiseVersion(u16),
 }
 
@@ -154,16 +156,17 @@ pub struct Applied {
     pub expired_keys: u64,
     /// The number of expired hash fields deleted since the process started.
     pub expired_fields: u64,
-    /// The total time spent applying the entries that deleted them, in microseconds.
+    /// The total time spent applying the entries that deleted expired keys and fields, in
+    /// microseconds.
     pub expiry_us: u64,
-    /// The number of other changes to keys since the process started.
+    /// The number of changes to keys since the process started, not counting expiry.
     pub changes: u64,
     /// The known offset of the log clock from real time, in ms; positive if the log clock is ahead.
     pub ahead_ms: i64,
     /// The cluster's identity and its cluster version. `None` until an entry sets them.
     pub cluster: Option<(Identity, u16)>,
-    /// Present while the state is unconfirmed: it lacks commands that panicked here
-    /// (`driver/skips.rs`).
+    /// Present while the state is unconfirmed: this node skipped commands that panicked, and does
+    /// not know yet whether the other nodes did too (`driver/skips.rs`).
     pub skipped: Option<Skipped>,
 }
 

@@ -12,7 +12,8 @@ pub enum NodeEvent {
     Synced,
     /// This node has a new snapshot, or failed to write one.
     SnapshotFinished,
-    /// A large range deletion has finished, so its count is known.
+    /// The background deletion of a large range has finished, so a reply that waits for the number
+    /// of deleted elements can be sent.
     RemovalEnded,
     /// These keys gained elements that blocked clients may want. The callback sends the entry's
     /// replies, and must be called after the blocked clients have been served.
@@ -22,7 +23,8 @@ pub enum NodeEvent {
     /// An entry produced these keyspace notifications and pub/sub messages, in order. Only the node
     /// that proposed the entry reports its messages.
     Published(Vec<Published>),
-    /// These keys were changed by an entry with these tracking clients. The entry's replies are
+    /// An entry changed these keys, so client-side caches must be invalidated. The second field
+    /// says which of its commands came from clients with CLIENT TRACKING. The entry's replies are
     /// sent after the listener returns.
     Changed(Changed, TrackingClients),
     /// A script in the log starts to run (`Some`), or has finished (`None`).

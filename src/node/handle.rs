@@ -85,8 +85,8 @@ impl Handle {
         self.published.stepped_us.store(self.boot_us(), Ordering::SeqCst);
     }
 
-    /// Returns the microseconds since the driver last published its status; 0 before its first
-    /// step.
+    /// Returns the microseconds since the driver last published its status; 0 if it has not
+    /// published one yet.
     pub fn silent_us(&self) -> u64 {
         match self.published.stepped_us.load(Ordering::SeqCst) {
             0 => 0,
@@ -136,13 +136,13 @@ impl Handle {
 
     /// Returns the master's estimate of the log clock, in milliseconds since the epoch.
     pub fn stamp_ms(&self) -> u64 {
-        // Load the floor before reading the clock: a floor is only valid from the step that
-        // published it.
+        // Load the log clock's lower bound before reading the boot clock, because the bound is not
+        // valid for times before the driver published it.
         let floor = StampFloor(self.published.stamp_floor.load(Ordering::SeqCst));
         floor.stamp_ms(self.boot_us())
     }
 
-    /// Returns the latest status, or `None` before the driver's first step.
+    /// Returns the latest status, or `None` if the driver has not published one yet.
     pub fn status(&self) -> Option<Arc<Status>> {
         self.published.status.read().clone()
     }
@@ -152,8 +152,8 @@ impl Handle {
         self.inbox.push(Input::Submission(submission));
     }
 
-    /// Queues a submission without waking the driver, which takes it at its next step or after
-    /// [`Handle::wake_driver`].
+    /// Queues a submission without waking the driver. The driver takes it in the next iteration of
+    /// its loop, or after [`Handle::wake_driver`].
     pub fn submit_quietly(&self, submission: Submission) {
         self.inbox.push_quietly(Input::Submission(submission));
     }
@@ -168,7 +168,7 @@ impl Handle {
         self.inbox.push(Input::WriteSnapshot);
     }
 
-    /// Asks the master to raise the cluster version to this one now.
+    /// Asks the master to upgrade the cluster to this version now.
     pub fn raise_version(&self, version: u16) {
         self.inbox.push(Input::RaiseVersion(version));
     }

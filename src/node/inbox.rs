@@ -36,7 +36,7 @@ impl Inbox {
         }
     }
 
-    /// Queues an input without waking the driver, which takes it at its next step.
+    /// Queues an input without waking the driver, which takes it in the next iteration of its loop.
     pub fn push_quietly(&self, input: Input) {
         let mut state = self.state.lock();
         if !state.closed {

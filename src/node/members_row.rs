@@ -4,9 +4,9 @@ use bytes::Buf;
 
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// The row's key, in space 0 beside the keyspace's metadata. The value holds one big-endian u64 per
-/// member id. The row is part of the state, so a snapshot records exactly which admissions it
-/// covers.
+/// The row's key. It has the prefix of four zero bytes that the keyspace's metadata also uses. The
+/// value holds one big-endian u64 per member id. The row is part of the replicated state, so a
+/// snapshot records exactly which incarnations had been admitted as voters at its index.
 const MEMBERS_ROW: [u8; 5] = [0, 0, 0, 0, b'L'];
 
 /// Returns the incarnation of each member, by member id. The list is empty before the first

@@ -14,8 +14,8 @@ pub enum NodeMessage {
     Paxos(paxos::Message),
     /// The master's log clock, by which the receiver sets its own estimate.
     Stamp {
-        /// The master's ballot. It keeps a delayed stamp of an earlier master from setting the
-        /// clock back.
+        /// The master's ballot. It keeps a delayed message from an earlier master from setting the
+        /// receiver's log clock back.
         ballot: paxos::Ballot,
         /// The log clock, in milliseconds since the epoch.
         stamp_ms: u64,
@@ -39,8 +39,8 @@ pub enum NodeMessage {
         /// The ballot of the leader that is asked.
         ballot: paxos::Ballot,
     },
-    /// To the master: the log clock is far from the sender's wall clock. It is sent only once all
-    /// nodes support it.
+    /// Tells the master that the log clock is far from the sender's wall clock. It is sent only
+    /// once all nodes support this message.
     WallClock {
         /// The log clock minus the sender's wall clock, in ms.
         ahead_ms: i64,

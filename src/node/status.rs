@@ -67,7 +67,8 @@ pub struct CatchUp {
     pub size_bytes: u64,
 }
 
-/// The state of a node after a step of the driver. It is immutable, and replaced as a whole.
+/// The state of a node after one iteration of the driver's loop. It is immutable, and replaced as a
+/// whole.
 #[derive(Clone, Debug)]
 pub struct Status {
     /// The node's role.
@@ -82,7 +83,8 @@ pub struct Status {
     pub refusal: Refusal,
     /// The error for writes, if they are refused although reads are served.
     pub write_refusal: Option<Refusal>,
-    /// The log clock that clients see until the next step.
+    /// The lower bound of the log clock, which clients use as the current time until the next
+    /// status is published.
     pub stamp_floor: StampFloor,
     /// The master, if one is known: a node that has reported within the last lease that it serves.
     pub master: Option<NodeId>,
@@ -95,7 +97,7 @@ pub struct Status {
     pub ballot: Ballot,
     /// This node's incarnation.
     pub incarnation: Incarnation,
-    /// The rank by which this log compares with those of other nodes.
+    /// How up to date this node's log is, for comparison with the logs of other nodes.
     pub rank: Rank,
     /// The last index in the log.
     pub last: Index,

@@ -13,9 +13,10 @@ use crate::command::apply::PendingCount;
 /// The result of a submission that was applied.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionReplies {
-    /// One reply per item.
+    /// One reply per item (a command or a transaction).
     pub replies: Vec<Reply>,
-    /// The replies whose count is not known yet, identified by their index in the submission.
+    /// The replies that still wait for the number of elements that a background range deletion
+    /// removes. Each is identified by its index in the submission.
     pub pending_counts: Vec<PendingCount>,
     /// The real time at which the entry ran, in ms since the epoch.
     pub time_ms: u64,
@@ -27,7 +28,8 @@ pub type Outcome = Result<SubmissionReplies, Refusal>;
 /// Called exactly once with a submission's outcome.
 pub type Respond = Box<dyn FnOnce(Outcome) + Send>;
 
-/// Encoded items (see `command::batch`) that one client wants appended to the log, in order.
+/// The commands and transactions, called items, that one client wants appended to the log, in
+/// order. See `command::batch` for their encoding.
 pub struct Submission {
     /// The concatenated items.
     pub items: Bytes,
@@ -37,9 +39,10 @@ pub struct Submission {
     pub charge: usize,
     /// The boot clock time at which the request was completely read.
     pub read_at_us: u64,
-    /// Present if these items are a piece of a submission that was deferred.
+    /// Present if these items are a piece of a larger submission that did not fit in one entry's
+    /// budget.
     pub remainder: Option<Box<Remainder>>,
-    /// The tracking clients that issued the items.
+    /// Which of the items come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
     /// Receives the outcome.
     pub respond: Respond,
@@ -54,7 +57,8 @@ impl std::fmt::Debug for Submission {
 /// The rest of a submission that needs several entries. It is attached to the piece that is being
 /// proposed.
 pub struct Remainder {
-    /// The items without a reply, starting with those of that piece.
+    /// The commands and transactions that have no reply yet, starting with those of the piece being
+    /// proposed.
     pub(super) items: Bytes,
     pub(super) count: u32,
     pub(super) tracking_clients: TrackingClients,
@@ -65,21 +69,21 @@ pub struct Remainder {
 
 /// A proposed submission that waits for its share of an entry's replies.
 pub struct Waiter {
-    /// The number of its items in the entry.
+    /// The number of commands and transactions that the submission has in the entry.
     pub count: u32,
     /// See [`Submission::remainder`].
     pub remainder: Option<Box<Remainder>>,
-    /// The encoded items, in case some of them are deferred.
+    /// The encoded commands, kept so that any that exceed the entry's budget can be proposed again.
     pub items: Bytes,
-    /// The tracking clients that issued the items.
+    /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
     /// Receives the outcome. `None` once an outcome has been delivered.
     pub respond: Option<Respond>,
 }
 
 impl Waiter {
-    /// Returns whether the submission is finished once this many of its items have a reply in this
-    /// entry.
+    /// Returns whether the whole submission is finished if this entry produces `replies` replies
+    /// for it.
     pub(super) fn is_finished_by(&self, replies: usize) -> bool {
         replies == self.remainder.as_ref().map_or(self.count, |it| it.count) as usize
     }

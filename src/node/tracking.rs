@@ -1,5 +1,6 @@
-//! Records which items of a submission come from clients with CLIENT TRACKING. This is not part of
-//! the log, so only the node that proposed an entry knows which client changed or read a key.
+//! Records which items (commands or transactions) of a submission come from clients with CLIENT
+//! TRACKING. This is not part of the log, so only the node that proposed an entry knows which
+//! client changed or read a key.
 
 use std::ops::Range;
 
@@ -14,7 +15,8 @@ pub struct TrackingClient {
     pub no_loop: bool,
 }
 
-/// Maps ascending ranges of items to tracking clients. Most items have none.
+/// Maps ascending ranges of item indexes to the clients with CLIENT TRACKING that sent those
+/// commands. Most commands have no such client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrackingClients(Vec<(Range<u32>, TrackingClient)>);
 

@@ -1,10 +1,10 @@
-//! Decides when the master raises the cluster version.
+//! Decides when the master upgrades the cluster version.
 //!
-//! A raise ends the possibility to roll back, so it needs every member, learners included, to be
-//! connected and to support the new version. Then a new cluster takes the version at once, and so
-//! does a cluster in which a client asks for it. Any other cluster waits until the members have
-//! agreed for the configured time. Version 1 never waits, because a cluster has no identity before
-//! it.
+//! After an upgrade, no node can be rolled back to an older release. So every member, learners
+//! included, must be connected and support the new version. Once that holds, a new cluster upgrades
+//! at once, and so does a cluster in which a client asks for it. Any other cluster waits until all
+//! members have supported the version for the configured time. The upgrade to version 1 never
+//! waits, because it gives the cluster its identity.
 
 use crate::keyspace::V1;
 
@@ -15,7 +15,7 @@ pub struct VersionSettings {
     /// simulator.
     pub highest: u16,
     /// How long all members must support a version before the cluster adopts it automatically.
-    /// `None` disables automatic raises.
+    /// `None` disables automatic upgrades.
     pub raise_after_us: Option<u64>,
 }
 
@@ -26,7 +26,7 @@ pub struct MemberVersions {
     /// connected.
     pub highest: Vec<Option<u16>>,
     /// The time until the version that all members support is adopted automatically. `None`:
-    /// automatic raises are disabled.
+    /// automatic upgrades are disabled.
     pub raise_in_us: Option<u64>,
 }
 
@@ -60,7 +60,8 @@ pub(super) struct VersionGate {
     agreed_since_us: u64,
     /// The version that a client has asked for.
     requested: u16,
-    /// The cluster had no data when this node led it, and has no member of cluster version 0.
+    /// Whether the cluster is new, and may therefore upgrade without waiting: it had no data when
+    /// this node led it, and no member is limited to cluster version 0.
     is_new_cluster: bool,
 }
 
@@ -79,7 +80,7 @@ impl VersionGate {
     }
 
     /// Records the highest version of every member, in member id order. `leads_empty_cluster` means
-    /// that this node is the master and no batch has ever been applied.
+    /// that this node is the master and no entry that carries commands has ever been applied.
     pub fn observe(
         &mut self,
         highest: impl Iterator<Item = Option<u16>>,

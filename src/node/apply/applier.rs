@@ -136,7 +136,8 @@ impl Applier {
     }
 
     /// Freezes the current state for a snapshot. `position` must be the last applied entry. Returns
-    /// `None` while the state is unconfirmed.
+    /// `None` if a command was skipped after a panic and the cluster has not confirmed the skip
+    /// yet.
     pub fn freeze(&self, position: Position) -> Option<FrozenState> {
         let Applied { index, stamp_ms, changes, .. } = self.applied;
         assert_eq!(index, position.index, "the store is not at the entry to freeze");
@@ -195,12 +196,14 @@ impl Applier {
             let mut effects =
                 self.apply_entry(&entry, wanted, tracking_clients.tracks_any_reads())?;
             if self.applied.skipped.is_some() {
-                // An unconfirmed state must not produce replies or events.
+                // After a skipped command, this state may differ from that of the other nodes. It
+                // must not produce replies or events until the cluster confirms it.
                 waiters.iter_mut().for_each(|waiter| waiter.answer(Err(Refusal::Uncertain)));
                 continue;
             }
             if effects.changes_skips {
-                // The entries since the first skip have not notified any session.
+                // No events were sent while the skip was unconfirmed, so tell the sessions that
+                // anything may have changed.
                 (effects.changed, effects.swapped, effects.removal_ended) =
                     (Changed::ALL, true, true);
             }
@@ -253,7 +256,8 @@ impl Applier {
         notes_reads: bool,
     ) -> Result<Effects, ApplyError> {
         let (mut mode, mut progress) = (self.mode(wanted, notes_reads), Progress::default());
-        // A failed attempt is discarded completely, and changes how the next attempt runs.
+        // A failed attempt is discarded completely. The next attempt skips the command that
+        // panicked, or rolls back the one that failed.
         let (rows, effects) = loop {
             let mut rows = self.store.entry();
             match panics::contain(|| self.run(entry, &mut rows, mode, &progress)) {
@@ -287,8 +291,8 @@ impl Applier {
         Ok(effects)
     }
 
-    /// Gives each waiter its part of an entry's replies. A waiter with deferred items is not
-    /// returned.
+    /// Gives each waiter its part of an entry's replies. A waiter whose remaining commands must be
+    /// proposed again is not returned.
     fn distribute(
         &mut self,
         effects: Effects,
@@ -408,7 +412,7 @@ impl Applier {
     }
 }
 
-/// Returns the tracking clients of an entry's items.
+/// Returns which of an entry's commands come from clients with CLIENT TRACKING.
 fn tracking_clients(waiters: &[Waiter]) -> TrackingClients {
     let (mut tracking_clients, mut before) = (TrackingClients::default(), 0);
     for waiter in waiters {
@@ -439,7 +443,8 @@ mod tests {
     use crate::paxos::{Ballot, Index};
     use crate::store::{StoreLocation, StoreOptions};
 
-    /// Otherwise such an entry would stop every node, and again after each restart.
+    /// Without the rollback, such an entry would stop every node, and would do so again after each
+    /// restart.
     #[test]
     fn a_command_that_fails_half_way_is_rolled_back() {
         let (store, _) =

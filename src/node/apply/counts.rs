@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 
 use crate::keyspace::EventClasses;
 
-/// Totals since the process started. They include an entry before its clients get their replies.
+/// Totals since the process started. They are updated for each entry before its clients get their
+/// replies.
 #[derive(Debug, Default)]
 pub struct AppliedCounts {
     pub(super) expired_keys: AtomicU64,

@@ -1,12 +1,12 @@
 //! Proposes again the commands that did not fit in their entry's budget (see
 //! `command/apply/mod.rs`).
 //!
-//! The deferred items are always the end of a submission, and a connection has one submission at a
-//! time, so its commands stay in order. The client gets all replies together, once the last item
-//! has an outcome.
+//! The deferred items (commands or transactions) are always the end of a submission, and a
+//! connection has one submission at a time, so its commands stay in order. The client gets all
+//! replies together, once the last item has an outcome.
 //!
-//! The rest is proposed in pieces, each at most twice as long as what the previous entry applied.
-//! The log therefore grows linearly, even if every item uses up an entry.
+//! The rest is proposed in pieces. Each piece has at most twice as many items as the previous entry
+//! applied. The log therefore grows linearly, even if every item uses up the budget of an entry.
 
 use std::sync::Arc;
 
@@ -83,8 +83,8 @@ fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 
-/// Returns a callback that completes `answers` to `count` replies with the last outcome, and passes
-/// them on.
+/// Returns the callback for the last piece of a submission. It adds that piece's outcome to
+/// `answers`, so that there are `count` replies, and passes them to `respond`.
 fn collecting(answers: Arc<Mutex<SubmissionReplies>>, count: usize, respond: Respond) -> Respond {
     Box::new(move |last: Outcome| {
         let mut answers = std::mem::take(&mut *answers.lock());

@@ -8,7 +8,8 @@
 
 use crate::paxos::NodeId;
 
-/// Offsets up to this are left to slewing, which takes ten times the offset.
+/// Offsets up to this size need no correction entry. Slewing (running the log clock 10% fast or
+/// slow) removes them in ten times their size.
 pub const SLEW_OFFSET_MS_MAX: i64 = 5_000;
 /// Two clocks agree if they differ by at most this.
 const AGREE_WITHIN_MS: i64 = 1_000;
@@ -52,8 +53,8 @@ impl WallClockReports {
         let near = |one: i64, other: i64| one.abs_diff(other) <= AGREE_WITHIN_MS.unsigned_abs();
         let by_majority =
             reports().find(|one| 2 * reports().filter(|it| near(*it, *one)).count() > member_count);
-        // The master's wall clock has been corrected if it is now closer to the majority than to
-        // its old error.
+        // Forget the error of the master's wall clock once that clock has been fixed, that is, once
+        // it is closer to the majority's time than to its old, wrong time.
         let wrong_ms = self.corrected_ms.saturating_add(self.own_behind_ms);
         if own_ms.abs_diff(self.corrected_ms) < own_ms.abs_diff(wrong_ms) {
             self.own_behind_ms = 0;

@@ -1,27 +1,28 @@
-//! This node's estimate of the log clock, in milliseconds since the epoch. Its readings, called
-//! stamps, never decrease in the log.
+//! This node's estimate of the log clock, in milliseconds since the epoch. The timestamps that it
+//! gives to entries never decrease in the log.
 //!
 //! A single wrong wall clock must not corrupt the log clock. So the log clock advances with the
 //! boot clock, and is slewed towards the wall clock by at most 10% of the elapsed time, even on a
 //! new master. It jumps to the wall clock only after a period without a quorum, that is, when
-//! neither the new leader nor any of its voters has received a leader's stamp since it started.
-//! Promises carry the voters' estimates.
+//! neither the new leader nor any of its voters has received the time from a leader since it
+//! started. Promises carry the voters' estimates.
 
 use crate::planted::{Bug, plants};
 
 /// A node reports a wall clock that differs from the cluster's time by more than this.
 pub const REPORTED_OFFSET_MS: u64 = 1000;
 
-/// The log clock as clients see it between two steps of the driver.
+/// A lower bound of the log clock, which clients use as the current time between two status updates
+/// of the driver.
 ///
-/// It advances at the slowest rate that slewing allows. So on a master it never goes back when the
-/// driver publishes a new one, is never behind an entry that was applied, and is never ahead of an
-/// entry that is proposed later.
+/// It advances at the slowest rate that slewing allows. So on a master this time never goes back
+/// when the driver publishes a new bound, is never behind an entry that was applied, and is never
+/// ahead of an entry that is proposed later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StampFloor(pub(in crate::node) i64);
 
 impl StampFloor {
-    /// Returns the stamp at this time of the boot clock.
+    /// Returns the lower bound of the log clock, in ms, at this time of the boot clock.
     pub fn stamp_ms(self, now_us: u64) -> u64 {
         self.0.saturating_add(slowest_us(now_us)).max(0) as u64 / 1000
     }
@@ -37,12 +38,14 @@ fn slowest_us(now_us: u64) -> i64 {
 pub struct StampClock {
     stamp_us: u64,
     at_us: u64,
-    /// The node has led or received a leader's stamp since it started, so the clock must not jump.
+    /// The node has led or received the time from a leader since it started, so the clock must not
+    /// jump.
     is_synchronized: bool,
 }
 
 impl StampClock {
-    /// Creates a clock that shows the store's last stamp at the boot clock time `now_us`.
+    /// Creates a clock that shows the timestamp of the last applied entry at the boot clock time
+    /// `now_us`.
     pub fn new(last_stamp_ms: u64, now_us: u64) -> StampClock {
         StampClock {
             stamp_us: last_stamp_ms.saturating_mul(1000),
@@ -51,7 +54,7 @@ impl StampClock {
         }
     }
 
-    /// Returns the stamp at the boot clock time `now_us`.
+    /// Returns the log clock, in ms, at the boot clock time `now_us`.
     pub fn stamp_ms(&self, now_us: u64) -> u64 {
         self.exact_us(now_us) / 1000
     }
@@ -65,13 +68,13 @@ impl StampClock {
         self.stamp_us.saturating_add(now_us.saturating_sub(self.at_us))
     }
 
-    /// Sets the clock to a stamp received from the master.
+    /// Sets the clock to a timestamp received from the master.
     pub fn hear(&mut self, stamp_ms: u64, now_us: u64) {
         let stamp_us = stamp_ms.saturating_mul(1000);
         *self = StampClock { stamp_us, at_us: now_us, is_synchronized: true };
     }
 
-    /// Advances the clock to the stamp of an applied entry, if it is behind.
+    /// Advances the clock to the timestamp of an applied entry, if the clock is behind.
     pub fn at_least(&mut self, stamp_ms: u64, now_us: u64) {
         if self.exact_us(now_us) < stamp_ms * 1000 {
             self.stamp_us = stamp_ms * 1000;
@@ -79,14 +82,15 @@ impl StampClock {
         }
     }
 
-    /// Returns the stamp if the clock has been synchronized since the node started.
+    /// Returns the log clock, in ms, if this node has led or received the time from a leader since
+    /// it started.
     pub fn kept_ms(&self, now_us: u64) -> Option<u64> {
         self.is_synchronized.then(|| self.stamp_ms(now_us))
     }
 
-    /// Sets the clock of a new leader. `kept_ms` is the latest stamp among its voters, or 0 if none
-    /// is synchronized. If this clock is not synchronized either, it jumps forward to the wall
-    /// clock.
+    /// Sets the clock of a new leader. `kept_ms` is the latest log clock among its voters, or 0 if
+    /// none of them is synchronized. If neither the voters nor this node are synchronized, the
+    /// clock jumps forward to the wall clock.
     pub fn lead(&mut self, wall_ms: u64, kept_ms: u64, now_us: u64) {
         let none_synchronized =
             !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterJumpsToWallClock));

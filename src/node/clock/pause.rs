@@ -3,8 +3,9 @@
 //!
 //! A paused node cannot know how much time has passed, so its lease may have expired. There are two
 //! signs. The wall clock jumps ahead of the boot clock when it is corrected after the pause. If the
-//! hypervisor provides a `vmclock` device, its disruption marker changes. A wall clock that is set
-//! forward for another reason causes a false alarm, which costs one round of heartbeats.
+//! hypervisor provides a `vmclock` device, it changes a number in that device, the disruption
+//! marker. A wall clock that is set forward for another reason causes a false alarm, which costs
+//! one round of heartbeats.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -13,8 +14,8 @@ use std::os::unix::fs::FileExt;
 const VMCLOCK: &str = "/dev/vmclock0";
 /// The offset of the 8-byte disruption marker in the device.
 const MARKER_OFFSET: u64 = 16;
-/// Time daemons slew the wall clock, so it may gain the elapsed time divided by this without an
-/// alarm.
+/// Time daemons may speed up the wall clock. A gain of up to the elapsed time divided by this value
+/// therefore does not count as a pause.
 const SLEW_DIVISOR: u64 = 8;
 
 /// Detects pauses by comparing successive readings of the boot clock and the wall clock.

@@ -68,7 +68,7 @@ where
 /// A summary of a surviving node's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Survivor {
-    /// The rank by which its log compares with those of other survivors.
+    /// How up to date its log is, for comparison with the logs of other survivors.
     pub rank: Rank,
     /// The last index that it knows to be chosen.
     pub chosen: Index,
@@ -87,7 +87,8 @@ pub struct NewCluster {
     pub members: Vec<String>,
     /// The survivor's member id in the new cluster.
     pub member_id: NodeId,
-    /// The survivor's new incarnation; raised if the old cluster has a higher one.
+    /// The survivor's new incarnation. A higher one is used if this one does not exceed all
+    /// incarnations of the old cluster.
     pub incarnation: Incarnation,
     /// The operator allows the cluster to start without the commands that panic during the replay.
     pub skips_failed_commands: bool,
@@ -253,8 +254,8 @@ fn flush_full_memtables(store: &Store, last: Index) -> Result<(), RecoverError> 
     Ok(())
 }
 
-/// Returns the position at which the new cluster begins. Its round and incarnation exceed all that
-/// the survivor knows.
+/// Returns the position at which the new cluster begins. The round and incarnation of its ballot
+/// are higher than any that the survivor has seen.
 fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
     let (state, last) = (opened.log.state(), opened.log.last());
     let known = state.members.iter().copied().fold(opened.log.identity().incarnation, Ord::max);
@@ -272,8 +273,8 @@ fn state_at(
     opened: &OpenedNode,
     cluster: &NewCluster,
 ) -> Result<FrozenState, StoreError> {
-    // The version stays, because the new cluster's nodes may run an older release. The master
-    // raises it once it has heard from all of them.
+    // The cluster version is kept, because the new cluster's nodes may run an older release. The
+    // master upgrades it once it has heard from all of them.
     let version = ClusterRecord::read_version(&opened.store.read())?;
     let record =
         ClusterRecord { version, identity: cluster.identity, members: cluster.members.clone() };

@@ -44,7 +44,8 @@ pub fn salvage(
         }
         Err(error) => return Err(error.into()),
     }
-    // The shortest suffix that reaches back to the snapshot contains the least damage.
+    // Try the shortest suffix of the log that reaches back to the snapshot, because it contains the
+    // least damage.
     if let Some(snapshot) = snapshot {
         for suffix in PartialLog::suffixes(disk, &path) {
             if let Ok((salvaged, base)) = cut_at_damage(Arc::new(suffix), base_of)
@@ -68,7 +69,8 @@ fn cut_at_damage(
             Err(LogError::Damaged { file, offset, reason }) => (file, offset, reason),
             opened => return Ok((salvaged, opened?)),
         };
-        // Damage at the cut itself means that the segment's end cannot be found, so all of it goes.
+        // If the segment is still damaged where it was cut, its end cannot be found, so the whole
+        // segment is left out.
         let is_at_cut =
             salvaged.ends_at.as_ref().is_some_and(|(it, end)| *it == file && *end <= offset);
         let offset = if is_at_cut { 0 } else { offset };

@@ -1,5 +1,6 @@
-//! Paces the master's clock entries, which delete expired keys and continue large range deletions.
-//! Each entry does a bounded amount of work, so thousands may be needed in a row.
+//! Paces the master's clock entries: log entries without client commands that advance the log
+//! clock, delete expired keys and continue large range deletions. Each entry does a bounded amount
+//! of work, so thousands may be needed in a row.
 //!
 //! One entry is in flight at a time, followed by a pause of twice its duration. The bottleneck,
 //! whether disk or applier, thus keeps two thirds of its time for clients. Later entries wait while
@@ -15,15 +16,15 @@ const PAUSE_FACTOR: u64 = 2;
 const PAUSE_US_MAX: u64 = 100_000;
 /// The target for the time to apply one entry.
 const APPLY_US: u64 = 4_000;
-/// The target grows by [`APPLY_US`] each time expiry falls behind by this much, since freeing
-/// memory becomes more urgent.
+/// The target time per entry grows by [`APPLY_US`] each time expiry falls behind by this much,
+/// since freeing memory becomes more urgent.
 const LATE_MS: u64 = 10_000;
-/// The target grows to at most this multiple.
+/// The target time per entry grows by at most this factor.
 const LATE_FACTOR_MAX: u64 = 4;
 /// The lowest limit on keys per entry, because each entry has a fixed cost.
 const EXPIRED_KEYS_MIN: u16 = 50;
 
-/// The pacing state of the master's clock entries.
+/// The pacing state of the entries that the master proposes to delete expired keys.
 #[derive(Debug)]
 pub(super) struct ClockEntries {
     /// The entry that is proposed and not applied yet.
@@ -50,7 +51,7 @@ impl Default for ClockEntries {
 }
 
 impl ClockEntries {
-    /// Returns whether a clock entry may be proposed now.
+    /// Returns whether the next entry that deletes expired keys may be proposed now.
     pub fn may_propose(&self, now_us: u64) -> bool {
         self.in_flight.is_none() && now_us >= self.paused_until_us
     }

@@ -38,7 +38,7 @@ struct Pin {
     requested_at_us: u64,
     /// The bytes logged since the follower last reduced its lag.
     logged_bytes: u64,
-    /// The number of entries that it lacked then.
+    /// The number of entries that the follower lacked when it last reduced its lag.
     lag: u64,
 }
 

@@ -52,7 +52,7 @@ pub use self::proposals::write_timeout_us;
 const CANDIDATE_BACKLOG_MAX: u64 = 256;
 /// How long a graceful stop waits for proposed entries, at most.
 const STOP_WAIT_US: u64 = 100_000;
-/// The interval between steps while [`Driver::is_waiting`].
+/// The interval between iterations of the driver's loop while [`Driver::is_waiting`].
 const SOON_US: u64 = 2_000;
 /// The most entries that may be proposed and not applied. Further writes wait in the queue.
 const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
@@ -73,7 +73,7 @@ pub struct DriverSetup {
     pub snapshot_every_bytes: u64,
     /// The bytes of log since the newest snapshot.
     pub log_bytes_since_snapshot: u64,
-    /// The highest supported cluster version, and the delay before a raise.
+    /// The highest supported cluster version, and the delay before an automatic upgrade.
     pub versions: VersionSettings,
     /// The seed for all random choices.
     pub seed: u64,
@@ -85,7 +85,7 @@ pub struct DriverSetup {
 #[derive(Clone, Copy, Debug)]
 struct Leadership {
     establish: Index,
-    /// The latest log clock among the nodes that elected it; 0 if none was synchronized.
+    /// The latest log clock among the nodes that elected this leader; 0 if none was synchronized.
     electors_time_ms: u64,
     /// The clock before the election. It is restored if the leadership ends before its first entry
     /// is applied, because the clock may have jumped to a wrong wall clock.
@@ -112,11 +112,12 @@ pub struct Driver {
     dispatched_bytes: std::collections::VecDeque<(Index, usize)>,
     reading_for_apply: bool,
     clock_entries: ClockEntries,
-    /// No further raise of the cluster version is proposed before this time, since one is in
+    /// No further upgrade of the cluster version is proposed before this time, since one is in
     /// flight.
     cluster_proposed_until_us: u64,
     version_gate: VersionGate,
-    /// The cluster version that the log was last marked with.
+    /// The cluster version last recorded in the transaction log, which keeps older releases from
+    /// opening it.
     log_marked: u16,
 
     snapshots: SnapshotSchedule,
@@ -130,7 +131,8 @@ pub struct Driver {
     hand_over: Option<HandOver>,
     /// Until this time the absence of a leader is attributed to a handover.
     successor_expected_until_us: u64,
-    /// The last ballot whose leader has sent a stamp, which shows that it is the master.
+    /// The last ballot whose leader has sent its log clock to this node. A leader does that only
+    /// once it is the master.
     master_ballot: Ballot,
     stamp_sent_at_us: u64,
     /// The node has logged that its wall clock is off, and has not logged a recovery since.
@@ -255,8 +257,8 @@ impl Driver {
         self.note_contact();
         self.install_snapshot_in_log();
         self.flush(environment);
-        // The clock advances before any entry is stamped, because it may be far behind after a
-        // pause.
+        // The log clock advances before any entry gets its timestamp, because the clock may be far
+        // behind after a pause.
         self.advance_log_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
@@ -269,7 +271,7 @@ impl Driver {
         self.publish(environment);
     }
 
-    /// Returns the interval between steps without inputs, in microseconds.
+    /// Returns how often the driver must run when there are no inputs, in microseconds.
     pub fn tick_every_us(&self) -> u64 {
         (self.settings.lease_us / 50).clamp(1_000, 10_000)
     }
@@ -284,8 +286,8 @@ impl Driver {
         self.clock_entries.is_paused(self.now_us)
     }
 
-    /// Returns whether the applier's progress should wake the driver, instead of waiting for the
-    /// next step.
+    /// Returns whether the applier's progress should wake the driver. Otherwise the driver sees it
+    /// at its next tick or input.
     pub fn awaits_applied(&self) -> bool {
         // A store that was just loaded from a snapshot may briefly be ahead of the log.
         let unapplied = self.replica.last().index.0.saturating_sub(self.applied.index.0);
@@ -327,8 +329,8 @@ impl Driver {
         self.lead.map_or(0, |lead| lead.electors_time_ms)
     }
 
-    /// Returns the log clock, ignoring the changes of a leadership whose first entry is not applied
-    /// yet.
+    /// Returns the log clock. Until a new leader's first entry is applied, this is the clock from
+    /// before its election, which cannot have jumped to a wrong wall clock.
     fn settled_clock(&self) -> StampClock {
         match self.lead {
             Some(lead) if self.applied.index < lead.establish => lead.clock_before,
@@ -379,7 +381,8 @@ impl Driver {
                 self.on_chunk_stored(name, kept_bytes, size_bytes, environment);
             }
             Input::SnapshotInstalled(installed) => {
-                // Only a confirmed state is ever written as a snapshot.
+                // A snapshot never contains unconfirmed skips of commands, so installing one clears
+                // this node's.
                 self.applied.skipped.take_if(|_| installed.is_some());
                 self.on_snapshot_installed(installed);
             }
@@ -416,8 +419,8 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         match message {
-            // The log still looks empty while a snapshot is installed, and must not help to
-            // bootstrap an empty cluster.
+            // While a snapshot is being installed, the log still looks empty. Ignore these
+            // messages, so that this node does not help to bootstrap an empty cluster.
             NodeMessage::Paxos(
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}

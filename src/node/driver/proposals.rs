@@ -1,10 +1,11 @@
-//! Tracks submissions from the queue until their entry is handed to the applier.
+//! Tracks submissions from the queue until their entry is handed to the applier. The submissions
+//! that share one entry are called a batch.
 //!
-//! Each submission gets exactly one outcome, by its deadline unless its entry is chosen by then.
-//! One that was not proposed is refused as not applied. One that was proposed and is not known to
-//! be chosen gets UNCERTAIN. The deadline counts from the queue's last progress, so under overload
-//! submissions wait instead of failing. The queue needs no limit, because a connection has one
-//! submission at a time.
+//! Each submission gets exactly one outcome. It fails at its deadline, unless its entry is chosen
+//! by then. One that was not proposed is refused as not applied. One that was proposed and is not
+//! known to be chosen gets UNCERTAIN. The deadline counts from the queue's last progress, so under
+//! overload submissions wait instead of failing. The queue needs no limit, because a connection has
+//! one submission at a time.
 
 use std::collections::VecDeque;
 
@@ -20,7 +21,8 @@ use crate::planted::{Bug, plants};
 /// No further entry is proposed while this many bytes are proposed and not handed to the applier.
 /// More could not be chosen within their deadline.
 const PROPOSED_BYTES_MAX: usize = 16 << 20;
-/// A batch of this size is proposed without waiting for the previous entry to be saved.
+/// Once this many bytes of writes are queued, they are proposed without waiting for the previous
+/// entry to be saved.
 pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
 /// The most bytes in one entry, unless a single submission is larger.
 const BATCH_BYTES_MAX: usize = 1 << 20;
@@ -41,12 +43,12 @@ pub(super) struct Proposals {
     queue_bytes: usize,
     proposed: VecDeque<Proposed>,
     write_timeout_us: u64,
-    /// The time of the driver's current step.
+    /// The boot clock time of the current iteration of the driver's loop.
     now_us: u64,
     /// The last time at which the queue, or the store that it waits for, made progress. It is in
     /// the future while large entries may still be syncing.
     progress_us: u64,
-    /// The size of the batch that was sealed last.
+    /// The size of the commands in the entry that was built last, in bytes.
     sealed_bytes: usize,
 }
 
@@ -90,8 +92,8 @@ impl Proposals {
         self.queue.push_back(submission);
     }
 
-    /// Seals the next batch, and returns its payload, waiters and deadline. Returns `None` if the
-    /// queue is empty or too many bytes are in flight.
+    /// Builds the next entry from queued submissions, and returns its payload, waiters and
+    /// deadline. Returns `None` if the queue is empty or too many bytes are in flight.
     pub fn next_batch(&mut self, stamp_ms: u64, seed: u64) -> Option<(Bytes, Vec<Waiter>, u64)> {
         let in_flight_bytes = self.proposed.iter().map(|it| it.bytes).sum::<usize>();
         if in_flight_bytes >= PROPOSED_BYTES_MAX {
@@ -125,7 +127,8 @@ impl Proposals {
             let extra_us = large_write_us(in_flight_bytes + bytes);
             (self.progress_us, self.sealed_bytes) = (self.now_us + extra_us, bytes);
             if extra_us > 0 {
-                // One sync may cover all entries in flight, so the earlier ones get the time too.
+                // One sync may cover all entries in flight, so the deadlines of the earlier entries
+                // are extended too.
                 deadline_us = self.progress_us + self.write_timeout_us;
                 for entry in &mut self.proposed {
                     let extended_us = entry.proposed_us + extra_us + self.write_timeout_us;
@@ -182,7 +185,8 @@ impl Proposals {
         }
         for proposed in &mut self.proposed {
             if now_us >= proposed.deadline_us {
-                // All waiters of an entry time out together, since they arrived within one batch.
+                // All waiters of an entry time out together, since their submissions arrived at
+                // about the same time.
                 proposed.deadline_us = u64::MAX;
                 proposed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
             }

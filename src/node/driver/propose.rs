@@ -10,8 +10,8 @@ use crate::node::environment::Environment;
 use crate::paxos::Value;
 
 /// The most entries that may be proposed and not yet durable on this node. Writes that arrive
-/// meanwhile form the next batch. Batches thus grow with the load, and a write pays the network's
-/// latency only once.
+/// meanwhile are combined into the next entry. Entries thus grow with the load, and a write pays
+/// the network's latency only once.
 const UNSAVED_ENTRIES_MAX: u64 = 1;
 /// The most entries that may be proposed and not chosen. It bounds the writes that become UNCERTAIN
 /// when leadership ends.
@@ -30,8 +30,8 @@ impl Driver {
         if self.pauses_writes() {
             return;
         }
-        // The raise comes first, so that a new cluster applies even its first write by the newest
-        // rules.
+        // A cluster version upgrade is proposed first, so that a new cluster applies even its first
+        // write by the newest rules.
         if !self.stopping() {
             self.propose_raise(environment);
         }
@@ -48,7 +48,8 @@ impl Driver {
             environment.note_writes_proposed();
             self.flush(environment);
         }
-        // The master's own entries would keep a graceful stop from settling.
+        // A graceful stop waits until all entries are applied, so the master adds none of its own
+        // meanwhile.
         if self.stopping_since_us.is_none() {
             self.propose_own(environment);
         }
@@ -76,8 +77,8 @@ impl Driver {
         Some(ahead_ms)
     }
 
-    /// Proposes at most one of the master's own entries: a clock correction, a clock entry if keys
-    /// have expired, or a snapshot request.
+    /// Proposes at most one of the master's own entries: a correction of the log clock's offset, an
+    /// entry that deletes expired keys, or a snapshot request.
     fn propose_own(&mut self, environment: &mut dyn Environment) {
         let mut items = BytesMut::new();
         let mut asks_for_snapshot = false;

@@ -62,8 +62,8 @@ impl Driver {
     pub(super) fn note_contact(&mut self) {
         let leads = self.replica.is_leader();
         if leads {
-            // A node counts as unresponsive only after the timeout of a write. Writes wait out a
-            // shorter silence.
+            // A node counts as unresponsive only once it has been silent for the write timeout.
+            // During a shorter silence, writes wait instead of being refused.
             let span_us = write_timeout_us(self.settings.lease_us);
             self.updates_lack = self.replica.updates_lack(span_us);
         }
@@ -184,7 +184,7 @@ impl Driver {
     }
 
     /// Returns the master, if this node knows one. Another node counts as the master once it has
-    /// sent a stamp, which a leader does only after its first entry is applied.
+    /// sent its log clock, which a leader does only after its first entry is applied.
     fn master(&self) -> Option<NodeId> {
         let leader = self.replica.leader()?;
         let serves = match leader == self.settings.node {

@@ -25,12 +25,14 @@ use crate::node::environment::Environment;
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::paxos::{Index, NodeId, Value};
 
-/// An unconfirmed leader resigns after this many leases without progress.
+/// A leader whose skipped commands are unconfirmed resigns after this many lease periods without
+/// progress.
 const RESIGN_AFTER_LEASES: u64 = 4;
-/// An unconfirmed node stands for election only after this many leases without a leader.
+/// A node whose skipped commands are unconfirmed stands for election only after this many lease
+/// periods without a leader.
 const STAND_AFTER_LEASES: u64 = 4;
-/// A follower whose skips were rejected stops applying for this many leases, so that a snapshot can
-/// overtake it.
+/// A follower whose skips were rejected stops applying entries for this many lease periods. The
+/// leader can then write a snapshot that is ahead of the follower's state, and so can replace it.
 const HALT_LEASES: u64 = 4;
 
 /// The driver's state for confirming skipped commands.
@@ -38,12 +40,12 @@ const HALT_LEASES: u64 = 4;
 pub(super) struct SkipState {
     /// The operator allows this node to confirm skips of entries from earlier ballots.
     pub confirms_any: bool,
-    /// On a leader: the digest that each follower last reported.
+    /// On a leader: the digest of the skipped commands that each follower last reported.
     reports: BTreeMap<NodeId, u64>,
-    /// On a leader: the entry of its latest confirmation.
+    /// On a leader: the index of the latest entry that it proposed to confirm skips.
     confirmation: Index,
-    /// On a leader: its applied index, and the time since which that has been unchanged and
-    /// unconfirmed.
+    /// On a leader with unconfirmed skips: its applied index, and the time since which that index
+    /// has not changed. The leader resigns if this lasts too long.
     stuck_since: Option<(Index, u64)>,
     reported_at_us: u64,
     halted_until_us: u64,
@@ -139,7 +141,8 @@ impl Driver {
             return;
         }
         self.skips.reports.insert(from, digest);
-        // A follower that has not reached the confirmation may still find that it agrees.
+        // Do not reject a follower that has not reached the confirmation entry yet, because that
+        // entry may confirm its skips.
         if self.established() && self.skips.confirmation <= index && index <= self.applied.index {
             let snapshot = self.snapshots.newest().filter(|name| name.index > index);
             if snapshot.is_none() {

@@ -1,5 +1,5 @@
-//! The driver's part in cluster versions: it feeds the version gate, proposes raises and marks the
-//! log.
+//! The driver's part in cluster version upgrades: it tracks the versions that the members support,
+//! proposes upgrades, and records the version in the transaction log.
 
 use bytes::BytesMut;
 
@@ -18,11 +18,12 @@ impl Driver {
         self.applied.cluster.map_or(0, |(_, version)| version)
     }
 
-    /// Marks the log with the applied cluster version, and records the members' versions. It runs
-    /// on every node, so that a new master does not restart the wait for a raise.
+    /// Records the applied cluster version in the transaction log, and notes the versions that the
+    /// members support. It runs on every node, so that a new master does not restart the wait for
+    /// an automatic upgrade.
     pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
-        // Only an applied raise counts. One that is merely in the log may be truncated, and then a
-        // rollback must work.
+        // Only an applied upgrade counts. One that is merely in the log may still be truncated, and
+        // the previous release must then be able to open the log.
         if self.cluster_version() > self.log_marked {
             self.log_marked = self.cluster_version();
             environment.mark_log(self.log_marked);
@@ -38,13 +39,14 @@ impl Driver {
                 false => environment.peer_version(node),
             }
         });
-        // Only batches set the log clock, so a stamp of 0 means that none was ever applied.
+        // Only entries that carry commands set the log clock. If it is still 0, no such entry was
+        // applied.
         let leads_empty_cluster = self.established() && self.applied.stamp_ms == 0;
         self.version_gate.observe(highest, leads_empty_cluster, self.now_us);
     }
 
-    /// Returns whether the cluster has this version. If not, the leader raises it as soon as all
-    /// members support it.
+    /// Returns whether the cluster has this version. If not, the leader proposes the upgrade as
+    /// soon as all members support the version.
     pub(super) fn require_version(
         &mut self,
         version: u16,
@@ -57,8 +59,8 @@ impl Driver {
         self.cluster_version() >= version
     }
 
-    /// Proposes the entry that raises the cluster version, if one is due. The first such entry also
-    /// gives the cluster its identity. The caller has checked that this node leads.
+    /// Proposes the entry that upgrades the cluster version, if one is due. The first such entry
+    /// also gives the cluster its identity. The caller has checked that this node leads.
     pub(super) fn propose_raise(&mut self, environment: &mut dyn Environment) {
         let due = self.version_gate.due(self.cluster_version());
         let Some(version) = due.filter(|_| self.now_us >= self.cluster_proposed_until_us) else {

@@ -44,7 +44,8 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
             applier.note_expiry(began.elapsed().as_micros() as u64);
         }
         for frozen in applied.map_err(|error| error.to_string())? {
-            // An older state that is still queued would pin its memtables and never be written.
+            // Replace any older frozen state in the queue. It would keep its memtables in memory,
+            // and would never be written as a snapshot.
             context.frozen.replace(frozen);
         }
         for submission in applier.take_deferred() {
@@ -55,8 +56,8 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
     let applied = Input::Applied(applier.applied());
     match context.applied_is_awaited.load(Ordering::SeqCst) || applier.applied().skipped.is_some() {
         true => context.inbox.push(applied),
-        // The driver takes this at its next step. Waking it for each entry would cost a system
-        // call.
+        // The driver takes this in the next iteration of its loop. Waking it for each entry would
+        // cost a system call.
         false => context.inbox.push_quietly(applied),
     }
     Ok(())

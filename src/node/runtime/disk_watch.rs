@@ -1,11 +1,12 @@
 //! Decides when the disk counts as nearly full, early enough that the memtables can still be
 //! flushed.
 //!
-//! Unflushed memtables go to the engine even if writes are refused, so their size must stay free in
-//! addition to the reserve. A snapshot may use most of the reserve, because it lets compaction free
-//! more than that once the store has flushed, but not the space for the memtables. Other programs,
-//! or nodes that share the disk, may fill it too. The memtables then stay in memory, because an
-//! engine that runs out of space stops the node.
+//! Unflushed memtables go to the engine even if writes are refused, so disk space of their size
+//! must stay free in addition to the configured reserve. A snapshot may use most of the reserve,
+//! because it lets log compaction free more than that once the store has flushed. It may not use
+//! the space kept for the memtables. Other programs, or nodes that share the disk, may fill the
+//! disk too. The memtables then stay in memory, because an engine that runs out of space stops the
+//! node.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,10 +14,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::disk::Disk;
 
-/// Writes resume only with an extra margin of the reserve divided by this, so that a disk at the
-/// limit does not change state with every write.
+/// Writes resume only once an extra margin is free, so that a disk at the limit does not change
+/// state with every write. The margin is the reserve divided by this value.
 const MARGIN_DIVISOR: u64 = 8;
-/// Snapshots and flushes leave the reserve divided by this free.
+/// Snapshots and flushes must leave a part of the reserve free: the reserve divided by this value.
 const KEPT_FREE_DIVISOR: u64 = 4;
 
 /// The node's directory, and the space that must stay free in it.

@@ -92,7 +92,8 @@ pub struct NodeDependencies {
 pub enum Ended {
     /// A graceful stop is complete.
     Stopped,
-    /// The cluster knows a later incarnation of this member. The node must restart above this one.
+    /// The cluster knows a later incarnation of this member. The node must restart with an
+    /// incarnation higher than the one given here.
     Superseded(Incarnation),
 }
 
@@ -240,8 +241,8 @@ impl Node {
 async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ended {
     let mut inputs = Vec::new();
     let ended = drive(driver, &mut inputs, environment).await;
-    // Submissions that arrived after the last step were not proposed. Later ones find the inbox
-    // closed.
+    // Refuse the submissions that the driver has not taken, since they were not proposed. Later
+    // ones find the inbox closed.
     environment.context.inbox.close();
     inputs.clear();
     environment.context.inbox.take(&mut inputs);
@@ -272,7 +273,7 @@ async fn drive(
         if driver.stopped() {
             return Ended::Stopped;
         }
-        // The peer connections share this thread.
+        // Yield, so that the peer connections, which share this thread, can run.
         tokio::task::yield_now().await;
         tokio::select! {
             biased;

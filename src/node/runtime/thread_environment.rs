@@ -27,8 +27,9 @@ pub(super) struct ThreadEnvironment {
     pub(super) context: ThreadContext,
     pub(super) handle: Handle,
     pub(super) on_node_event: EventListener,
-    /// The values at the last publication, whose changes cause events: the sum of all nodes'
-    /// durable indexes, the newest snapshot, and the number of failed snapshots.
+    /// The values at the last status publication, kept to detect changes that sessions wait for:
+    /// the sum of all nodes' durable indexes, the newest snapshot, and the number of failed
+    /// snapshots.
     pub(super) last_published: (u64, (Option<SnapshotId>, u64)),
     pub(super) outbox: Arc<parking_lot::Mutex<Box<dyn Outbox>>>,
     pub(super) close_clients: Arc<dyn Fn() + Send + Sync>,
@@ -80,7 +81,8 @@ impl Environment for ThreadEnvironment {
     }
 
     fn publish(&mut self, status: &Arc<Status>) {
-        // No entry of this step has been applied yet; see `log_durable`.
+        // The durable index must be stored before newly dispatched entries are applied; see
+        // `log_durable`.
         self.context.log_durable.store(status.durable.0, Ordering::SeqCst);
         self.handle.publish(status);
         let synced = status.followers.iter().map(|follower| follower.matched.0).sum::<u64>();

@@ -83,7 +83,8 @@ pub struct SnapshotDirectory {
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
     pub(super) served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
-    /// The snapshot whose last chunk each other node was sent.
+    /// For each other node, the snapshot that it was sent completely. If the node starts that
+    /// transfer again, the file may be damaged, and is verified first.
     pub(super) sent_whole: Arc<Mutex<BTreeMap<NodeId, SnapshotId>>>,
 }
 

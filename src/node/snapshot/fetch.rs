@@ -13,8 +13,8 @@ use crate::paxos::NodeId;
 const TIMEOUT_US: u64 = 1_000_000;
 /// Each timeout doubles the time that a chunk may take, at most this many times: 32 s for 512 KiB.
 const SLOWDOWNS_MAX: u32 = 5;
-/// The window grows by one chunk for each such share of the round-trip time, which allows about 100
-/// MB/s.
+/// The window of chunks in flight gets one chunk for every this many microseconds of round-trip
+/// time, which allows about 100 MB/s.
 const ROUND_TRIP_US_PER_CHUNK: u64 = 5_000;
 /// The most chunks in flight, which bounds the memory use of both nodes.
 const WINDOW_MAX: u64 = 32;
@@ -167,7 +167,8 @@ impl Fetch {
             return false;
         }
         if chunk.offset_bytes > 0 {
-            // Another node's file of the same snapshot may have other blocks.
+            // Another node's file of the same snapshot may be divided into different blocks, so the
+            // transfer restarts.
             if known.is_some_and(|(name, _)| name == chunk.name) {
                 (self.file, self.started) = (None, false);
             }

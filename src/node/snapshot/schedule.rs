@@ -65,9 +65,9 @@ impl SnapshotSchedule {
     /// enough has been logged. Failures are retried because the log cannot be compacted without a
     /// snapshot, so a full disk would stay full.
     ///
-    /// A large state must not be rewritten constantly. So the threshold is at least half the newest
-    /// snapshot's file, and also the size of the state, which is capped because the log needs disk
-    /// space too.
+    /// A large state must not be rewritten constantly. So the log must also have grown by half the
+    /// size of the newest snapshot file, and by the uncompressed size of the state. The latter is
+    /// capped, because the log needs disk space too.
     pub fn due(&self, now_us: u64) -> bool {
         let newest = self.newest_size();
         let of_state = newest.state_bytes.min(self.every_bytes.saturating_mul(INTERVAL_FACTOR_MAX));

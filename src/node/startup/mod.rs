@@ -46,7 +46,7 @@ pub struct NodeSettings {
     pub log: transaction_log::Options,
     /// The bytes of log between two snapshots.
     pub snapshot_every_bytes: u64,
-    /// The highest supported cluster version, and the delay before a raise.
+    /// The highest supported cluster version, and the delay before an automatic upgrade.
     pub versions: VersionSettings,
     /// Signals a request to stop during startup.
     pub early_stop: EarlyStop,
@@ -70,7 +70,7 @@ pub struct OpenedNode {
 
 /// Opens the node in `directory`, which may be empty. `fresh` is the incarnation for a node that
 /// has no log yet. `above`, unless it is 0, is an incarnation of this member that the cluster
-/// knows, and that a node without a vote must exceed.
+/// already knows. A node that has no vote must use a higher one.
 ///
 /// # Errors
 /// The node cannot start. The error's text says what to do.
@@ -172,8 +172,8 @@ pub fn open(
             Some(snapshot) if snapshot.position.index >= found.base.index => {
                 log.bytes_since(snapshot.position.index.next())
             }
-            // No snapshot connects to the log, so a lagging follower could not catch up. One is due
-            // immediately.
+            // The log does not continue from any snapshot, so a lagging follower could not catch
+            // up. This value makes a new snapshot due immediately.
             _ if found.base.index > Index(0) => u64::MAX,
             _ => log.bytes_since(Index(1)),
         },
@@ -284,6 +284,7 @@ fn merge_members(
     if state.members.is_empty() && !incarnations.is_empty() {
         state.members = incarnations.to_vec();
         // The log is lost, and with it the length of any lease that an earlier incarnation granted.
+        // Assume at least the configured length.
         state.lease_bound_us = state.lease_bound_us.max(paxos.lease_us);
     }
     state.voting |= incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);
@@ -341,8 +342,8 @@ fn rebuild(
     Ok(0)
 }
 
-/// Returns the admissions in the log after `chosen`. Earlier ones are already in the state's
-/// members.
+/// Returns the entries after `chosen` that admit a node as a voter. Earlier admissions are already
+/// in the member list of the Paxos state.
 fn admissions(
     log: &TransactionLog,
     chosen: Index,

@@ -1,10 +1,10 @@
 //! Atomically replaces a node's log and snapshots with those from a disaster recovery. It works
 //! within the node's directory, which may be a mount point.
 //!
-//! The new files are written to [`STAGING`]. A marker there commits the switch. From then on
-//! [`finish_switch`] completes it, at the node's next start if necessary. There are two phases,
-//! each of which can be repeated: the old files move out, then the new ones move in. The marker's
-//! name says which phase is due.
+//! The new files are written to [`STAGING`]. Renaming a marker file there commits the switch. From
+//! then on [`finish_switch`] completes it, at the node's next start if necessary. There are two
+//! phases, each of which can be repeated: the old files move out, then the new ones move in. The
+//! marker file's name says which phase is due.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -82,7 +82,7 @@ pub fn finish_switch(disk: &dyn Disk, directory: &Path) -> Result<(), StartError
     if !has(MOVE_OUT) && !has(MOVE_IN) {
         return Ok(());
     }
-    // Each phase starts only once its marker is durable.
+    // Each phase starts only once the rename of the marker file that announces it is durable.
     let sync_marker = || disk.sync_directory(&staging).map_err(at(&staging));
     if has(MOVE_OUT) {
         sync_marker()?;

@@ -14,15 +14,17 @@ use crate::store::MemtableUsage;
 const FLUSH_THRESHOLD: f64 = 3.0 / 8.0;
 /// The fraction of the memory limit from which flushes run without sleeping and writes are stalled.
 const STALL_THRESHOLD: f64 = 0.5;
-/// The fraction at which the stall reaches [`DELAY_MAX`]. The rest is for the memtables that are
-/// being flushed, whose memory is freed only when the engine has all their rows.
+/// The fraction of the memory limit at which the write stall reaches [`DELAY_MAX`]. The remaining
+/// memory is for the memtables that are being flushed, which are freed only when the engine has all
+/// their rows.
 const FULL_STALL_THRESHOLD: f64 = 0.75;
 /// The longest delay between two entries with client writes. It is well below the timeout of a
 /// write.
 const DELAY_MAX: Duration = Duration::from_millis(500);
 /// The limit on unflushed log, in bytes. A restart replays it.
 const LOG_BYTES_MAX: f64 = 2e9;
-/// The same limit in snapshot intervals. Log below a snapshot is kept only for the engine.
+/// The limit on unflushed log, as a multiple of the log bytes between two snapshots. Entries that a
+/// snapshot covers are kept only because the engine lacks them.
 const LOG_SNAPSHOTS_MAX: f64 = 8.0;
 /// Even on a full disk, the limit on unflushed log is at least this many bytes.
 const LOG_BYTES_MIN: f64 = 128e6;
@@ -30,7 +32,7 @@ const LOG_BYTES_MIN: f64 = 128e6;
 const FROZEN_MEMTABLES_MAX: usize = 4;
 /// Any backlog is flushed this long after the last flush.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// The same interval while no writes arrive.
+/// While no writes arrive, any backlog is flushed this long after the last flush.
 const INTERVAL_PAUSED: Duration = Duration::from_secs(30);
 /// Writes count as paused when no entry was applied for this long.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -17,7 +17,7 @@ use crate::transaction_log::Reader;
 
 pub(super) use governor::{memory_urgency, write_delay};
 
-/// Within a step, a flush continues only while it may write at least this many bytes.
+/// A flush in progress pauses while the disk has fewer than this many bytes available for it.
 const FREE_BYTES_MIN: u64 = 1 << 20;
 /// The delay before a flush that ran out of space is retried, and the shortest interval between
 /// syncs.
@@ -92,14 +92,15 @@ impl Flusher<'_> {
             );
         }
         match progress {
-            // The engine serves no reads while it writes a batch, so the applier's scans need the
-            // pauses in between.
+            // The engine serves no reads while it writes a batch of rows, so the applier's scans
+            // need the pauses between batches.
             FlushProgress::Worked | FlushProgress::Maintenance => {
                 let worked = began.elapsed();
                 let is_urgent = self.throttle(worked).is_zero();
                 store.adapt_batch_size(if is_urgent { 0 } else { worked.as_micros() as u64 });
             }
-            // The step was short, or has already slept between its batches.
+            // No sleep is needed: the work was short, or the flush has already slept between its
+            // batches of rows.
             FlushProgress::Flushed(_) => {}
             FlushProgress::DiskFull if has_space => thread::sleep(RETRY),
             FlushProgress::DiskFull => thread::sleep(IDLE_SLEEP),
@@ -122,7 +123,8 @@ impl Flusher<'_> {
     /// Does one step of the store's background work, which includes flushing: see
     /// [`crate::store::Store::flush_step`].
     fn flush_step(&self, may_start: bool, budget_bytes: u64) -> Result<FlushProgress, String> {
-        // No memtable ends at index 0, so this starts no new flush. One in progress continues.
+        // A durable index of 0 keeps a new flush from starting, because no memtable ends at index
+        // 0. A flush in progress continues.
         let log_durable =
             || if may_start { self.context.log_durable.load(Ordering::SeqCst) } else { 0 };
         let limits = FlushLimits {
@@ -150,7 +152,7 @@ impl Flusher<'_> {
     /// governor's duration.
     fn throttle(&self, worked: Duration) -> Duration {
         let store = &self.context.store;
-        // The next step reports the error.
+        // An error can be ignored here, because the next iteration of the flush loop reports it.
         let sleep = self.backlog().map_or(Duration::ZERO, |backlog| {
             self.governor.borrow_mut().sleep_time(worked, &backlog, Instant::now())
         });
