@@ -1,12 +1,14 @@
 //! Back-pressure for AK.DELRANGE and AK.DELPREFIX.
 //!
-//! The keyspace refuses a large range deletion while [`REMOVALS_MAX`] are in progress. So that a
-//! command's result does not depend on other clients, a session first reserves one slot for each
-//! range deletion that it is about to submit. A slot is taken by a reservation until the entry is
-//! applied, and from then on by the removal in the store. Sessions get slots in order of arrival.
+//! The rows of a large range deletion are removed in the background, and the keyspace refuses
+//! another while [`REMOVALS_MAX`] are in progress. So that a command's result does not depend on
+//! other clients, a session first reserves one slot for each range deletion that it is about to
+//! submit. The reservation holds the slot until the entry is applied; then the background deletion
+//! holds it until it finishes. Sessions get slots in order of arrival.
 //!
-//! A session does not run while its client leaves replies unread. Its ticket therefore stops
-//! counting after [`TICKET_TIMEOUT_US`], so that it cannot hold up other clients.
+//! A session does not run while its client leaves replies unread. Its ticket (its position in the
+//! queue and its slots) is therefore ignored after [`TICKET_TIMEOUT_US`], so that it cannot hold up
+//! other clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +18,7 @@ use parking_lot::Mutex;
 use crate::keyspace::REMOVALS_MAX;
 use crate::server::clients::registry::Client;
 
-/// A ticket counts for this long after its session last tried to reserve slots.
+/// A ticket is ignored once its session has not tried to reserve slots for this long.
 const TICKET_TIMEOUT_US: u64 = 2_000_000;
 
 /// The sessions of one node that hold slots or wait for them.
@@ -34,7 +36,7 @@ struct State {
 struct Entry {
     /// A session without a connection is not woken, and polls.
     client: Option<Arc<Client>>,
-    /// 0 while the session waits.
+    /// The number of reserved slots; 0 while the session waits.
     slots: usize,
     attempted_us: u64,
 }
@@ -78,8 +80,8 @@ pub struct Ticket {
 
 impl Ticket {
     /// Reserves the slots if this ticket is first and enough are free, and returns whether it holds
-    /// them. `in_progress` counts the removals in the store. A request for more slots than exist
-    /// waits for all of them.
+    /// them. `in_progress` counts the background range deletions in the store. A request for more
+    /// slots than exist waits for all of them.
     pub fn reserve(&self, slots: usize, now_us: u64, in_progress: impl FnOnce() -> usize) -> bool {
         let mut state = self.state.lock();
         state.now_us = state.now_us.max(now_us);

@@ -25,8 +25,9 @@ pub enum Access {
     Adds,
     /// The write may remove elements.
     Removes,
-    /// It may do both. The number is a hash of its commands or scripts: calls of one script share a
-    /// phase, since a job queue would otherwise run one script for each entry of the log.
+    /// The write may both add and remove elements. The number is a hash of its commands or scripts,
+    /// so that calls of the same script share a phase. Otherwise a job queue would need one log
+    /// entry for each script call.
     Mixed(u64),
 }
 
@@ -49,8 +50,9 @@ impl Access {
                 if keys.positions(args).any(|position| is_awaited(db, &args[position])) {
                     let has = |flags: &[KeyFlag]| flags.iter().any(|it| keys.flags.contains(it));
                     adds |= has(&[Insert, Update]);
-                    // Trimming hands no element to a client. It belongs to no phase, so that a
-                    // pipeline which pushes and trims in turn still needs one entry of the log.
+                    // Trimming returns no element to a client, so it belongs to no phase. A
+                    // pipeline that alternates pushes and trims then still needs only one log
+                    // entry.
                     removes |= has(&[Reads, Remove, Overwrite]);
                     touches = true;
                 }
@@ -82,8 +84,8 @@ struct State {
     /// The number of permits that have not been dropped.
     running: usize,
     held: VecDeque<(Access, Start)>,
-    /// A thread is starting held submissions. It also starts the next phase, so that permits
-    /// dropped meanwhile do not recurse.
+    /// Whether a thread is starting held submissions. That thread also starts the next phase, so
+    /// that dropping a permit meanwhile does not cause recursion.
     is_starting: bool,
 }
 

@@ -73,7 +73,8 @@ struct Waiter {
     found_nothing: bool,
     /// Its timeout passed while its command was in flight, so it is not proposed again.
     is_expired: bool,
-    /// One of its keys got elements while its command was in flight, possibly later in the log.
+    /// One of its keys got elements while its command was in flight. They may come after the
+    /// command in the log, so the command is proposed again if it finds nothing.
     passed_over: bool,
 }
 
@@ -101,7 +102,7 @@ struct Queues {
 /// All clients of a node that are blocked on keys.
 #[derive(Default)]
 pub struct Blocked {
-    /// The number of waiters. It makes entries free of extra work while there are none.
+    /// The number of waiters. While it is 0, applying an entry skips the queues and their lock.
     count: AtomicUsize,
     queues: Mutex<Queues>,
     propose: OnceLock<Arc<Propose>>,
@@ -231,8 +232,8 @@ impl Blocked {
         queues.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
-    /// Returns whether its command has been applied and found nothing. From then on, every new
-    /// element proposes it again.
+    /// Returns whether the waiter's command has been applied and found nothing. From then on, the
+    /// queues propose the command again when a new element arrives.
     pub(in crate::server) fn found_nothing(&self, number: u64) -> bool {
         self.queues.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
     }
@@ -245,14 +246,14 @@ impl Blocked {
         }
     }
 
-    /// A client that has just arrived needs the log, and is woken when one command for its keys has
-    /// been applied. `rounds`: how often that has happened before. `is_over`: its timeout has
-    /// passed.
+    /// Proposes a command for the keys of a newly blocked client whose own command would change
+    /// data, and wakes the client once the proposed command is applied. `rounds` is the number of
+    /// earlier calls for this client. `is_over` means that its timeout has passed.
     ///
-    /// For a list or sorted set there is an element, which goes to the client that has waited
-    /// longest. A consumer of a group may need the log only to be registered, which no other
-    /// client's command does for it. So it lets an older consumer go first at most once, and only
-    /// while a write to an awaited key is in progress.
+    /// For a list or sorted set, an element is available, and it goes to the client that has waited
+    /// longest. A stream consumer may need the log only to be registered in its group, which no
+    /// other client's command does for it. So it lets an older consumer go first at most once, and
+    /// only while a write to an awaited key is in progress.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
@@ -376,7 +377,8 @@ impl Blocked {
             Ok(answers) => answers.replies.clone().into_iter(),
             Err(_) => Vec::new().into_iter(),
         };
-        // The keys that may still have elements for which no command is in flight.
+        // Keys whose new element may not have been popped; they are offered to the next blocked
+        // client.
         let mut left: Vec<ReadyKey> = Vec::new();
         let mut again = Vec::new();
         let mut queues = self.queues.lock();
@@ -400,8 +402,8 @@ impl Blocked {
             }
             // The client may have disconnected.
             let Some(waiter) = waiter else { continue };
-            // Other clients' replies used up the submission's memory, so this command has not run
-            // yet.
+            // The replies of other clients used up the submission's memory budget, so this command
+            // was not run and must be proposed again.
             let was_left_out =
                 matches!(&reply, Some(it @ Reply::Error(_)) if *it == held_replies_too_large());
             waiter.passed_over |= was_left_out;

@@ -16,7 +16,7 @@ pub(in crate::server) enum Awaited {
     Synced,
     /// This node has written a snapshot, or has failed to.
     SnapshotFinished,
-    /// A range removal has finished.
+    /// The background part of a large range deletion has finished.
     RemovalEnded,
     /// CLIENT UNPAUSE has ended a pause.
     Unpaused,

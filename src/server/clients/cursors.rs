@@ -12,7 +12,8 @@ use bytes::Bytes;
 use crate::planted::{Bug, plants};
 
 const COUNTER_BITS: u32 = 32;
-/// The largest tag. Tags have 21 bits and begin at 1.
+/// The largest tag. The tag is the upper 21 bits of a cursor, which identify the node and process.
+/// Tags begin at 1.
 const TAG_MAX: u64 = (1 << 21) - 1;
 
 /// The most cursors that are kept.

@@ -44,7 +44,8 @@ impl Default for ConnectionLimits {
 /// The current `client-output-buffer-limit` of a node.
 #[derive(Debug, Default)]
 pub struct SharedOutputLimits {
-    /// Whether `limits` differs from the default. It spares connections and publishers the lock.
+    /// Whether `limits` differs from the default. If not, connections and publishers need not take
+    /// the lock.
     is_changed: AtomicBool,
     limits: RwLock<OutputLimits>,
 }
@@ -81,8 +82,8 @@ impl OutputWatch {
         is_over(limit.hard_bytes) || self.deadline(limit).is_some_and(|at| at <= Instant::now())
     }
 
-    /// Returns when the soft limit is exceeded unless the output shrinks. As in Redis, that takes
-    /// more than the whole seconds of the limit.
+    /// Returns when the client will be disconnected if its output stays above the soft limit. As in
+    /// Redis, whole seconds are compared, so that is one second after the configured time.
     pub fn deadline(&self, limit: OutputLimit) -> Option<Instant> {
         let seconds = limit.soft_seconds.saturating_add(1);
         self.over_soft_since?.checked_add(Duration::from_secs(seconds))

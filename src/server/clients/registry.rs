@@ -136,12 +136,13 @@ impl Client {
         self.must_finish() || self.called.load(Ordering::SeqCst)
     }
 
-    /// Returns whether the connection has to close immediately.
+    /// Returns whether the connection was woken, without clearing that flag.
     pub(in crate::server) fn is_called(&self) -> bool {
         self.called.load(Ordering::SeqCst)
     }
 
-    /// Whether [`Client::kill`] was called.
+    /// Returns whether [`Client::kill`] was called, so that the connection has to close
+    /// immediately.
     pub(in crate::server) fn is_killed(&self) -> bool {
         self.leaving.load(Ordering::SeqCst) >= KILL
     }
@@ -299,7 +300,8 @@ impl Registration {
         &self.client
     }
 
-    /// Returns the counter of announced request bytes that all connections share.
+    /// Returns the node-wide budget for input buffers that are allocated as soon as a client has
+    /// sent the length of an argument.
     pub fn announced_bytes(&self) -> &Arc<AnnouncedBytes> {
         &self.registry.announced_bytes
     }

@@ -60,10 +60,10 @@ struct Sent {
     receipts: BTreeMap<u64, Receipt>,
     /// The nodes whose last acknowledgement did not arrive in time.
     silent: BTreeSet<NodeId>,
-    /// The messages from the oldest unacknowledged one on.
+    /// The sent messages, starting with the oldest that is unacknowledged.
     window: VecDeque<InFlight>,
     window_bytes: usize,
-    /// The publishers that wait for space in the window, in order of arrival.
+    /// The publishers that wait until fewer bytes are unacknowledged, in order of arrival.
     held: Vec<Arc<Client>>,
 }
 
@@ -173,7 +173,8 @@ impl Broker {
                     self.send_to_others(None, message);
                     self.subscriptions.deliver(message);
                 }
-                // Most nodes have no subscribers.
+                // Most nodes have no subscribers, so the notification's messages are not even
+                // built.
                 Published::Event(_) if self.subscriptions.is_empty() => (),
                 Published::Event(event) => event.messages().for_each(|message| {
                     self.subscriptions.deliver(&message);

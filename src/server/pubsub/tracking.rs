@@ -31,8 +31,8 @@ const ITEMS_MAX: usize = 5_000_000;
 /// The number of keys that are evicted together, because finding the first key of the table takes a
 /// scan.
 const EVICTED_AT_ONCE: usize = 100;
-/// The number of a disconnected client's keys that are removed before the lock is released, so that
-/// writes can proceed.
+/// When a client stops tracking, the lock is released after each group of this many keys is
+/// removed, so that writes can proceed.
 const FORGOTTEN_AT_ONCE: usize = 1000;
 /// The channel on which RESP2 clients receive invalidations, through a second connection.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
@@ -194,7 +194,7 @@ impl Tracking {
 
 impl Table {
     fn note(&mut self, client: u64, key: &Bytes) {
-        // The client may have disconnected before the log read the key for it.
+        // The client may have disconnected before the entry that reads the key was applied.
         if self.keys_of.get(&client).is_none_or(|keys| keys.contains(key)) {
             return;
         }

@@ -36,7 +36,7 @@ impl ScriptCache {
         }
     }
 
-    /// Returns the script with this digest, which may be in either case.
+    /// Returns the script with this hexadecimal digest, which may be in upper or lower case.
     pub fn find(&self, name: &[u8]) -> Option<Bytes> {
         let mut name = Name::try_from(name).ok()?;
         name.make_ascii_lowercase();

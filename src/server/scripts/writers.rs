@@ -10,8 +10,8 @@ const WRITES_AGAIN_WITHIN_US: u64 = 100_000;
 /// The table is cleared when it has this many scripts.
 const REMEMBERED_MAX: usize = 10_000;
 
-/// When each script last wrote, by the hash of its text or name. A collision only costs a log
-/// entry.
+/// When each script last wrote, by the hash of its text or name. A hash collision only sends a
+/// read-only script through the log unnecessarily.
 #[derive(Default)]
 pub struct Writers(Mutex<HashMap<u64, u64>>);
 

@@ -56,11 +56,13 @@ pub struct Accounting {
     /// The command of the current run, and the number of its calls.
     run_index: usize,
     run_count: u64,
-    /// When the run began; 0 if the clock has not been read in this turn.
+    /// When the run began; 0 if the clock has not been read since the connection last called the
+    /// session.
     since_us: u64,
-    /// `since_us` is also the time at which the current request began.
+    /// Whether `since_us` is also the start of the current request, which saves reading the clock
+    /// again.
     is_fresh: bool,
-    /// When the first item of the current submission was batched; 0 if there is none.
+    /// When the first write was added to the current submission; 0 if it has none.
     submission_us: u64,
 }
 
@@ -172,7 +174,8 @@ impl Accounting {
         (self.since_us, self.run_count) = (now_us, 0);
     }
 
-    /// Counts the items of a submission, given their replies or the error that refused all of them.
+    /// Updates the statistics for the commands and transactions of a submission, given their
+    /// replies or the error that refused all of them.
     pub fn count_outcome(
         &mut self,
         shared: &Shared,

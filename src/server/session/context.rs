@@ -29,7 +29,8 @@ pub enum Response {
     MessagesThenReplies(Vec<Reply>),
     /// The command was added to the open transaction.
     Queued,
-    /// The command was added to the pipeline. `is_last`: no other may join its submission.
+    /// The command was added to the next submission. If `is_last` is set, no further command may be
+    /// added to that submission.
     Batched {
         is_last: bool,
     },
@@ -49,9 +50,10 @@ pub enum Wait {
     Submission,
     /// The log clock must advance, because a read has met an expired key.
     LogClock,
-    /// The connection must be woken, by this event for example, or this much time must pass.
+    /// The session sleeps until its connection is woken, for example by the given event, or until
+    /// the given timeout passes.
     Park(Option<Awaited>, Option<Duration>),
-    /// The session must move to a thread that no other connection needs.
+    /// The request may take a long time, so the session must move off the shared I/O thread.
     LongStep,
 }
 
@@ -61,7 +63,8 @@ pub struct Context<'a> {
     pub shared: &'a Shared,
     pub client: &'a ClientState,
     pub backend: &'a dyn Backend,
-    /// No other connection needs this thread, so the handler may take a long time.
+    /// Whether the session runs off the shared I/O thread, so that the handler may take a long
+    /// time.
     pub is_long_step: bool,
 }
 
@@ -75,7 +78,7 @@ impl Context<'_> {
         self.client.has(ClientFlag::ReadOnly)
     }
 
-    /// Fails unless the handler may take a long time.
+    /// Fails on a shared I/O thread, so that the request is retried on a thread that it may block.
     pub fn require_long_step(&self) -> Result<(), Wait> {
         if self.is_long_step { Ok(()) } else { Err(Wait::LongStep) }
     }

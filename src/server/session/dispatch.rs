@@ -27,7 +27,8 @@ use crate::server::blocking::phases::Access;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientFlag;
 
-/// How often a command checks whether the cluster version has been raised, which takes one entry.
+/// How often a command that waits for a cluster version upgrade checks for it. The upgrade takes
+/// one log entry.
 const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
@@ -89,7 +90,8 @@ fn run(cx: Context, state: &mut SessionState, call: Admitted, lookahead: Lookahe
         Action::Write { check, .. } if spec.runs_lua() => write::run_script(data, call, check),
         Action::Write { check, .. } => write::run(data, call, check),
         Action::Read(function) => {
-            // A command that is timed on its own must not do the work of later ones.
+            // A command that is timed on its own must not read ahead, or its time would include
+            // later commands.
             let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
             read::run(data, call, function, lookahead)
         }
@@ -189,8 +191,8 @@ fn reject(state: &mut SessionState, call: Resolved, error: Reply) -> Response {
     state.transaction.abort(Some(call.spec()), error).into()
 }
 
-/// Asks the master to raise the cluster version for a command, which then waits. Returns the error
-/// for the client if the version cannot be raised now.
+/// Asks the master to upgrade the cluster version to the one that a command needs, and makes the
+/// command wait. Returns the error for the client if the upgrade is not possible now.
 fn raise_version(
     cx: Context,
     state: &SessionState,

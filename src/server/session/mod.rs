@@ -145,7 +145,8 @@ impl Session {
         turn::run(cx, Responder { shared, client, state: &mut self.state, out }, requests)
     }
 
-    /// Encodes the replies to the submission in flight. `outcome` has one reply for each item.
+    /// Encodes the replies to the submission in flight. `outcome` has one reply for each command,
+    /// transaction or log clock update in the submission.
     pub fn complete(
         &mut self,
         outcome: Result<SubmissionReplies, ClientRefusal>,

@@ -32,7 +32,7 @@ pub fn commands_to_show(mut db: u8, transaction: &TransactionState, args: &[Byte
     };
     if matches!(spec.kind, Kind::Connection(Connection::Exec)) {
         for (_, call) in transaction.calls(db) {
-            // A SELECT is shown in the database that it leaves.
+            // A SELECT is shown with the database that was selected before it.
             add(db, call.spec(), call.args());
             if matches!(call.spec().kind, Kind::Connection(Connection::Select)) {
                 db = parse_db(&call.args()[1]).unwrap_or(db);

@@ -17,9 +17,10 @@ use crate::server::blocking::phases::Access;
 const SUBMISSION_BYTES_MAX: usize = 1 << 20;
 /// The most replies that may wait for one submission.
 const PENDING_MAX: usize = 16_384;
-/// The most expired keys that a read's clock item deletes. The read needs only the clock, but
-/// DBSIZE should no longer count its key. The number is small because many clients may read when
-/// many keys expire; the master's own clock items delete the rest.
+/// The most expired keys that are deleted when a read advances the log clock. The read needs only
+/// the new time, but DBSIZE should no longer count the expired key that it found. The number is
+/// small because many clients may read when many keys expire; the master's own clock updates delete
+/// the rest.
 const EXPIRED_PER_READ_MAX: u16 = 16;
 
 /// A reply that is sent when the submission has completed. The numbers are the commands' indexes in
@@ -27,15 +28,16 @@ const EXPIRED_PER_READ_MAX: u16 = 16;
 pub enum Pending {
     /// The reply is known, but must follow those of earlier writes.
     Known(Reply),
-    /// The reply to the submission's next item, a single command.
+    /// The submission's next reply, which belongs to a single command.
     Command(usize),
-    /// The reply to the next item, a transaction. The index is that of EXEC.
+    /// The submission's next reply, which belongs to a transaction. The index is that of EXEC.
     Transaction(Layout, usize),
-    /// The next item is a clock item for a waiting read. Its reply is dropped.
+    /// The submission's next reply, which belongs to a log clock update for a waiting read. It is
+    /// not sent to the client.
     Clock,
 }
 
-/// A transaction's item, without its commands.
+/// The fields that are logged with a transaction, other than its commands.
 pub struct TransactionItem<'a> {
     pub level: u8,
     /// The seed for its scripts, if it has any.
@@ -47,7 +49,7 @@ pub struct TransactionItem<'a> {
 
 #[derive(Default)]
 pub struct Pipeline {
-    /// The encoded items of the next submission.
+    /// The encoded items of the next submission: commands, transactions and log clock updates.
     items: BytesMut,
     count: u32,
     /// The estimated size of the items' results, in bytes.
@@ -95,7 +97,8 @@ impl Pipeline {
         self.access
     }
 
-    /// Records the access of the next request. Fails if the items so far belong to another phase.
+    /// Records what the next request may do to keys that other clients are blocked on. Fails if the
+    /// writes collected so far have a different access, because they must then be submitted first.
     pub fn join_phase(&mut self, access: Option<Access>) -> Result<(), Wait> {
         if !self.has_items() {
             self.access = None;

@@ -163,7 +163,8 @@ impl Responder<'_> {
         self.state.pipeline.recycle(pending);
     }
 
-    /// Sends the complete reply to an item. A transaction has a layout.
+    /// Sends the complete reply to a command or transaction that the log has applied. `layout` is
+    /// set for a transaction.
     fn send_applied(&mut self, reply: Reply, layout: Option<Layout>) {
         let Some(layout) = layout else { return self.send(&reply) };
         let changes_subscriptions = layout.changes_subscriptions();
@@ -208,7 +209,8 @@ impl Responder<'_> {
         }
     }
 
-    /// Sends the reply that was waiting for counts, if there is one and it is complete now.
+    /// Sends the reply that was waiting for the key counts of range deletions, if there is one and
+    /// the counts are now known.
     pub fn resume_counting(&mut self, cx: Context) -> Handled {
         let Some(incomplete) = self.state.parking.take_incomplete() else {
             return Ok(Response::None);

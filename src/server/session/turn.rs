@@ -78,7 +78,8 @@ fn handle_requests(
         state.reply_mode.begin_request();
         state.accounting.begin_request();
         state.reader.begin_request();
-        // This comes first, because EXEC consumes the transaction.
+        // The commands for MONITOR are collected before dispatch, because EXEC consumes the
+        // transaction.
         let monitored = cx.shared.stats.monitors().any().then(|| {
             monitor::commands_to_show(cx.client.db(), &state.transaction, &request.arguments)
         });
@@ -96,7 +97,8 @@ fn handle_requests(
         let state = &mut *responder.state;
         if let Some(commands) = monitored {
             let mut script_calls = state.reader.take_script_calls();
-            // A script that went to the log is run, and traced, again there.
+            // A script that was submitted to the log runs again when it is applied. Its calls are
+            // shown then, so they are dropped here.
             script_calls.retain(|_| !state.pipeline.has_items());
             if state.accounting.was_run() {
                 monitor::show(cx, commands, script_calls);
@@ -128,7 +130,8 @@ fn handle_requests(
     if responder.state.pipeline.has_items() { submit(cx, responder.state) } else { Step::Idle }
 }
 
-/// Returns the step for a request that must wait; `None` if it has to be tried once more first.
+/// Returns what the connection must do for a request that has to wait; `None` if the request must
+/// be tried once more first.
 fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step> {
     Some(match wait {
         Wait::Submission => submit(cx, state),

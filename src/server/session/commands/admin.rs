@@ -84,7 +84,8 @@ pub fn latency(shared: &Shared, args: &[Bytes]) -> Reply {
     }
 }
 
-/// Implements LATENCY HISTOGRAM. The name of a container selects all its subcommands.
+/// Implements LATENCY HISTOGRAM. The name of a command with subcommands, such as CONFIG, selects
+/// all of them.
 fn histograms(counters: &Counters, names: &[Bytes]) -> Reply {
     let asked = |full: &str| {
         let container = full.split('|').next().unwrap_or_default();

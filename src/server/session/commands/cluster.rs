@@ -119,8 +119,8 @@ pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
             Ok(()) => {
                 let order = FailoverRequest::default();
                 let done = match backend.hand_over(order.clone()) {
-                    // Clients may ask any Sentinel. Only the master can transfer the leadership, so
-                    // a replica asks it to.
+                    // Clients may send this to any Sentinel. Only the master can transfer the
+                    // leadership, so a replica asks the master for it.
                     Err(FailoverRefused::NotMaster) => {
                         backend.hand_over(FailoverRequest { target: Target::Own, ..order })
                     }

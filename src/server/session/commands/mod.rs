@@ -64,7 +64,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Repl
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
         Connection::Master => Ok(arakoon::master(&backend.info())),
-        // Admission has waited until the cluster version was raised.
+        // The request has already waited for the cluster version upgrade during admission.
         Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),
         Connection::Progress => Ok(Reply::Integer(cx.check_master().is_ok().into())),
         Connection::Stats => Ok(arakoon::stats(&backend.info_with_process())),
@@ -123,7 +123,7 @@ fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply,
 
 fn ping(args: &[Bytes], is_resp2_subscriber: bool) -> Reply {
     match args {
-        // The reply must look like a message.
+        // A RESP2 subscriber expects every reply in the format of a pub/sub message.
         [] | [_] if is_resp2_subscriber => {
             let text = args.first().cloned().unwrap_or_default();
             Reply::Array(vec![Reply::bulk("pong"), Reply::Bulk(text)])

@@ -1,9 +1,9 @@
 //! Read-ahead: consecutive reads of a pipeline share one view and one lease check.
 //!
 //! The first read also runs the admitted reads that follow it, and their replies are kept here
-//! until their requests come up. This is linearizable because all of them had arrived when the view
-//! was taken, and no write lies between them. A reply is dropped if its request has to wait after
-//! all.
+//! until their requests are handled. This is linearizable because all these requests had arrived
+//! when the view was taken, and the pipeline has no write between them. A stored reply is dropped
+//! if its request turns out to have to wait.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,8 @@ use crate::keyspace::View;
 use crate::server::session::context::Lookahead;
 use crate::store::{Rows, StoreError};
 
-/// The most reads that share a view. The view delays the next entry.
+/// The most reads that share a view. It is limited because the next entry cannot be applied while
+/// the view is held.
 const READS_MAX: usize = 32;
 /// Reading ahead stops once the replies have this many bytes.
 const BYTES_MAX: usize = 64 << 10;
@@ -41,7 +42,8 @@ pub struct ReadAhead {
     current: Option<Prefetched>,
     /// The results for the requests after it, in order.
     later: VecDeque<Prefetched>,
-    /// The number of requests that must be read one by one, because their run ended early.
+    /// The number of requests that must be read one by one, because reading ahead stopped at a row
+    /// that was not available without waiting.
     alone: usize,
 }
 
@@ -69,13 +71,13 @@ impl ReadAhead {
         (self.current, self.alone) = (None, 0);
     }
 
-    /// Returns whether the current request may begin a run.
+    /// Returns whether the current request may start reading ahead.
     pub fn may_begin(&self) -> bool {
         self.alone == 0
     }
 
-    /// Runs the reads after the first, which `view` has just served. It stops at a read that needs
-    /// more than this view.
+    /// Runs the remaining reads of `run` on `view`, which has just served the first. Stops at a
+    /// read that needs the disk, finds an expired key or exceeds the budget.
     pub fn read(&mut self, run: &Run, view: &View, rows: &dyn Rows) -> Result<(), StoreError> {
         let mut bytes = 0;
         let mut before = view.hits_and_misses();
@@ -125,8 +127,9 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Returns whether a read has few keys and examines no more of them than it returns. The flag of a
-/// subcommand does not count, because the session may have to add to its reply.
+/// Returns whether a read is cheap enough to be run ahead: it has few, small arguments and Redis'
+/// `fast` flag. The flag of a subcommand does not count, because the session may have to add to its
+/// reply.
 fn is_short(call: Admitted) -> bool {
     let args = call.args();
     args.len() <= ARGUMENTS_MAX

@@ -1,4 +1,5 @@
-//! Tries a write on a view first, if it often changes nothing. Then it needs no log entry.
+//! Runs writes that often change nothing on a view first. A write that changes nothing there needs
+//! no log entry.
 
 use resp::Reply;
 
@@ -19,7 +20,8 @@ pub fn on_view(call: Admitted, view: &View) -> Result<Option<Reply>, StoreError>
     match call.dry_run().map_or(Ok(None), |dry_run| dry_run(view, call.args())) {
         Ok(reply) => reply.map(|reply| within_quota(reply, view, before)).transpose(),
         // The command is tried again with a larger budget, or else goes to the log. A script that
-        // exceeds every budget gets the error instead, because it would delay all writes there.
+        // exceeds every budget gets the error instead, because running it from the log would delay
+        // all writes.
         Err(Failure::Exceeded(_)) if !is_script => Ok(None),
         Err(failure) => settle(Err(failure)).map(Some),
     }
@@ -51,7 +53,7 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
         published = view.take_published();
         Ok((reply, Observed::of(&view)))
     })?;
-    // A script without a reply runs again from the log, and publishes there.
+    // A script that has no reply yet runs again from the log, and its messages are published then.
     if reply.is_some() && !published.is_empty() {
         // In READONLY mode the view may be a replica's, but only the master publishes.
         cx.check_master().map_err(NoResult::Refused)?;

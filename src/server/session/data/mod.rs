@@ -26,7 +26,8 @@ pub struct DataContext<'a> {
     pub tracking: &'a mut ClientTracking,
 }
 
-/// Sorts the store's newest rows for a scan, unless they are sorted. Sorting can take a long time.
+/// Sorts the memtables so that they can be scanned, unless they are already sorted. This can take a
+/// long time, so it does not run on a shared I/O thread.
 pub fn sort_rows(cx: Context) -> Result<(), Wait> {
     if !cx.backend.is_in_order() {
         cx.require_long_step()?;

@@ -1,13 +1,13 @@
 //! Linearizable reads: take a view, read it, then check the lease.
 //!
-//! A brief view holds the store's lock, which delays the next entry. A read that examines more than
-//! [`BRIEF`] allows is restarted on a frozen view, which delays nothing, and on a thread that other
-//! connections do not need.
+//! A read starts on a brief view, which holds the store's lock and so delays the next entry. A read
+//! that examines more than [`BRIEF`] allows is restarted on a frozen view, which delays nothing,
+//! and off the shared I/O thread.
 //!
-//! If a read meets a key that has expired by the current time but not by the log clock, it has the
-//! log clock advanced and reads again. When that is impossible (READONLY mode, a full disk, a long
-//! script, a handover), the read goes by the log clock. The key then still exists, as it does for
-//! every other client.
+//! If a read finds a key that has expired by the current time but not by the log clock, the session
+//! advances the log clock with a log entry and reads again. When that is impossible (READONLY mode,
+//! a full disk, a long script, a leadership transfer), the log clock decides expiry. The key then
+//! still exists, as it does for every other client.
 
 use std::borrow::Cow;
 
@@ -22,8 +22,8 @@ use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::server::statistics::counters::Counters;
 use crate::store::{Rows, StoreError};
 
-/// How often a read has the log clock advanced before it goes by that clock. Once is enough, unless
-/// a new master's timestamps are behind the old master's.
+/// How many times a read tries to advance the log clock before it accepts that clock's time for
+/// expiry. Once is enough, unless a new master's timestamps are behind the old master's.
 const ATTEMPTS_MAX: u32 = 3;
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
@@ -37,17 +37,19 @@ pub const PANICKED: Reply = Reply::Error(Cow::Borrowed(
     "ERR internal error: the command panicked and changed nothing; see the server's log",
 ));
 
-/// Reads rows at a time in milliseconds since the epoch, within a budget.
+/// A function that reads rows, given the time in milliseconds since the epoch and a budget.
 type ReadAt<'a, T> = dyn FnMut(&dyn Rows, u64, ReadQuota) -> Result<(T, Observed), StoreError> + 'a;
 
-/// The conditions that a read has met on its view.
+/// What a read encountered on its view. It decides whether the result may be used or the read must
+/// be repeated.
 #[derive(Default)]
 pub struct Observed {
     /// A key has expired by the reader's clock, but not by the log clock.
     pub expired_key: bool,
     /// The budget ran out. The result is invalid, unless it is the error about that limit.
     pub exceeded: Option<Exceeded>,
-    /// A write was found to change nothing, which is valid only on the master's current state.
+    /// A trial run showed that a write changes nothing. That result is valid only on the master's
+    /// current state.
     pub write: bool,
 }
 
@@ -105,7 +107,7 @@ struct Retry {
     /// The time at which it reads, in milliseconds since the epoch.
     now_ms: u64,
     attempts: u32,
-    /// Why its clock item was refused, if it was.
+    /// Why its request to advance the log clock was refused, if it was.
     refusal: Option<ClientRefusal>,
 }
 
@@ -158,7 +160,7 @@ impl Reader {
         self.retry.is_some()
     }
 
-    /// Records that the clock item for the current request was refused.
+    /// Records that the log clock update for the current read was refused.
     pub fn clock_refused(&mut self, refusal: ClientRefusal) {
         if let Some(retry) = &mut self.retry {
             retry.refusal = Some(refusal);

@@ -43,7 +43,7 @@ pub fn remember_writer(cx: Context, call: Admitted) {
     cx.shared.scripts.writers.add(&call.args()[1], cx.now_us());
 }
 
-/// Returns whether checking a call could delay the other connections of this thread.
+/// Returns whether compiling a call's Lua code could delay the other connections of this thread.
 pub fn is_slow_to_compile(cx: Context, call: Admitted) -> bool {
     let (spec, args) = (call.spec(), call.args());
     let is_long = |text: &Bytes| text.len() > SHORT_TEXT_BYTES_MAX;
@@ -85,7 +85,7 @@ pub fn evalsha_as_eval(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
     let script = cx.shared.scripts.cache.find(&args[1])?;
     let name = args[1].to_ascii_lowercase();
     let mut is_replicated = false;
-    // If the view is refused or fails, the call itself will too.
+    // An error is ignored here, because the call itself will get the same one.
     let _ = cx.backend.with_rows(&mut |rows| {
         let found = View::open(rows, 0, 0, 0).map(|view| view.script(&name));
         is_replicated = matches!(found, Ok(Ok(Some(_))));

@@ -34,7 +34,7 @@ struct TrackingMode {
     no_loop: bool,
     /// The argument of CLIENT CACHING, which applies to the next command.
     caching: Option<bool>,
-    /// The keys that the log reads for the current submission are tracked.
+    /// Whether to track the keys that the current submission reads when its entry is applied.
     reads_in_log: bool,
 }
 
@@ -113,8 +113,8 @@ pub struct ScriptReads<'a> {
 }
 
 impl ScriptReads<'_> {
-    /// Tracks the keys that were read with this budget. It must be called before the view is
-    /// released.
+    /// Tracks the keys that a script has read. After a long read, which may have missed changes, it
+    /// invalidates them instead. It must be called before the view is released.
     pub fn track(&self, view: &View, quota: ReadQuota) {
         match view.take_read_by_script() {
             // A brief view delays the next entry, so no change can have been missed.
@@ -226,8 +226,8 @@ impl ClientTracking {
         })
     }
 
-    /// Tracks the keys that the log will read for the command that is being batched, and ends that
-    /// command.
+    /// Arranges to track the keys that the command being submitted will read when it is applied,
+    /// and ends the effect of CLIENT CACHING.
     pub fn track_in_log(&mut self) {
         let tracks = self.tracks_reads();
         if let Some(mode) = &mut self.0 {
@@ -243,7 +243,8 @@ impl ClientTracking {
             .then(|| ScriptReads { tracking: &cx.shared.tracking, client: cx.client.id() })
     }
 
-    /// Returns the settings that accompany this client's items in the log.
+    /// Returns the tracking settings that are attached to this client's submissions; `None` if
+    /// tracking is off.
     pub fn tracking_client(&self, client: &ClientState) -> Option<TrackingClient> {
         let mode = self.0.as_ref()?;
         Some(TrackingClient {

@@ -55,7 +55,8 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     {
         return handled;
     }
-    // If the entry had to sort the rows, all other writes would wait for it.
+    // The memtables are sorted now, because sorting them while the entry is applied would delay all
+    // other writes.
     if spec.does(Behaviour::Scans) {
         sort_rows(cx)?;
     }
@@ -79,7 +80,7 @@ pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
         return size_estimate::of_arguments(spec, args);
     }
     let mut found = None;
-    // If the view is refused or fails, the write itself will too.
+    // An error is ignored here, because the write itself will get the same one.
     let _ = cx.backend.with_rows(&mut |rows| {
         let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.with_quota(BRIEF));
         found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());

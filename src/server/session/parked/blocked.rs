@@ -33,9 +33,10 @@ pub(super) struct BlockedCall {
     until_us: Option<u64>,
     /// A view has shown that the keys have no elements for it.
     found_empty: bool,
-    /// How often it has asked for a proposal.
+    /// How many times it has asked the queues to propose a command for its keys.
     rounds: u32,
-    /// The arguments with which a read is repeated: `$` is replaced by the last id at its arrival.
+    /// The arguments with which a blocked read is repeated. `$` is replaced by the stream's last id
+    /// at the time the command arrived.
     repeated_args: Option<Arc<Vec<Bytes>>>,
 }
 

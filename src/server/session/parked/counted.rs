@@ -1,8 +1,9 @@
-//! Replies that are completed after their entry: the number of keys in a large deleted range.
+//! Replies that are completed after their entry is applied: the number of keys in a large deleted
+//! range.
 //!
-//! The keys disappear when the entry is applied, but their number is known only when later clock
-//! items have removed all their rows. A command with such a reply is the last of its submission, so
-//! no other reply waits behind it.
+//! The keys disappear when the entry is applied, but their rows are removed in the background, a
+//! few with each later log clock update. Their number is known only when that has finished. A
+//! command with such a reply is the last of its submission, so no other reply waits behind it.
 
 use std::time::Duration;
 
@@ -14,11 +15,11 @@ use crate::server::session::transaction::layout::Layout;
 use crate::server::{Backend, ClientRefusal};
 use crate::store::{Rows, StoreError};
 
-/// After this long without progress, the client gets an error instead of the count. Removal stops
-/// when the log clock does, for example while the store's disk is full.
+/// After this long without progress, the client gets an error instead of the count. The background
+/// removal of rows stops when the log clock does, for example while the store's disk is full.
 pub(super) const STALLED_MS: u64 = 5_000;
 
-/// A reply in which counts are missing.
+/// A reply that still lacks the key counts of its range deletions.
 pub struct IncompleteReply {
     reply: Reply,
     /// The layout, if the reply is that of a transaction.
@@ -29,7 +30,7 @@ pub struct IncompleteReply {
 }
 
 pub enum CountProgress {
-    /// Poll again when a removal has ended, or after this much time.
+    /// Poll again when a background range deletion has finished, or after this much time.
     Waiting(IncompleteReply, Duration),
     Complete(Reply, Option<Layout>),
 }
@@ -72,7 +73,8 @@ impl IncompleteReply {
         }
     }
 
-    /// Copies finished counts from the rows. Returns when a removal last made progress.
+    /// Copies the counts of finished range deletions from the store into the reply. Returns when a
+    /// background range deletion last made progress.
     fn fill(&mut self, rows: &dyn Rows) -> Result<u64, StoreError> {
         for missing in std::mem::take(&mut self.missing) {
             *self.part(missing.part) = match Removal::finished(rows, missing.removal)? {
@@ -81,7 +83,7 @@ impl IncompleteReply {
                     self.missing.push(missing);
                     continue;
                 }
-                // The removal finished so long ago that its count has been dropped.
+                // The range deletion finished so long ago that the store no longer has its count.
                 None => ClientRefusal::Uncertain.reply(None),
             };
         }

@@ -46,8 +46,8 @@ impl DeletionSlots {
         let in_progress = || {
             let mut found = Ok((0, 0));
             let _ = cx.backend.with_rows(&mut |rows| found = Removal::in_progress(rows));
-            // If the store fails or the removals have stalled, the command goes ahead and reports
-            // the error itself.
+            // If the store fails or the background range deletions have stalled, the command goes
+            // ahead and reports the error itself.
             let (count, stepped_ms) = found.unwrap_or_default();
             if cx.backend.stamp_ms() < stepped_ms.saturating_add(STALLED_MS) { count } else { 0 }
         };

@@ -37,7 +37,8 @@ enum Parked {
     Wait(WaitTarget),
     /// SAVE waits for a snapshot.
     Save(Saving),
-    /// The last reply of the previous submission waits for counts. It is the next to be sent.
+    /// The last reply of the previous submission waits for the key counts of range deletions. It is
+    /// the next to be sent.
     Counts(IncompleteReply),
     /// DEBUG SLEEP waits for the monotonic clock.
     Sleep { since_us: u64, until_us: u64 },
@@ -69,8 +70,8 @@ impl Parking {
         }
     }
 
-    /// Returns whether the log has run a command whose reply has not been sent. Messages must wait
-    /// for that reply, because they may invalidate values in it.
+    /// Returns whether a command is in the log, or has been applied, and its reply has not been
+    /// sent. Pushed messages must wait for that reply, because they may invalidate values in it.
     pub fn owes_reply(&self, blocked: &Blocked) -> bool {
         matches!(self.parked, Some(Parked::Counts(_)))
             || self.blocked_status(blocked).is_some_and(|status| status != Found::Nothing)

@@ -19,16 +19,16 @@ use crate::server::session::context::{Context, Handled, Lookahead, Response, Wai
 /// The most messages of one client that are sent together.
 const RUN_MAX: usize = 1000;
 
-/// The messages that a session has sent but not replied to. They belong to the first requests of
-/// its queue, in order.
+/// The messages that a session has published and whose PUBLISH has no reply yet. They belong to the
+/// first requests of its queue, in order.
 #[derive(Default)]
 pub struct Publisher {
     in_flight: VecDeque<InFlight>,
 }
 
 impl Publisher {
-    /// Returns whether every message has been replied to. Until then the client receives no
-    /// messages, so that its own come after their replies, as in Redis.
+    /// Returns whether every PUBLISH has its reply. Until then the client receives no messages, so
+    /// that a message it published itself arrives after the reply, as in Redis.
     pub fn is_idle(&self) -> bool {
         self.in_flight.is_empty()
     }

@@ -90,8 +90,8 @@ impl Saving {
         }
         let was_in_progress = std::mem::replace(&mut self.in_progress, info.snapshot_in_progress);
         if info.snapshot_index != self.newest {
-            // This snapshot was requested earlier, and no other could be requested while it was
-            // pending.
+            // The new snapshot is too old, because it was requested before this SAVE. No other
+            // could be requested while it was pending, so SAVE asks again.
             self.newest = info.snapshot_index;
             (self.since_us, self.quiet_since_us) = (now_us, now_us);
             return SaveStep::Ask;

@@ -100,7 +100,8 @@ fn run_queued(
     })
 }
 
-/// Returns the batch level that a node must support to apply the transaction.
+/// Returns the version of the entry format (the batch level) that a node must support to apply the
+/// transaction.
 fn level(transaction: &Transaction) -> u8 {
     // After a command that changes databases, the same key may be written in two of them.
     if transaction.any(|spec| spec.is_assertion() || spec.does(Behaviour::ChangesDatabase)) {

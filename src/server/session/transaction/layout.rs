@@ -134,8 +134,9 @@ impl Layout {
         }
     }
 
-    /// Undoes the SELECT commands of a transaction that did not run. One with only writes has none,
-    /// and a SELECT after its EXEC may have taken effect already.
+    /// Undoes the SELECT commands of a transaction that did not run. It does nothing for a
+    /// transaction of only writes: that contains no SELECT, and a SELECT sent after its EXEC may
+    /// have taken effect already.
     pub fn restore_db(&self, client: &ClientState) {
         if !self.sources.is_empty() {
             client.select(self.db_before);
@@ -147,7 +148,8 @@ impl Layout {
         let Reply::Array(applied) = reply else {
             // Nothing ran, because a watched key had changed or the transaction was rolled back.
             self.restore_db(client);
-            // An error names a command by its position, and the log counts only its own commands.
+            // An error names a command by its position among the logged commands. The client needs
+            // the position among all queued commands.
             let mut logged =
                 self.sources.iter().enumerate().filter(|(_, source)| source.is_logged());
             return reposition(reply, |position| logged.nth(position).map(|(queued, _)| queued));

@@ -1,10 +1,10 @@
 //! MULTI, EXEC, DISCARD and WATCH.
 //!
-//! A transaction with a write is one item of the log, which includes the versions of its watched
-//! keys. So the log decides whether it runs, even if the master has changed since WATCH ([`exec`]).
-//! A transaction that only reads needs no log: it compares the versions and reads on one view
-//! (`on_view`). Replies that the session computes itself, such as that of PING, are merged with the
-//! others ([`layout`]).
+//! A transaction with a write is logged as one unit, together with the versions of its watched
+//! keys. The versions are compared when the entry is applied, so WATCH works even if the master has
+//! changed since ([`exec`]). A transaction that only reads needs no log: it compares the versions
+//! and reads on one view (`on_view`). Replies that the session computes itself, such as that of
+//! PING, are merged with the others ([`layout`]).
 
 pub mod exec;
 pub mod layout;

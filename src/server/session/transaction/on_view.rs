@@ -41,7 +41,8 @@ enum Viewed<'a> {
     Parts(Vec<Part>),
     /// No command runs, and this is EXEC's reply.
     Aborted(Reply),
-    /// This script writes.
+    /// This script cannot finish on a view, usually because it writes, so the transaction needs the
+    /// log.
     Writes(Admitted<'a>),
 }
 
@@ -147,7 +148,8 @@ impl<'a> Job<'a> {
         let (mut db, mut scripts_before, mut published_bytes) = (self.cx.client.db(), 0, 0);
         let mut parts = Vec::with_capacity(self.scans.len());
         for (position, (call, scan)) in self.transaction.calls().zip(&self.scans).enumerate() {
-            // Scripts that may write get ascending seeds, as in the log. Other seeds descend.
+            // Scripts that may write get ascending random seeds, the same ones that they would get
+            // in the log. Other commands get descending seeds, so that the two do not collide.
             let is_write = call.spec().is_write();
             let seed =
                 views.seed.wrapping_add(if is_write { scripts_before } else { !(position as u64) });
@@ -180,13 +182,14 @@ impl<'a> Job<'a> {
                 return Ok(Viewed::Writes(call));
             }
             parts.push(part);
-            // Everything will be read again, so going on would only delay the next entry.
+            // The transaction will be run again as a long read, so going on would only delay the
+            // next entry.
             if budget == BRIEF && views.observed.exceeded == Some(Exceeded::Steps) {
                 break;
             }
         }
-        // Only the log can roll a transaction back, so a script in one that hits a limit has to run
-        // there.
+        // A transaction can be rolled back only when it is applied from the log. So one that hits a
+        // limit and has a script that may write must go to the log.
         let hit_limit =
             parts.iter().any(|part| part.reply.as_ref().is_some_and(may_be_limit_error));
         let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
