@@ -8,7 +8,8 @@ use super::discovery::sentinel_events::Event;
 use crate::command::scripting::trace;
 use crate::node::NodeEvent;
 
-/// Passes an event of the node to the part that handles it. The node must call it for every event.
+/// Passes an event of the node to the part of the server that handles it. The node must call this
+/// function for every event.
 pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
     match event {
         NodeEvent::Synced => wake_on_relay(shared, Awaited::Synced),
@@ -16,7 +17,8 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
         NodeEvent::RemovalEnded => shared.waiters.wake(Awaited::RemovalEnded),
         NodeEvent::ReadyKey(filled, callback) => shared.blocked.filled(&filled, callback),
         NodeEvent::Script(call) => {
-            // The trace is thread-local, and this runs on the thread that applies the script.
+            // Trace the commands that the script calls, for MONITOR. The trace is thread-local, and
+            // this code runs on the thread that applies the script.
             match call.is_some() && shared.stats.monitors().any() {
                 true => trace::begin(),
                 false => shared.stats.monitor_script_calls(trace::end(), || shared.clock.wall_us()),

@@ -39,7 +39,7 @@ pub struct Parameters {
     busy_threshold_ms: AtomicI64,
     /// `client-output-buffer-limit`
     pub output_limits: Arc<SharedOutputLimits>,
-    /// See [`ENCODINGS`].
+    /// The thresholds for Redis' internal encodings, which have no effect here; see [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
     /// The node presents itself as part of a Redis cluster. It is set once, from the config file.
     cluster_enabled: AtomicBool,
@@ -144,7 +144,7 @@ struct Sources<'a> {
 enum Change {
     /// It cannot be set, as in Redis.
     Immutable,
-    /// Redis can change it, but here only its current value is accepted.
+    /// Redis allows changing this setting, but this server accepts only its current value.
     Fixed,
     Number(i64, i64, fn(&Parameters) -> &AtomicI64),
     Switch(fn(&Parameters) -> &AtomicBool),
@@ -310,7 +310,7 @@ static SETTINGS: &[Setting] = &[
     fixed("min-replicas-to-write", replicas_to_write),
     fixed("min-slaves-to-write", replicas_to_write),
     fixed("no-appendfsync-on-rewrite", no),
-    // This setting is changed through the log, for all nodes.
+    // CONFIG SET changes this setting on all nodes through a log entry, not through this table.
     fixed("notify-keyspace-events", |sources| sources.node.events.to_string()),
     fixed("oom-score-adj", no),
     immutable("pidfile", nothing),
@@ -324,7 +324,7 @@ static SETTINGS: &[Setting] = &[
     immutable("replicaof", nothing),
     fixed("requirepass", nothing),
     fixed("save", nothing),
-    // These settings are changed through the log, for all nodes.
+    // CONFIG SET changes these settings on all nodes through a log entry, not through this table.
     fixed("script-max-instructions", |sources| sources.node.script_limits.instructions.to_string()),
     fixed("script-max-memory", |sources| sources.node.script_limits.memory_bytes.to_string()),
     fixed("script-max-written-bytes", |sources| {

@@ -33,7 +33,7 @@ pub struct Shared {
     pub blocked: Arc<Blocked>,
     /// The settings that CONFIG SET changes.
     pub parameters: Parameters,
-    /// Does the work for clients that the driver's thread must not do.
+    /// The thread to which the driver passes work for clients, so that heartbeats are not delayed.
     pub relay: Relay,
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
@@ -82,7 +82,8 @@ impl Shared {
         self
     }
 
-    /// Sets the function from which INFO reads the backlog of the process's text log.
+    /// Sets the function that tells INFO how many lines of the diagnostic log are queued or were
+    /// dropped.
     pub fn with_log(mut self, unwritten: fn() -> UnwrittenLog) -> Shared {
         self.unwritten_log = unwritten;
         self
@@ -105,7 +106,7 @@ impl std::fmt::Debug for Shared {
     }
 }
 
-/// Lines of the process's text log that have not been written.
+/// The counts of diagnostic log lines that have not been written to the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnwrittenLog {
     /// Lines that are queued because the disk is full or the reader is slow.

@@ -19,7 +19,7 @@ use crate::server::status::{
 const DISK_USAGE_TTL: Duration = Duration::from_secs(1);
 
 impl NodeBackend {
-    /// Returns why this node or its cluster cannot work normally, if that is so.
+    /// Returns why this node or its cluster cannot work normally, or `None` if there is no problem.
     pub fn trouble(&self) -> Option<String> {
         self.trouble_of(&*self.handle.status()?)
     }
@@ -44,7 +44,7 @@ impl NodeBackend {
         self.observer.lock().poll(&self.topology_status(Some(&status)), lost)
     }
 
-    /// Returns the whole status, except for the figures of the process.
+    /// Returns the whole status, except for the memory and CPU usage of the process.
     pub(super) fn collect_status(&self) -> NodeInfo {
         let now_us = self.handle.boot_us();
         let status = self.handle.status();
@@ -113,8 +113,8 @@ impl NodeBackend {
         }
     }
 
-    /// Returns the master at this moment. This node's own lease may have expired since the driver's
-    /// last step.
+    /// Returns the current master. If the status names this node, its lease is checked again,
+    /// because it may have expired since the driver published that status.
     fn master(&self, status: &Status) -> Option<NodeId> {
         let is_own = status.master == Some(self.membership.own_id());
         status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)
@@ -135,7 +135,7 @@ impl NodeBackend {
         is_leaderless(status, self.handle.boot_us(), self.lease_us())
     }
 
-    /// Returns whether a follower has replied within the last two leases.
+    /// Returns whether a follower has replied within the last two lease periods.
     pub(super) fn is_responsive(&self, follower: &FollowerStatus) -> bool {
         follower.silent_us < 2 * self.lease_us()
     }
@@ -252,7 +252,8 @@ impl NodeBackend {
         format!("version {CLUSTER_VERSION} {state}")
     }
 
-    /// Says which members keep the cluster from reaching a version, if any do.
+    /// Describes which members block an upgrade to this cluster version, or returns `None` if none
+    /// does.
     pub(super) fn upgrade_obstacles(&self, status: &Status, version: u16) -> Option<String> {
         let names = self.membership.iter().map(|(_, member)| member.name.as_str());
         status.versions.obstacles(version, names)

@@ -17,8 +17,9 @@ pub enum Target {
 pub struct FailoverRequest {
     /// The node that should become the master.
     pub target: Target,
-    /// Transfers even if the target has not caught up in time, which takes longer but loses
-    /// nothing. For [`Target::Own`], tries even if no master is known.
+    /// Transfers the leadership even if the target has not caught up in time. Such a transfer takes
+    /// longer, but loses no writes. With [`Target::Own`], the node tries to become the master even
+    /// if it knows no current master.
     pub force: bool,
     /// How long the target may take to catch up; `None` for no limit.
     pub timeout_ms: Option<u64>,
@@ -33,7 +34,7 @@ pub enum FailoverRefused {
     /// Only the master can transfer the leadership.
     #[error("this node is not the master")]
     NotMaster,
-    /// No master is known that could be asked.
+    /// This node knows no master that it could ask to transfer the leadership.
     #[error("no master is known")]
     NoMaster,
     /// No other voting node is reachable.

@@ -1,7 +1,7 @@
 //! Runs long reads one at a time, because each may need a lot of memory.
 //!
-//! A few of them wait here, each on a thread. The others wait in their connections, without a
-//! thread.
+//! A few long reads wait here for their turn, each blocking a thread. Any further ones wait in
+//! their connections and occupy no thread.
 
 use std::time::Duration;
 
@@ -21,7 +21,8 @@ pub(super) struct LongReads {
 
 impl LongReads {
     /// Runs `read` if its turn comes within [`CHECK_EVERY`]. Otherwise returns
-    /// [`ClientRefusal::TryAgain`], which is for the session and never reaches a client.
+    /// [`ClientRefusal::TryAgain`], so that the session can decide whether to keep waiting. That
+    /// refusal never reaches a client.
     pub fn read<T>(
         &self,
         read: impl FnOnce() -> Result<T, ClientRefusal>,

@@ -27,9 +27,9 @@ pub trait Backend: Send + Sync {
     /// and the caller decides whether to keep waiting.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
-    /// Returns whether the memtables are sorted, or soon will be. A scan needs that:
-    /// [`Backend::with_rows`] fails with [`StoreError::WouldWait`] otherwise, and a write that
-    /// scans checks it beforehand.
+    /// Returns whether the memtables are sorted by key, or soon will be. Scans need sorted
+    /// memtables: without them, a scan through [`Backend::with_rows`] fails with
+    /// [`StoreError::WouldWait`]. A session checks this before it submits a write that scans.
     fn is_in_order(&self) -> bool;
 
     /// Sorts the memtables. It may take a while, but blocks only its callers.
@@ -51,10 +51,12 @@ pub trait Backend: Send + Sync {
     fn may_write(&self) -> Result<(), ClientRefusal>;
 
     /// Returns the timestamp that the master would give an entry now, in ms since the epoch. A
-    /// clock item that is submitted after this call advances the log clock at least this far.
+    /// request to advance the log clock that is submitted after this call moves the clock at least
+    /// this far.
     fn stamp_ms(&self) -> u64;
 
-    /// Returns the time of day on the clock that stamps log entries, in ms since the epoch.
+    /// Returns the current time of day according to the clock that timestamps log entries, in ms
+    /// since the epoch.
     fn real_time_ms(&self) -> u64 {
         self.stamp_ms()
     }
@@ -71,9 +73,9 @@ pub trait Backend: Send + Sync {
         self.info()
     }
 
-    /// Requests a snapshot. After `Ok`, one of the next log entries asks all nodes to write one.
-    /// That does not happen if this node loses its leadership first, or if an earlier request has
-    /// neither finished nor failed here.
+    /// Requests a snapshot. After `Ok`, one of the next log entries asks all nodes to write one. No
+    /// such entry is proposed if this node loses its leadership first, or while an earlier snapshot
+    /// request is still in progress on this node.
     fn write_snapshot(&self) -> Result<(), ClientRefusal>;
 
     /// Requests an upgrade to at least this cluster version. `Ok` means that the master is about to
@@ -83,11 +85,11 @@ pub trait Backend: Send + Sync {
     /// Starts a graceful shutdown of this node. A master transfers its leadership first.
     fn shut_down(&self);
 
-    /// Starts a planned handover. It completes asynchronously, and [`Backend::info`] shows its
-    /// progress.
+    /// Starts a planned transfer of the leadership. It completes asynchronously, and
+    /// [`Backend::info`] shows its progress.
     fn hand_over(&self, order: FailoverRequest) -> Result<(), FailoverRefused>;
 
-    /// Aborts a pending handover. Returns whether there was one.
+    /// Aborts a pending transfer of the leadership. Returns whether there was one.
     fn abort_hand_over(&self) -> bool;
 
     /// Reports that a read from the store failed. The node must stop, and the session closes.
@@ -97,29 +99,31 @@ pub trait Backend: Send + Sync {
 /// The indexes up to which the logs are known to be on disk. They are lower bounds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Synced {
-    /// The index of this node.
+    /// The index up to which this node's log is on disk.
     pub here: u64,
-    /// The indexes of the followers.
+    /// For each follower, the index up to which its log is on disk.
     pub others: Vec<u64>,
 }
 
-/// Items to propose, in the encoding of `command::batch`. The outcome is either one reply per item
-/// or one refusal for all of them.
+/// A client's writes to propose. Each *item* is one unit of a log entry, such as a command or a
+/// transaction, encoded by `command::batch`. The outcome is either one reply per item or one
+/// refusal for all of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientSubmission {
-    /// The concatenated items.
+    /// The encoded items (such as commands and transactions), concatenated.
     pub items: Bytes,
     /// The number of items.
     pub count: u32,
     /// The estimated size of their replies in bytes; see `command::size_estimate`.
     pub charge: usize,
-    /// The tracking clients that the items belong to.
+    /// Records which of the items were sent by clients that use CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
 }
 
 impl ClientSubmission {
-    /// Returns the driver's form of this submission. `read_at_us` is the boot clock's time at which
-    /// the request was read, and `respond` is called exactly once with the outcome.
+    /// Converts this submission to the driver's type. `read_at_us` is when the request was read
+    /// from the client, in microseconds since boot. `respond` is called exactly once with the
+    /// outcome.
     pub fn for_driver(
         self,
         read_at_us: u64,

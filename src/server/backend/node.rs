@@ -58,7 +58,7 @@ pub struct NodeBackend {
     pub(super) directory: PathBuf,
     pub(super) clients_max: usize,
     pub(super) started: Instant,
-    /// The start by the wall clock, in ms since the epoch.
+    /// When the node started, in ms since the epoch.
     pub(super) started_ms: u64,
     /// The last measured size of the data directory in bytes, with the time of the measurement.
     pub(super) disk_used: Mutex<Option<(Instant, u64)>>,
@@ -66,7 +66,7 @@ pub struct NodeBackend {
     pub(super) observer: Mutex<Observer>,
     long_reads: LongReads,
     shutdown: Notify,
-    /// Ends the process after a failed read.
+    /// Ends the process after a read from the store has failed.
     fatal: Fatal,
 }
 
@@ -104,8 +104,10 @@ impl NodeBackend {
         self.shutdown.notified().await;
     }
 
-    /// Submits items to the driver for a client on this I/O thread. If `to` is dropped without a
-    /// value, the outcome is unknown. The permit is released when the outcome is known.
+    /// Submits a client's writes to the driver. The outcome is sent to `to` through the queue of
+    /// the client's I/O thread, `thread`. If `to` is dropped without a value, the outcome is
+    /// unknown. The `permit`, which makes pushes and pops take turns while clients are blocked, is
+    /// released when the outcome is known.
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
@@ -129,7 +131,7 @@ impl NodeBackend {
         self.services.outcomes.note_submitted(thread);
     }
 
-    /// Submits items to the driver. `respond` runs on the thread that learns the outcome, usually
+    /// Submits writes to the driver. `respond` runs on the thread that learns the outcome, usually
     /// the apply thread.
     pub fn propose(&self, submission: ClientSubmission, respond: Respond) {
         let respond =

@@ -28,7 +28,7 @@ impl Outcomes {
         Outcomes { threads: (0..threads).map(|_| Queue::default()).collect() }
     }
 
-    /// Queues an outcome for a connection on that thread.
+    /// Queues an outcome for a connection on the I/O thread with index `thread`.
     pub fn send(&self, thread: usize, to: oneshot::Sender<Outcome>, outcome: Outcome) {
         let queue = &self.threads[thread];
         let mut outcomes = queue.outcomes.lock();
@@ -40,14 +40,15 @@ impl Outcomes {
         }
     }
 
-    /// Records that a connection on that thread has submitted without waking the driver.
+    /// Records that a connection on the given I/O thread has queued a submission without waking the
+    /// driver.
     pub fn note_submitted(&self, thread: usize) {
         self.threads[thread].submitted.notify_one();
     }
 
-    /// Calls `wake` after submissions from that thread, and never returns. It must run on that
-    /// thread. There it is scheduled after the ready connections, so their submissions share an
-    /// entry.
+    /// Calls `wake` whenever connections on the given I/O thread have queued submissions, and never
+    /// returns. This task must run on that thread, where it is scheduled after the connections that
+    /// are ready. Their submissions therefore share one log entry.
     pub async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
         loop {
             self.threads[thread].submitted.notified().await;
@@ -55,7 +56,8 @@ impl Outcomes {
         }
     }
 
-    /// Distributes the outcomes for that thread, and never returns. It must run on that thread.
+    /// Passes the queued outcomes of the given I/O thread to its connections, and never returns.
+    /// This task must run on that thread.
     pub async fn hand_out(&self, thread: usize) {
         let queue = &self.threads[thread];
         loop {

@@ -17,9 +17,10 @@ pub enum ClientRefusal {
         /// The master's client address, as `host:port`.
         address: String,
     },
-    /// No master is known, or it lost its quorum before proposing.
+    /// No master is known, or the master lost its quorum before it proposed the write.
     ClusterDown(Cow<'static, str>),
-    /// The queue is full, or the leadership is being transferred.
+    /// The queue of writes that wait to be proposed is full, or the leadership is being
+    /// transferred.
     TryAgain(Cow<'static, str>),
     /// This node is not ready yet.
     Loading,
@@ -62,7 +63,8 @@ impl ClientRefusal {
         Reply::Error(text)
     }
 
-    /// Returns the refusal for a command that changes nothing, whose outcome cannot be uncertain.
+    /// Adapts this refusal for a read-only command. Such a command changes nothing, so it gets
+    /// CLUSTERDOWN instead of UNCERTAIN.
     pub(in crate::server) fn for_read(self) -> ClientRefusal {
         match self {
             ClientRefusal::Uncertain => {
@@ -78,8 +80,8 @@ pub(in crate::server) fn redirect(address: &str) -> Reply {
     Reply::error(format!("REDIRECT {}", bare(address)))
 }
 
-/// Returns the error of a Redis replica outside of cluster mode. Client libraries look for the new
-/// master when they see its first word.
+/// Returns the READONLY error that a Redis replica sends outside of cluster mode. That error code
+/// makes client libraries look for the new master.
 pub(in crate::server) fn read_only_replica(address: &str) -> Reply {
     Reply::error(format!(
         "READONLY You can't write against a read only replica. Reads require READONLY mode; the \

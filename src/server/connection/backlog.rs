@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::{Buf, BytesMut};
 
-/// Pieces are merged up to this size, so that short replies do not each hold a buffer.
+/// Queued buffers are merged up to this size, so that short replies do not each hold a buffer.
 const JOINED_BYTES_MAX: usize = 64 * 1024;
 
 /// A queue of bytes that never copies more than [`JOINED_BYTES_MAX`] at once.

@@ -16,7 +16,8 @@ pub enum Step<Ticket> {
     /// requests there when `out` exceeds [`crate::server::limits::OUTPUT_TURN_BYTES`] or its time
     /// slice has ended.
     Idle,
-    /// Wait for the ticket, call [`ConnectionHandler::resume`], then call `handle` again.
+    /// Await the ticket (a future), pass its result to [`ConnectionHandler::resume`], then call
+    /// `handle` again.
     Wait(Ticket),
     /// The first request would block this I/O thread. Call [`ConnectionHandler::handle_blocking`]
     /// on a blocking thread.
@@ -26,7 +27,7 @@ pub enum Step<Ticket> {
 }
 
 /// A state machine that handles one connection's requests. It is dropped when the connection ends,
-/// even while it waits for a ticket.
+/// even while it is waiting for an asynchronous result.
 pub trait ConnectionHandler: Send + 'static {
     /// A future that completes when the handler can continue.
     type Ticket: Future<Output: Send> + Send + Unpin + 'static;
@@ -49,7 +50,7 @@ pub trait ConnectionHandler: Send + 'static {
         self.handle(requests, out)
     }
 
-    /// Delivers the result of the ticket that the last `handle` returned.
+    /// Delivers the result of the future that the last call to `handle` asked to wait for.
     fn resume(&mut self, outcome: <Self::Ticket as Future>::Output, out: &mut BytesMut);
 
     /// Returns whether the connection ends as soon as the client closes its sending side, even

@@ -27,9 +27,10 @@ const READ_BYTES_MAX: usize = 256 * 1024;
 /// How much input the main buffer takes while requests are waiting. Further input is queued in
 /// chunks, because a buffer that requests point into is copied whenever it grows.
 pub(super) const READ_AHEAD_BYTES: usize = 64 * 1024;
-/// The most requests that are decoded for one turn.
+/// The most requests that are decoded for one turn, which is one round of decoding, handling and
+/// replying.
 const TURN_REQUESTS: usize = 1024;
-/// A turn takes no further request once its arguments reach this size.
+/// Decoding stops for this turn once the arguments of the decoded requests reach this many bytes.
 const TURN_BYTES: usize = 1024 * 1024;
 
 /// The reason that no further input can be decoded.
@@ -51,12 +52,14 @@ pub(super) struct Input {
     pub requests: VecDeque<Request>,
     /// The size of the next read.
     read_bytes: usize,
-    /// Whether `buffer` was enlarged for an announced argument.
+    /// Whether `buffer` was enlarged for an argument whose length the client has sent ahead of its
+    /// bytes.
     has_announced: bool,
-    /// The reservation for that enlargement, which is held until more bytes arrive.
+    /// The share of the node-wide preallocation budget that enlarging `buffer` took. It is held
+    /// until more bytes arrive.
     announced: Option<Announced>,
-    /// Whether the client went idle in the middle of a request. No spare capacity is kept for it
-    /// then.
+    /// Whether the client went idle in the middle of a request. If so, `buffer` keeps no spare
+    /// capacity.
     is_idle: bool,
     /// The encoded size of this turn's requests.
     pub decoded_bytes: usize,

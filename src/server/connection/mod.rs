@@ -75,8 +75,9 @@ enum Next {
 }
 
 thread_local! {
-    /// One permit for each blocking thread of this I/O thread. Connections wait here and not in the
-    /// pool's queue, where the requests of disconnected clients would still run.
+    /// Limits how many connections of this I/O thread run on blocking threads, with one permit per
+    /// blocking thread. Connections wait for a permit instead of in the thread pool's queue,
+    /// because that queue would still run the requests of clients that have disconnected.
     static LONG_TURNS: Arc<Semaphore> = Arc::new(Semaphore::new(LONG_STEP_THREADS_MAX));
 }
 
@@ -84,8 +85,8 @@ thread_local! {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sending {
     Open,
-    /// The client has closed its sending side. The time is that of the close, or of the last write
-    /// since.
+    /// The client has closed its sending side. The instant is when it did so, or when the server
+    /// last wrote to it, whichever is later.
     Closed(Instant),
 }
 
@@ -107,7 +108,8 @@ struct State<H: ConnectionHandler> {
     backlog: Backlog,
     /// Whether bytes were written to the stream since it was last flushed.
     needs_flush: bool,
-    /// Since when the pending output has been stalled. Every read and write resets it to `None`.
+    /// When the pending output stopped making progress, for the write timeout. Every read and write
+    /// resets it to `None`.
     progress_at: Option<Instant>,
     watch: OutputWatch,
     sending: Sending,
@@ -158,7 +160,8 @@ impl<H: ConnectionHandler> Connection<H> {
                     // Blocking tasks are cancelled when the node stops.
                     let Ok((state, step)) = handled.await else { return };
                     self = Connection { stream, state };
-                    // The client is not to blame for the lack of progress during the long turn.
+                    // Restart the write timeout, because the time on the blocking thread must not
+                    // count as a stall of the client.
                     self.state.progress_at = None;
                     pending_step = Some(step);
                 }
@@ -233,7 +236,7 @@ impl<H: ConnectionHandler> Connection<H> {
         }
     }
 
-    /// Writes replies and waits for tickets until the handler is idle.
+    /// Writes replies, and awaits the futures that the handler returns, until the handler is idle.
     async fn run_step(&mut self, mut step: Step<H::Ticket>) -> Result<Next, End> {
         loop {
             self.write().await?;

@@ -23,7 +23,7 @@ const REPLY_BYTES: usize = 4 * 1024;
 
 thread_local! {
     static READ: RefCell<Box<[u8]>> = RefCell::new(vec![0; SHARED_READ_BYTES].into());
-    /// `None` while a connection has borrowed the buffer.
+    /// The thread's reply buffer, or `None` while a connection has borrowed it.
     static REPLIES: RefCell<Option<BytesMut>> = const { RefCell::new(None) };
 }
 
@@ -54,7 +54,8 @@ pub(super) fn borrow(replies: &mut BytesMut) {
 pub(super) fn give_back(replies: &mut BytesMut) {
     let mut buffer = std::mem::take(replies);
     buffer.clear();
-    // The space of written bytes counts as capacity only after it is reclaimed.
+    // Bytes that were written and consumed reduce the buffer's capacity until their space is
+    // reclaimed.
     if buffer.try_reclaim(REPLY_BYTES) && buffer.capacity() <= REPLY_BYTES {
         REPLIES.set(Some(buffer));
     }

@@ -12,8 +12,8 @@ pub struct LastMaster(Mutex<Known>);
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
     last: Option<NodeId>,
-    /// When the master was lost, by the boot clock. `None`: there is a master now, or there never
-    /// was one.
+    /// When the master was lost, in microseconds since boot. It is `None` if there is a master now,
+    /// or if there never was one.
     lost_at_us: Option<u64>,
 }
 
@@ -35,8 +35,8 @@ impl LastMaster {
         self.0.lock().last
     }
 
-    /// Returns for how long there has been no master, in microseconds. 0: there is one, or there
-    /// never was one.
+    /// Returns for how long there has been no master, in microseconds. Returns 0 if there is a
+    /// master now, or if there never was one.
     pub fn lost_us(&self, now_us: u64) -> u64 {
         self.0.lock().lost_at_us.map_or(0, |at| now_us.saturating_sub(at))
     }

@@ -88,8 +88,8 @@ pub(in crate::server) fn master(node: &NodeInfo, name: &[u8]) -> Reply {
 fn describe_master(node: &NodeInfo, name: &str) -> Reply {
     let topology = Topology::of(node);
     let flags = match topology.master {
-        // The master's process has most likely exited. Without this flag some client libraries
-        // would wait for it forever.
+        // The connection to the master has closed, so its process has most likely exited. Without
+        // the `disconnected` flag, some client libraries would wait for that master forever.
         Some(_) if node.master_disconnected => "master,disconnected",
         Some(_) => "master",
         None => "s_down,o_down,master,disconnected",

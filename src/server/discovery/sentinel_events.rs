@@ -2,7 +2,8 @@
 //! of which nodes are reachable. Channels, messages and their order match Sentinel's.
 //!
 //! In Redis, one Sentinel leads a failover and the others observe it. Here the new master publishes
-//! the leader's events, and all steps are published at once.
+//! the events of the leading Sentinel, and the events for all stages of a failover are published at
+//! once.
 
 use std::collections::BTreeSet;
 
@@ -48,8 +49,9 @@ enum Subject<'a> {
 type Step<'a> = (&'static str, Subject<'a>);
 
 impl Observer {
-    /// Returns the events since the last call, once for each of the master's names. `lost` means
-    /// that there is no master and no handover is about to provide one.
+    /// Returns the events since the last call. Each is repeated for every name under which Sentinel
+    /// clients know the master. `lost` means that there is no master and no leadership transfer is
+    /// about to provide one.
     pub fn poll(&mut self, node: &NodeInfo, lost: bool) -> Vec<Event> {
         let topology = Topology::of(node);
         let Some(master) = topology.shown_master() else { return Vec::new() };

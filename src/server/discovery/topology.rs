@@ -16,13 +16,13 @@ pub struct Member<'a> {
     pub host: &'a str,
     /// The client port.
     pub port: u16,
-    /// This is the node that replies.
+    /// Whether this is the local node, which replies to the client.
     pub own: bool,
-    /// The replying node can reach it.
+    /// Whether the local node can reach this node.
     pub reachable: bool,
-    /// The index of the last entry that it is known to have.
+    /// The replication offset: the index of the last log entry that this node is known to have.
     pub offset: u64,
-    /// The time since its last message, in ms. 0: just now, or not known.
+    /// The time since the last message from this node, in ms. It is also 0 if that time is unknown.
     pub silent_ms: u64,
 }
 
@@ -91,8 +91,8 @@ impl<'a> Topology<'a> {
         members.filter(|(at, _)| Some(*at) != self.last_master).map(|(_, member)| member)
     }
 
-    /// Returns whether a node is shown as up. The listed master is up only if it is the current
-    /// one.
+    /// Returns whether a node is shown as up. A former master that is still listed because it has
+    /// no successor is shown as down, even if it is reachable.
     pub fn is_up(&self, member: &Member) -> bool {
         let is_shown = self.shown_master().is_some_and(|master| master.id == member.id);
         if is_shown { self.master.is_some() } else { member.reachable }

@@ -12,8 +12,8 @@ use tokio::net::{TcpListener, lookup_host};
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Listens on `host:port` as soon as this machine has that address. `purpose` names the expected
-/// callers in messages.
+/// Listens on `host:port` as soon as this machine has that address. `purpose` says who will
+/// connect, such as "clients", for log and error messages.
 pub async fn listen(address: &str, purpose: &str) -> anyhow::Result<TcpListener> {
     listen_within(address, purpose, ADDRESS_TIMEOUT).await
 }
@@ -77,8 +77,8 @@ async fn try_to_listen(address: &str) -> Result<TcpListener, Failure> {
     for resolved in lookup_host(address).await.map_err(Failure::Unavailable)? {
         match TcpListener::bind(resolved).await {
             Ok(listener) => return Ok(listener),
-            // One of several addresses may never be available, so an error from another one is more
-            // informative.
+            // A name may resolve to several addresses, some of which this machine never has. Prefer
+            // any other error to this one, because it is more informative.
             Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {
                 if let Failure::Unavailable(_) = failure {
                     failure = Failure::Unavailable(error);

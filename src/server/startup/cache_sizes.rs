@@ -7,8 +7,8 @@ use crate::config::{EngineKind, NodeConfig};
 
 /// By default, the row cache gets the node's memory divided by this number.
 const ROW_CACHE_DIVISOR: u64 = 8;
-/// The default size of the engine's cache, in bytes. It is small, because the row cache serves
-/// repeated reads and a larger one does not speed up flushes.
+/// The default size of the storage engine's cache, in bytes. It is small, because the row cache
+/// serves repeated reads, and a larger engine cache does not speed up flushes.
 const ENGINE_BYTES: u64 = 8 << 20;
 /// The memory that is assumed if the machine does not report any, in bytes.
 const UNKNOWN_BYTES: u64 = 1 << 30;
@@ -33,8 +33,8 @@ impl CacheSizes {
         };
         let engine_bytes = match node.engine {
             EngineKind::Sled => rows_bytes,
-            // fjall caches file blocks. The cap keeps scans from taking as much memory again as the
-            // row cache.
+            // fjall caches file blocks. Its cache is capped so that scans cannot fill a second
+            // cache as large as the row cache.
             EngineKind::Fjall => rows_bytes.min((rows_bytes / 4).max(64 << 20)),
         };
         CacheSizes { rows_bytes, engine_bytes }

@@ -56,8 +56,8 @@ pub(super) fn for_node(
     }
 }
 
-/// Returns the handler for failed reads. It ignores failures during shutdown, when the store is
-/// closed under readers.
+/// Returns the callback that ends the process when a read from the store fails. It ignores failures
+/// during shutdown, when the store is closed while reads may still be running.
 pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fatal {
     let (closing, fatal) = (closing.clone(), host.fatal.clone());
     Arc::new(move |reason| {
@@ -69,8 +69,8 @@ pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fa
 
 /// Turns changes of the master into Sentinel events.
 ///
-/// The driver runs before the backend can be created. Until the backend is attached, only the
-/// latest master is kept.
+/// The driver starts, and may report a master, before the backend can be created. Until the backend
+/// is attached, only the latest master is remembered.
 #[derive(Default)]
 pub(super) struct MasterEvents(Mutex<State>);
 
@@ -106,10 +106,12 @@ impl MasterEvents {
         let state = self.0.lock();
         let Some((backend, shared)) = state.target.clone() else { return };
         events::publish_sentinel_events(&shared, backend.events());
-        // The driver takes this lock, so it must not be held while waiting for another one.
+        // The driver's thread also takes this lock. Release it before waiting for any other lock,
+        // so that the driver is not delayed.
         drop(state);
         if backend.follows().is_err() {
-            // Without a master, no entry will arrive to wake the blocked readers.
+            // Without a master, no log entry will arrive to wake the clients in blocking reads, so
+            // wake them here.
             shared.blocked.call_readers();
         }
     }

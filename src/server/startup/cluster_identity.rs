@@ -43,8 +43,8 @@ fn path(directory: &Path) -> PathBuf {
 }
 
 impl ClusterIdentity {
-    /// Reads the file. Returns `None` if it is damaged, or if the directory belongs to no cluster
-    /// yet or to one of cluster version 0.
+    /// Reads the file. Returns `None` if the file is damaged or missing. It is missing if the
+    /// directory belongs to no cluster yet, or if its cluster is still at cluster version 0.
     pub fn read(directory: &Path) -> anyhow::Result<Option<ClusterIdentity>> {
         let path = path(directory);
         let Some(bytes) = RealFile::new(&path).read()? else { return Ok(None) };

@@ -1,4 +1,5 @@
-//! The first phase of a start: the node takes its directory and addresses, and recovers its state.
+//! The first phase of startup: the node locks its data directory, binds its addresses and recovers
+//! its state.
 
 use std::fs::File;
 use std::net::TcpListener;
@@ -50,7 +51,8 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let node = options.node();
 
     if !options.standalone {
-        // Recovery can take long, so an unusable peer address is reported before it.
+        // Test the peer address now, so that an unusable one is reported before the recovery, which
+        // can take long.
         drop(addresses::listen(&node.peer, "the other nodes").await?);
     }
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
@@ -65,7 +67,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
 
     let recovered = opened.cluster.as_ref().map(ClusterIdentity::from);
     if let Some(recovered) = recovered.filter(|recovered| stored.as_ref() != Some(recovered)) {
-        // The file was lost, or the node stopped before writing it.
+        // The `cluster` file was lost, or the node stopped before writing it.
         recovered.write(directory).context("cannot write the file `cluster`")?;
         if recovered.members != options.membership.names() {
             return Ok(LoadOutcome::MemberOrderChanged);

@@ -46,7 +46,7 @@ use crate::server::threads::{relay, ticker};
 /// How long clients may take to read their last replies when a listener shuts down.
 const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Says which node to run.
+/// The options that select which node to run, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerOptions {
     /// The configuration of the whole cluster.
@@ -173,9 +173,9 @@ impl Server {
         Ok(Server { listener, backend, node, peers, member_order, closing, _threads, _lock })
     }
 
-    /// Serves until the node ends, and closes it. The node stops gracefully when `stop_requested`
-    /// returns or a client sends SHUTDOWN. After [`Ended::Superseded`] the caller calls
-    /// [`open::prepare_restart`] and starts again.
+    /// Serves clients until the node ends, then closes the node. The node stops gracefully when
+    /// `stop_requested` returns or a client sends SHUTDOWN. [`Ended::Superseded`] asks for a
+    /// restart: the caller then calls [`open::prepare_restart`] and starts the node again.
     pub async fn run(mut self, mut stop_requested: impl AsyncFnMut()) -> Ended {
         let ended = loop {
             tokio::select! {

@@ -1,5 +1,5 @@
-//! Opens the log, the snapshots and the store in a node's directory, without any network or thread
-//! of the node.
+//! Opens the log, the snapshots and the store in a node's directory. It opens no network
+//! connections and does not start the node's threads.
 
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ pub fn new_incarnation() -> Incarnation {
     Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
 }
 
-/// Opens a stopped node with the members that its data names, whichever nodes the config lists now.
-/// The caller holds the lock on the directory.
+/// Opens the data of a stopped node. It uses the member list stored in that data, even if the
+/// config now lists other nodes. The caller must hold the lock on the directory.
 pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Result<OpenedNode> {
     let own = options.node();
     let open_with = |members: &[String]| {
@@ -52,10 +52,11 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
     }
 }
 
-/// Prepares the directory for a restart, by recording an incarnation higher than `above`.
+/// Prepares the directory for a restart, by recording an incarnation number higher than `above`.
 ///
-/// A node restarts when the cluster knows a higher incarnation of it, which happens if its clock
-/// was set back, or when the cluster orders its members differently.
+/// A node restarts in two cases: the cluster knows a higher incarnation number for it, which
+/// happens if the node's clock was set back; or the cluster orders the members differently than the
+/// node does.
 pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::Result<()> {
     let stored = ClusterIdentity::read(&options.node().dir)?;
     open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)

@@ -60,8 +60,8 @@ pub(super) async fn start(
     Ok(Peers::start(config, listener, incarnation, on_frame, on_order_mismatch))
 }
 
-/// Returns the handler for a handshake with another order of members. It stores that order and
-/// requests a restart.
+/// Returns the handler for a handshake in which the peer lists the members in a different order.
+/// The handler stores the peer's order and requests a restart.
 pub(super) fn order_handler(
     options: &ServerOptions,
     member_order: Arc<MemberOrderChanged>,

@@ -1,8 +1,11 @@
-//! Finds the other survivors and decides whether the node to be recovered is the right one.
+//! Checks for disaster recovery, after a majority of the nodes is lost. This module finds the other
+//! nodes that still have their data (the *survivors*), and decides whether the selected node is the
+//! right one to recover the cluster from.
 //!
-//! A running node reports the rank of its log in INFO. The directory of a stopped node is read if
-//! it is on this machine. An unreachable node on another machine may also be a survivor, unless the
-//! cluster is too small for that.
+//! Logs are compared by *rank*: first by ballot, then by last index. A running node reports the
+//! rank of its log in INFO. The directory of a stopped node is read if it is on this machine. An
+//! unreachable node on another machine may also be a survivor, unless the survivors found so far
+//! are already as many as a lost majority can leave.
 
 use std::sync::Arc;
 
@@ -20,13 +23,14 @@ use crate::transaction_log::{LogError, TransactionLog};
 /// What is known about another node of the old cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Found {
-    /// Its log has this rank.
+    /// The node has a log with this rank (ballot and last index).
     Log(Rank),
-    /// It has nothing to recover, for this reason.
+    /// The node has no data to recover from. The string gives the reason.
     Nothing(String),
-    /// It is on another machine and does not reply.
+    /// The node is on another machine and does not reply.
     Unreachable,
-    /// It has data that cannot be compared, for this reason.
+    /// The node has data, but its log cannot be compared with this node's. The string gives the
+    /// reason.
     Unclear(String),
 }
 
@@ -40,7 +44,8 @@ pub struct Others {
     voters: Vec<String>,
 }
 
-/// Fails if a node is a master, because its cluster would keep running beside the new one.
+/// Fails if any node reports that it is the master, because its cluster would keep running
+/// alongside the recovered one.
 pub fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> anyhow::Result<()> {
     for (node, report) in config.nodes.iter().zip(reports) {
         if report.as_ref().is_some_and(NodeInfo::is_master) {
@@ -53,7 +58,8 @@ pub fn refuse_master(config: &Config, reports: &[Option<NodeInfo>]) -> anyhow::R
     Ok(())
 }
 
-/// Formats a rank so that an operator can compare the numbers from left to right.
+/// Formats a log's rank (ballot and last index) so that an operator can compare two logs by reading
+/// the numbers from left to right.
 pub fn rank_text(rank: Rank) -> String {
     format!("rank {}.{}/{}", rank.ballot.round, rank.ballot.node.0, rank.index)
 }
@@ -111,8 +117,8 @@ impl Others {
         self.nodes.iter().map(line).collect()
     }
 
-    /// Returns why the node `name` must not be recovered and what to do instead, or `None` if it
-    /// may be.
+    /// Returns why the cluster must not be recovered from the node `name`, and what to do instead.
+    /// Returns `None` if the recovery may proceed.
     pub fn objection(&self, name: &str) -> Option<String> {
         let logs = self.nodes.iter().filter_map(|(other, found)| match found {
             Found::Log(rank) => Some((*rank, other)),
@@ -134,7 +140,8 @@ impl Others {
                  recover anyway, stop them first"
             ));
         }
-        // With a majority lost, at most half of the nodes are left.
+        // Recovery assumes that a majority is lost, so at most half of the nodes are left. An
+        // unreachable node can be a survivor only if fewer than that were found.
         let may_be_more = survivors < self.member_count / 2;
         let unknown = self.nodes.iter().filter(|(_, found)| match found {
             Found::Unreachable => may_be_more,
@@ -152,7 +159,8 @@ impl Others {
     }
 }
 
-/// Replaces the usual advice for a damaged log, which assumes a running majority.
+/// Converts a startup error for display during disaster recovery. It replaces the usual advice for
+/// a damaged log, because that advice assumes a running majority.
 pub fn explain(error: StartError) -> anyhow::Error {
     match error {
         StartError::Log(LogError::Damaged { file, .. }) => anyhow::anyhow!(

@@ -31,7 +31,7 @@ struct Entry {
     id: i64,
     count: i64,
     denied: Denied,
-    /// This and the next time are in ms since the epoch.
+    /// When the entry was created, in ms since the epoch. `updated_ms` has the same unit.
     created_ms: u64,
     updated_ms: u64,
 }

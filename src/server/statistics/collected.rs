@@ -1,4 +1,4 @@
-//! The statistics of a node as one value.
+//! Groups all statistics of a node in one struct that its sessions share.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,8 +1,8 @@
 //! Counts calls, durations and errors per command, for INFO.
 //!
 //! A command's counters are atomics, indexed like the command table, so counting needs no lock. A
-//! session adds a run of identical commands at once. Errors are rare, so they are counted under a
-//! lock, by their first word.
+//! session records consecutive calls of the same command in one update. Errors are rare, so they
+//! are counted under a lock, grouped by their first word.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -79,8 +79,8 @@ fn get(from: &AtomicU64) -> u64 {
 }
 
 impl Counters {
-    /// Records `calls` calls of a command that took `us` microseconds in total. If `timed`, their
-    /// mean is added to the latency histogram for each call.
+    /// Records `calls` calls of a command that took `us` microseconds in total. If `timed` is true,
+    /// each call is also added to the latency histogram, with the mean duration.
     pub(in crate::server) fn ran(&self, index: usize, calls: u64, us: u64, timed: bool) {
         let at = &self.by_command[index];
         add(&at.calls, calls);

@@ -65,8 +65,8 @@ impl Histogram {
         reached.map_or(0, top_of)
     }
 
-    /// Returns the cumulative distribution: for each power of two at which the count grows, the
-    /// number of faster calls.
+    /// Returns the cumulative distribution as pairs of a bound in microseconds and the number of
+    /// calls faster than it. The bounds are powers of two, and one that adds no calls is omitted.
     pub fn powers(&self) -> Vec<(u64, u64)> {
         let (mut powers, mut below, mut last) = (Vec::new(), 0, 0);
         for (bucket, count) in self.counts().enumerate() {

@@ -9,14 +9,14 @@ use resp::Reply;
 
 /// The most samples kept per event.
 const SAMPLES_MAX: usize = 160;
-/// The maximum width of a graph. The next constant is its height.
+/// The maximum width of a LATENCY GRAPH, in characters. `GRAPH_ROWS` is its height.
 const GRAPH_COLUMNS: usize = 80;
 const GRAPH_ROWS: u64 = 4;
 
 #[derive(Debug, Default)]
 struct Event {
-    /// Pairs of a time in seconds since the epoch and the longest latency in that second in ms,
-    /// oldest first.
+    /// The samples, oldest first. Each is a time in seconds since the epoch, and the longest
+    /// latency during that second in ms.
     samples: VecDeque<(u64, u64)>,
     /// The longest latency ever recorded.
     longest_ms: u64,

@@ -13,7 +13,8 @@ use resp::Reply;
 
 use crate::server::registry::Client;
 
-/// The most bytes that may be queued for one monitor. An empty queue accepts a longer line.
+/// The most bytes that may be queued for one monitor. A single line that exceeds this limit is
+/// still accepted if the queue is empty.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// All monitors of a node.

@@ -52,7 +52,7 @@ impl Databases {
 /// Appends a field with this name and value.
 type Add<'a> = &'a mut dyn FnMut(&str, &dyn Display);
 
-/// The groups of sections that include a section.
+/// Which INFO arguments, besides a section's own name, select that section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shown {
     /// `default`, `all` and `everything`.
@@ -240,7 +240,8 @@ fn persistence(facts: &Facts, add: Add) {
             add(name, &0);
         }
         add("loading_loaded_perc", &"0.00");
-        // The real time is unknown. Clients wait this long before they retry.
+        // The remaining time is unknown. Clients wait for the reported time before they retry, so
+        // report one second.
         add("loading_eta_seconds", &1);
     }
 }

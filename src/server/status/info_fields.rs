@@ -119,8 +119,8 @@ pub fn split(text: &str) -> RawFields {
 /// Returns the status that these fields describe. Its followers are ordered by name.
 pub fn decode(fields: &RawFields) -> NodeInfo {
     let mut node = NodeInfo::default();
-    // Two releases do not report their highest version. Only the one that supports version 1 has an
-    // identity field.
+    // The releases with cluster versions 0 and 1 do not report the highest version that they
+    // support. They are told apart by `cluster_identity`, which only the second one reports.
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }

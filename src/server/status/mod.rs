@@ -31,12 +31,12 @@ pub struct NodeInfo {
     pub name: String,
     /// The `host:port` that this node advertises to clients.
     pub address: String,
-    /// This node's incarnation, in hexadecimal.
+    /// The number of this node's current incarnation, in hexadecimal.
     pub incarnation: String,
     /// The role that Redis clients see.
     pub role: NodeRole,
-    /// The state that operators see. `None`: the status was decoded from a server that is not
-    /// Arakoon.
+    /// The state that operators see. It is `None` if the status was decoded from a server that is
+    /// not Arakoon.
     #[serde(serialize_with = "serialize_as_text")]
     pub state: Option<NodeState>,
     /// The node cannot serve reads yet, and replies LOADING.
@@ -65,7 +65,7 @@ pub struct NodeInfo {
     pub lease_ms: u64,
     /// The time left on the master's lease, in ms.
     pub lease_left_ms: u64,
-    /// The progress of a planned handover, as INFO's `master_failover_state`.
+    /// The progress of a planned leadership transfer, which INFO shows as `master_failover_state`.
     pub handover: &'static str,
     /// Writes cannot be acknowledged, because too many nodes are unreachable.
     pub updates_lack_nodes: bool,
@@ -89,7 +89,8 @@ pub struct NodeInfo {
     pub applied_index: u64,
     /// The index of the last entry that was flushed to the storage engine.
     pub flushed_index: u64,
-    /// How this log compares with those of other nodes. Releases before 0.2.0 do not report it.
+    /// The log's rank (ballot and last index), by which disaster recovery finds the most up-to-date
+    /// log. Releases before 0.2.0 do not report it.
     #[serde(serialize_with = "serialize_as_text")]
     pub log_rank: Option<Rank>,
     /// The number of submissions that wait to be proposed.
@@ -101,7 +102,7 @@ pub struct NodeInfo {
     pub snapshot_index: u64,
     /// The first digits of that snapshot's hash.
     pub snapshot_hash: Option<String>,
-    /// The time of that snapshot, in ms since the epoch. 0: there is no snapshot.
+    /// The time of the newest snapshot, in ms since the epoch, or 0 if there is no snapshot.
     pub snapshot_stamp_ms: u64,
     /// A snapshot is being written.
     pub snapshot_in_progress: bool,
@@ -110,7 +111,7 @@ pub struct NodeInfo {
     pub changes_since_snapshot: u64,
     /// The last attempt to write a snapshot failed.
     pub snapshot_failed: bool,
-    /// The number of failed attempts since the start.
+    /// The number of failed attempts to write a snapshot since the node started.
     pub snapshot_failures: u64,
 
     /// The number of keys in all databases.
@@ -140,9 +141,9 @@ pub struct NodeInfo {
     pub cpu_user_us: u64,
     /// The CPU time of the process in the kernel, in microseconds.
     pub cpu_system_us: u64,
-    /// The number of log lines that are buffered because the output is slow or full.
+    /// The number of diagnostic log lines that are buffered because the output is slow or full.
     pub log_lines_waiting: u64,
-    /// The number of log lines that were dropped because that buffer was full.
+    /// The number of diagnostic log lines that were dropped because the log buffer was full.
     pub log_lines_dropped: u64,
 
     /// The most client connections that the node accepts.
@@ -196,7 +197,7 @@ impl NodeInfo {
 pub enum NodeRole {
     /// The node is the leader and holds the lease, so it serves clients.
     Master,
-    /// The node votes.
+    /// The node is a voting member, but not the master.
     #[default]
     Replica,
     /// The node receives the data, but has no vote.
@@ -219,15 +220,16 @@ impl NodeRole {
 pub enum NodeState {
     /// The node is recovering its log and store.
     Loading,
-    /// The node has no data, and waits to learn its cluster.
+    /// The node has no data yet, and waits to learn from its peers which cluster it belongs to.
     Joining,
     /// The node receives entries, but has not been admitted as a voter.
     Learner,
     /// The node has had no leader for longer than an election takes.
     Leaderless,
-    /// The node votes for a leader's entries.
+    /// The node follows a leader and votes on the entries that the leader proposes.
     Replica,
-    /// The node won an election, but does not serve clients yet or any more.
+    /// The node won an election, but has not started to serve clients yet, or has stopped serving
+    /// them.
     Leader,
     /// The node serves clients.
     Master,
@@ -281,10 +283,11 @@ pub struct Versions {
     pub current: Option<u16>,
     /// The highest version that this node supports.
     pub supported: u16,
-    /// Each member's name and highest supported version. `None`: the member is not connected.
+    /// Each member's name and the highest cluster version that it supports. The version is `None`
+    /// if the member is not connected.
     pub members: Vec<(String, Option<u16>)>,
-    /// When the version is raised next, or what blocks that. `None`: the cluster has the supported
-    /// version.
+    /// Describes when the next cluster version upgrade begins, or what blocks it. It is `None` if
+    /// the cluster already has the highest version that this node supports.
     pub upgrade: Option<String>,
 }
 
@@ -293,7 +296,7 @@ pub struct Versions {
 pub struct SnapshotTransfer {
     /// The bytes received so far.
     pub received_bytes: u64,
-    /// The size of the snapshot, in bytes. 0: not known yet.
+    /// The size of the snapshot in bytes, or 0 if it is not known yet.
     pub total_bytes: u64,
 }
 
@@ -331,7 +334,8 @@ pub struct PeerInfo {
     pub reachable: bool,
     /// The index of the last entry that it is known to have.
     pub applied_index: u64,
-    /// The time since its last message, in ms. 0: just now, or not known.
+    /// The time since the last message from this member, in ms. It is also 0 if that time is
+    /// unknown.
     pub silent_ms: u64,
     /// The number of chosen entries that are not in its log yet.
     pub lag_entries: u64,

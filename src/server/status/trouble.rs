@@ -12,8 +12,8 @@ pub(in crate::server) fn is_leaderless(status: &Status, now_us: u64, lease_us: u
             || now_us > status.followed_until_us + write_timeout_us(lease_us))
 }
 
-/// Returns `None` if writes can be acknowledged, as far as this node knows. `refusal_of` says why
-/// the handshake with a node was refused, if it was.
+/// Returns a sentence that describes the problem, or `None` if writes can be acknowledged, as far
+/// as this node knows. `refusal_of` returns why the handshake with a node was refused, if it was.
 pub(in crate::server) fn trouble(
     status: &Status,
     now_us: u64,

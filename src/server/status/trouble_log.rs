@@ -10,12 +10,12 @@ use crate::server::backend::node::NodeBackend;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A problem that ends sooner than this is not logged.
 const FIRST_LOG_DELAY: Duration = Duration::from_secs(3);
-/// Operators start nodes one after the other, so waiting for peers is not a warning during this
-/// time.
+/// For this long after startup, waiting for peers is not logged as a warning, because operators
+/// start nodes one after the other.
 const STARTUP_GRACE: Duration = Duration::from_secs(60);
 const LOG_INTERVAL_MAX: Duration = Duration::from_secs(600);
 
-/// Runs until the node ends.
+/// Polls the node's health and logs its problems, until the node ends.
 pub async fn run(backend: Arc<NodeBackend>) {
     let mut since: Option<Instant> = None;
     let mut next_after = FIRST_LOG_DELAY;

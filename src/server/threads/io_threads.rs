@@ -13,8 +13,9 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
 
-/// The most blocking threads per I/O thread, for long-running steps of its connections. Further
-/// steps are queued, because many runnable threads would starve the driver.
+/// The most blocking threads per I/O thread. They run the requests that would block the I/O thread,
+/// such as long reads. Further such requests wait, because many runnable threads would starve the
+/// driver.
 pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
 /// The upper bound of the default thread count. It has not been benchmarked on more than two
 /// processors.

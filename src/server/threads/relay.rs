@@ -44,14 +44,15 @@ impl Relay {
     /// Queues a job without blocking.
     pub fn run(&self, job: impl FnOnce() + Send + 'static) {
         match self.jobs.get() {
-            // The thread outlives the sender, since a panic ends the process.
+            // Sending cannot fail: the relay thread runs as long as the sender exists, and a panic
+            // in a job ends the whole process.
             Some(jobs) => drop(jobs.send(Box::new(job))),
             None => job(),
         }
     }
 
-    /// Queues the delivery of a message of this size. It is dropped if the queue is full, since
-    /// delivery is at most once.
+    /// Queues the delivery of a pub/sub message of this size. The message is dropped if the queue
+    /// is full, which at-most-once delivery allows.
     pub fn run_for_message(&self, bytes: usize, job: impl FnOnce() + Send + 'static) {
         if self.message_bytes.load(Ordering::Relaxed) >= MESSAGE_BYTES_MAX {
             return;
@@ -65,7 +66,8 @@ impl Relay {
     }
 }
 
-/// Wraps `respond` so that refusals, which come from the driver, reach it through the relay.
+/// Wraps `respond` so that it runs on the relay thread if the submission is refused. Refusals are
+/// reported on the driver's thread, which must not do work for clients.
 pub fn refusals(shared: Weak<Shared>, respond: Respond) -> Respond {
     Box::new(move |outcome| match shared.upgrade().filter(|_| outcome.is_err()) {
         Some(shared) => shared.relay.run(move || respond(outcome)),
