@@ -22,8 +22,9 @@ pub const V2: u16 = 2;
 /// The highest cluster version that this program supports.
 ///
 /// A change needs a new version if it gives an existing log entry another effect: other rows,
-/// another reply inside a script, or another count of steps. The cluster row says from which entry
-/// on the new behaviour applies, so an old entry always replays as it first ran.
+/// another reply inside a script, or another amount of work charged to its budget. The cluster row
+/// says from which entry on the new behaviour applies, so an old entry always replays as it first
+/// ran.
 pub const CLUSTER_VERSION: u16 = V2;
 
 /// Data of a cluster version that this program does not support.
@@ -69,7 +70,8 @@ impl ClusterRecord {
     /// The key of the record's row.
     pub const ROW: &[u8] = &ROW;
 
-    /// Returns the version in the row's value. Every format of the row has it in the same place.
+    /// Returns the cluster version in the row's encoded value. Every format of the row stores it at
+    /// the same offset.
     pub fn version_in(value: &[u8]) -> u16 {
         value.get(1..3).map_or(0, |mut version| version.get_u16())
     }

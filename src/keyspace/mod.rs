@@ -7,11 +7,16 @@
 //! - `collections`: lists, sets, hashes and sorted sets, and garbage collection.
 //! - `streams`: stream entries and consumer groups.
 //! - `tree`: the B+ trees that hold the elements of collections and streams.
-//! - `limits`: the budget of a log item and the quota of a read.
+//! - `limits`: the budget of a logged command or transaction, and the quota of a read.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
 //! - `scripting`: stored scripts, function libraries and script limits.
 //!
-//! A row key is `[space: u32 big-endian][tag][rest]`:
+//! An *item* is one command or transaction of a log entry. A *clock entry* is a log entry that the
+//! master proposes to advance the log clock and to do background work, such as deleting expired
+//! keys.
+//!
+//! A row key is `[space: u32 big-endian][tag][rest]`. The *space* is a numeric prefix that keeps
+//! the rows of one database together, and space 0 holds the global rows:
 //!
 //! | space | tag | rest | value |
 //! |---|---|---|---|

@@ -52,7 +52,8 @@ impl Random {
 mod tests {
     use super::*;
 
-    /// The release of cluster version 1 draws these numbers.
+    /// The expected numbers come from the release of cluster version 1, whose log entries must
+    /// still replay identically.
     #[test]
     fn the_stream_never_changes() {
         let mut random = Random::new(7);

@@ -16,18 +16,19 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
 
-/// Identifies the unconfirmed skips of a node.
+/// Identifies the commands that this node skipped after a panic, until the cluster confirms the
+/// skips.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skipped {
-    /// The entry of the first skipped command. It is 0 if the cluster has confirmed other skips
-    /// than this node's.
+    /// The log index of the first skipped command. It is 0 if this node has diverged, because the
+    /// cluster confirmed a different set of skips.
     pub first_index: u64,
     /// A digest that is equal on nodes that skipped the same commands.
     pub digest: u64,
 }
 
 impl Skipped {
-    /// Returns `None` if the state is confirmed.
+    /// Reads the record. Returns `None` if this node has no unconfirmed skips.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<Skipped>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let ([first_index, digest], []) = row.as_chunks::<8>() else {
@@ -37,12 +38,14 @@ impl Skipped {
         Ok(Some(Skipped { first_index, digest }))
     }
 
-    /// Declares the state confirmed, for a new cluster that starts from it.
+    /// Deletes the record, so that a new cluster that starts from this data treats the skips as
+    /// confirmed.
     pub fn forget(rows: &mut (impl RowsMut + ?Sized)) {
         rows.delete(&ROW);
     }
 
-    /// Returns the record after one more event, which two numbers identify.
+    /// Returns the record with one more skip or mismatched confirmation hashed into its digest.
+    /// `event` identifies that skip or confirmation.
     fn extended(before: Option<Skipped>, first_index: u64, event: [u64; 2]) -> Skipped {
         let numbers = [before.map_or(0, |it| it.digest), event[0], event[1]];
         Skipped { first_index, digest: xxh3_64(&numbers.map(u64::to_be_bytes).concat()) }
@@ -50,7 +53,7 @@ impl Skipped {
 }
 
 impl Keyspace<'_> {
-    /// Records that the entry's item at this position was skipped.
+    /// Records that the command or transaction at this position of the log entry was skipped.
     pub fn skip_item(&mut self, position: usize) -> Result<(), StoreError> {
         let (before, index) = (Skipped::read(&self.rows)?, self.version.index);
         let first_index = before.map_or(index, |it| it.first_index);

@@ -19,8 +19,8 @@ use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix, with_key_row};
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, StoreError};
 
-/// A callback that receives a row's key, with its header and value unless the key is expired or
-/// hidden.
+/// A callback that receives a row's key, with its header and value unless the key has expired or is
+/// hidden by a range deletion.
 type VisitRow<'a> = dyn FnMut(&[u8], Option<(&Header, &Bytes)>) -> bool + 'a;
 
 /// One database as of some log entry.
@@ -41,9 +41,10 @@ pub struct View<'a> {
     latest: Option<Option<Version>>,
     /// See [`View::is_at_least`].
     cluster_version: u16,
-    /// Within an entry, the metadata and removals that are only written at its end.
+    /// Set while a log entry is applied: its current metadata and range deletions. The stored meta
+    /// row is outdated until the entry ends.
     entry: Option<(&'a Meta, &'a [Removal])>,
-    /// The unfinished range removals of this database.
+    /// The unfinished range deletions of this database, which hide keys whose rows still exist.
     removals: Vec<Removal>,
     due: Cell<bool>,
     left: Cell<ReadQuota>,
@@ -162,7 +163,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns the view with a cancellation flag. Once `stop` is true, reads fail as if they had
-    /// exceeded their steps.
+    /// exceeded their work quota.
     pub fn until(self, stop: &'a AtomicBool) -> View<'a> {
         View { stop: Some(stop), ..self }
     }
@@ -188,7 +189,8 @@ impl<'a> View<'a> {
         self.exceeded.take()
     }
 
-    /// Charges steps to the quota, and within an entry also to the budget.
+    /// Charges units of work (steps) to the read quota, and within a log entry also to the
+    /// command's budget.
     pub fn spend(&self, steps: u64) -> Result<(), ReadError> {
         let left = self.left.get();
         let stopped = self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
@@ -208,8 +210,9 @@ impl<'a> View<'a> {
         if self.is_at_least(V2) { self.spend(steps) } else { Ok(()) }
     }
 
-    /// Returns the budget of the log item that reads this view, from cluster version 2 on. Such a
-    /// read decides whether its item is rolled back, so it must cost the same on every node.
+    /// Returns the budget of the logged command or transaction that reads this view, from cluster
+    /// version 2 on. The cost of such a read decides whether the command is rolled back, so it must
+    /// be the same on every node.
     pub fn item_budget(&self) -> Option<&'a Budget> {
         self.budget.filter(|_| self.is_at_least(V2))
     }
@@ -274,7 +277,7 @@ impl<'a> View<'a> {
         self.seed.set(seed);
     }
 
-    /// Returns an upper bound on the versions in this view. Keys created later have a higher
+    /// Returns an upper bound on the key versions in this view. Keys created later have a higher
     /// [`Header::created`]. Returns `None` under cluster version 0, which does not record creation
     /// versions.
     pub fn latest(&self) -> Result<Option<Version>, StoreError> {
@@ -297,8 +300,8 @@ impl<'a> View<'a> {
         self.now_ms
     }
 
-    /// Returns the number of keys in the database, including expired and hidden keys whose rows
-    /// still exist.
+    /// Returns the number of keys in the database. Keys that have expired or are hidden by a range
+    /// deletion count until their rows are deleted.
     pub fn keys(&self) -> u64 {
         self.database.keys
     }
@@ -324,7 +327,8 @@ impl<'a> View<'a> {
 
     fn look_up(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
         if key.len() >= STEP_BYTES {
-            // A key is copied and hashed, and SORT builds one for each element.
+            // A long key costs extra work, because it is copied and hashed. SORT can build such a
+            // key for each element.
             self.spend_from_v2(8 * steps_of(key))?;
         }
         let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;

@@ -29,13 +29,15 @@ pub struct Keyspace<'a> {
     pub(super) database: usize,
     pub(super) version: Version,
     pub(super) changes: u64,
-    /// All range removals that have an `R` row, oldest first.
+    /// The range deletions that are unfinished or still keep their key count in an `R` row, oldest
+    /// first.
     pub(super) removals: Vec<Removal>,
     /// See [`Keyspace::reply_later`].
     pub(super) replies_later: Option<Version>,
     /// The open savepoints, innermost last.
     parts: Vec<Savepoint>,
-    /// Whether new range removals are bounded.
+    /// Whether new range deletions use format 2, which limits the work of each log entry
+    /// (`keys/removal_record.rs`).
     pub(super) bounded: bool,
     /// The cluster version before this entry.
     cluster_version: u16,
@@ -164,8 +166,8 @@ impl<'a> Keyspace<'a> {
         LogClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
     }
 
-    /// Sets whether new range removals are bounded, which depends on the item's level
-    /// (`command::batch`).
+    /// Sets whether new range deletions use format 2, which limits the work of each log entry. This
+    /// depends on the format level at which the command was logged (`command::batch`).
     pub fn bound(&mut self, bounded: bool) {
         self.bounded = bounded;
     }
@@ -180,7 +182,7 @@ impl<'a> Keyspace<'a> {
         self.cluster_version >= version
     }
 
-    /// Advances to the entry's next item, whose changes get a new version.
+    /// Advances to the entry's next command or transaction, whose changes get a new key version.
     pub fn next_item(&mut self) {
         self.version.place += 1;
     }
@@ -242,7 +244,8 @@ impl<'a> Keyspace<'a> {
         self.changes -= 1;
     }
 
-    /// Adds a key's row to a list for [`Keyspace::expect`], using the database's current space.
+    /// Adds a key's row to a list that [`Keyspace::expect`] will prefetch. The row key uses the
+    /// database's current prefix (its space).
     pub fn add_to_prefetch(&self, rows: &mut RowList, database: u8, key: &[u8]) {
         let space = self.meta.databases[usize::from(database)].space;
         rows.add(&[&prefix(space, TAG_KEY), key]);
@@ -274,7 +277,7 @@ impl<'a> Keyspace<'a> {
         }
     }
 
-    /// Prefetches the rows that the next items will access. See [`RowsMut::expect`].
+    /// Prefetches the rows that the next commands will access. See [`RowsMut::expect`].
     pub fn expect(&mut self, rows: &RowList) {
         self.rows.expect(rows);
     }
@@ -283,7 +286,7 @@ impl<'a> Keyspace<'a> {
     pub fn view(&self) -> View<'_> {
         let clock_ms = self.meta.clock_ms;
         let rows: &dyn Rows = &*self.rows.unmetered;
-        // Each item gets a different seed.
+        // Each command or transaction of the entry gets a different seed.
         let seed = self.seed.wrapping_add(u64::from(self.version.place));
         let database = self.meta.databases[self.database];
         View::of(rows, database, self.clock(), clock_ms, seed, &self.removals)
@@ -304,14 +307,14 @@ impl<'a> Keyspace<'a> {
         self.begin_savepoint();
     }
 
-    /// Marks the running item as a transaction. `scans` says whether one of its commands scans
-    /// keys.
+    /// Marks the work since `begin_item` as a transaction. `scans` says whether one of its commands
+    /// scans keys.
     pub fn begin_transaction(&mut self, scans: bool) {
         self.rows.budget.begin_transaction(scans);
     }
 
-    /// Keeps or rolls back the changes since [`Keyspace::begin_item`]. Returns the bytes that the
-    /// item held.
+    /// Keeps or rolls back the changes since [`Keyspace::begin_item`]. Returns the bytes of memory
+    /// that were charged to the command or transaction.
     pub fn end_item(&mut self, keep: bool) -> u64 {
         if keep {
             self.release_savepoint();
@@ -322,7 +325,8 @@ impl<'a> Keyspace<'a> {
         self.rows.budget.end_item()
     }
 
-    /// Returns the key if it exists. Deletes the row of an expired or hidden key.
+    /// Returns the key if it exists. If the key has expired or is hidden by a range deletion, its
+    /// row is deleted.
     pub fn find(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
         let space = self.selected_mut().space;
         let Some(row) = with_key_row(space, key, |row| self.rows.get(row))? else {
@@ -342,7 +346,8 @@ impl<'a> Keyspace<'a> {
         Ok(self.check_visible(key, &header)?.then_some(header))
     }
 
-    /// Returns whether a stored key is visible, and deletes its row if it is expired or hidden.
+    /// Returns whether a stored key is visible. Deletes its row if it has expired or is hidden by a
+    /// range deletion.
     fn check_visible(&mut self, key: &[u8], header: &Header) -> Result<bool, StoreError> {
         let space = self.selected_mut().space;
         let hidden = hiding_removal(&self.removals, space, key, header).is_some();
@@ -492,7 +497,8 @@ impl<'a> Keyspace<'a> {
             self.free_collection(self.database, key)?;
         }
         if header.kind == Type::Stream {
-            // The new value may have different consumer groups.
+            // Blocked readers must check the key again, because the new stream may have different
+            // consumer groups.
             self.signal_ready(key, Type::Stream, u64::MAX);
         }
         self.put_row(key, header, content, old);
@@ -546,7 +552,8 @@ impl<'a> Keyspace<'a> {
         let before = old.filter(|old| old.kind == header.kind).map_or(0, |old| old.size);
         let was_stream = old.is_some_and(|old| old.kind == Type::Stream);
         if was_stream != (header.kind == Type::Stream) {
-            // Consumer groups were created or deleted with the stream.
+            // Blocked readers must check the key again, because consumer groups were created or
+            // deleted with the stream.
             self.signal_ready(key, Type::Stream, u64::MAX);
         }
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {
@@ -562,7 +569,7 @@ impl<'a> Keyspace<'a> {
         self.ready_keys.push(ReadyKey { db, key, kind: Some(kind), elements });
     }
 
-    /// Deletes the row of an expired or hidden key.
+    /// Deletes the row of a key that has expired or is hidden by a range deletion.
     pub(super) fn remove_gone(
         &mut self,
         database: usize,
@@ -624,8 +631,8 @@ impl<'a> Keyspace<'a> {
     }
 
     fn empty(&mut self, database: usize) {
-        // As in Redis, this applies to an empty database too, because clients may have cached that
-        // a key is missing.
+        // Client-side caches are invalidated even if the database is empty, as in Redis, because
+        // clients may have cached that a key is missing.
         self.note_all_changed();
         if self.meta.databases[database].keys == 0 {
             return;

@@ -27,7 +27,8 @@ pub struct HashField<'a> {
     pub deadline_ms: u64,
 }
 
-/// More elements than this never fit one leaf, since all but one of them take at least two bytes.
+/// Up to this many elements are inserted one by one. More never fit in one leaf, because every
+/// element except the empty string takes at least two bytes.
 const ONE_BY_ONE_MAX: usize = NODE_BYTES_MAX / 2;
 
 impl Collection<'_, '_> {

@@ -1,9 +1,9 @@
 //! Removes many elements of a collection at once.
 //!
-//! Adjacent elements are cut out as whole subtrees, whose rows clock entries delete later
-//! (`garbage.rs`). Scattered elements are removed in one pass over the leaves. Both can write rows
-//! before [`Collection::finish`], so a command must not return an error reply after it has called
-//! them.
+//! Adjacent elements are cut out as whole subtrees, whose rows garbage collection deletes later
+//! (`garbage.rs`). Scattered elements are removed in one pass over the leaves. Both methods can
+//! write rows before [`Collection::finish`], so a command must not return an error reply after it
+//! has called them.
 
 use std::ops::Range;
 
@@ -18,13 +18,17 @@ use crate::store::StoreError;
 /// Up to this many elements are removed one by one, which also merges short nodes and counts bytes
 /// exactly.
 const ONE_BY_ONE_MAX: u64 = 16;
-/// A sorted set rebuilds its member index if at most one member in this many remains.
+/// After a range of members is removed, a sorted set rebuilds its member-to-score index if at most
+/// one member in this many remains.
 const REBUILD_RATIO: u64 = 8;
-/// It does so only if the remaining elements of both trees take at most this many bytes.
+/// The member index is rebuilt only if the remaining elements of both trees take at most this many
+/// bytes.
 const REBUILT_BYTES_MAX: u64 = 64 << 20;
-/// Up to this many members are removed from the member index at once. More become stale entries.
+/// Up to this many removed members are deleted from the member index immediately. If there are
+/// more, their index entries are left stale and purged later.
 const EAGER_MEMBERS_MAX: u64 = 256;
-/// The same limit in bytes of both trees.
+/// Removed members are deleted from the member index immediately only if they take at most this
+/// many bytes in both trees together.
 const EAGER_BYTES_MAX: u64 = 1 << 20;
 
 impl Collection<'_, '_> {
@@ -72,7 +76,7 @@ impl Collection<'_, '_> {
         let bytes_max = rows.budget.bytes_left();
         let changed =
             self.trees[tree].retain(layout, ranks, keep, rows, &mut self.cache, bytes_max);
-        // This records the limit in the budget if the pass has stopped at it.
+        // If the pass stopped because it used too much memory, this marks the budget as exceeded.
         self.reserve(0)?;
         let changed = changed?;
         let removed = changed.elements.unsigned_abs();
@@ -115,7 +119,8 @@ impl Collection<'_, '_> {
                 self.mark_stale(ranks.clone())?;
             }
         }
-        // Both trees hold the same bytes, so the cut estimates the loss of both.
+        // Both trees hold the same bytes, so `remove_range` reduces the size estimate for both. Any
+        // reduction made above is undone, so that it does not count twice.
         self.bytes = bytes;
         self.remove_range(0, SORTED_NAMES, ranks)?;
         if self.trees.len() > 1 && (rebuilds || self.trees[0].level == 0) {
@@ -124,8 +129,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Replaces the member index with one of the members that remain. A sorted set in a single leaf
-    /// has none.
+    /// Rebuilds the member-to-score index from the remaining members. A sorted set that fits in a
+    /// single leaf gets no index.
     pub(super) fn rebuild_member_index(&mut self) -> Result<(), StoreError> {
         self.stale = None;
         self.cache.flush(&mut self.keyspace.rows);

@@ -16,8 +16,8 @@ use crate::keyspace::{EventClass, Header, Keyspace, Stored, Type, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// A collection that one item of an entry is changing. [`Collection::finish`] writes the changes.
-/// Dropping the collection discards them, except after a bulk removal.
+/// A collection that a command is changing. [`Collection::finish`] writes the changes. Dropping the
+/// collection discards them, except after a bulk removal, which may already have written rows.
 pub struct Collection<'k, 'a> {
     pub(in crate::keyspace) keyspace: &'k mut Keyspace<'a>,
     pub(in crate::keyspace) key: &'k [u8],
@@ -104,7 +104,8 @@ impl<'k, 'a> Collection<'k, 'a> {
     }
 
     /// Fails unless the command's budget can hold this many more bytes, in addition to the changed
-    /// nodes. Those stay in the cache until `finish`, where the budget cannot see them.
+    /// tree nodes. These are added here because they stay in the cache until `finish`, so the
+    /// budget has not counted them yet.
     pub fn reserve(&self, bytes: u64) -> Result<(), StoreError> {
         let budget = &self.keyspace.rows.budget;
         budget.reserve(self.cache.bytes() as u64 + bytes);
@@ -201,7 +202,8 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Removes a hash field or set member, and returns its value if it existed.
     pub fn remove(&mut self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        // An expired field is left to clock entries, so the key does not change.
+        // An expired field is left for background expiry to delete, so this command does not change
+        // the key.
         if self.is_expired(name)? { Ok(None) } else { self.remove_stored(name) }
     }
 
@@ -309,7 +311,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         })
     }
 
-    /// Creates the member index for a sorted set that no longer fits in its key's row.
+    /// Creates the member-to-score index for a sorted set that no longer fits in its key's row.
     fn create_member_index(&mut self) -> Result<(), StoreError> {
         let mut members = Vec::new();
         self.scan_scored(0, false, &mut |member, score| {

@@ -27,7 +27,7 @@ use crate::keyspace::tree::{Action, Found, Root, Seek};
 use crate::keyspace::{FieldDeadlines, Header, ReadError, Stored, Type, Version, View};
 use crate::store::StoreError;
 
-/// The positions of the two additional trees.
+/// The indexes of the two expiry trees among a hash's trees.
 pub(super) const DEADLINES: usize = 1;
 pub(super) const BY_DEADLINE: usize = 2;
 
@@ -60,7 +60,8 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the number of stored fields that have expired. Call this only if the reply depends
-    /// on all fields, because it records due fields in the view.
+    /// on all fields: if a field has expired by the current time but not yet on the log clock, the
+    /// call forces the read to be repeated.
     pub(in crate::keyspace) fn gone(&self) -> u64 {
         if self.expired.due {
             self.view().note_due();
@@ -237,8 +238,9 @@ impl Collection<'_, '_> {
         Ok(found)
     }
 
-    /// Deletes at most `limit` expired fields and writes the hash like [`Collection::finish`], but
-    /// with the version that reads already see. The hash must have at least one live field.
+    /// Deletes at most `limit` expired fields and writes the hash like [`Collection::finish`]. The
+    /// key gets the version that reads already report, so WATCH does not notice the deletion. The
+    /// hash must have at least one unexpired field.
     pub(in crate::keyspace) fn delete_expired(mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.keyspace.clock_ms();
         if let Some(Header { version, fields, .. }) = self.old {

@@ -2,9 +2,10 @@
 //!
 //! Deleting a million elements in one entry would delay all later writes. So only the key's row,
 //! which holds the only references to the nodes, is deleted at once. Unless there are only a few
-//! nodes, the entry appends the topmost ones to a queue (`garbage_queue.rs`), and each clock entry
-//! deletes a bounded number from there. The queue is stored in rows and advanced by log entries, so
-//! it is the same on every node. The nodes of a flushed database are dropped with its space.
+//! nodes, the entry appends the topmost ones to a queue (`garbage_queue.rs`). Each clock entry (a
+//! log entry for background work) then deletes a bounded number of queued nodes. The queue is
+//! stored in rows and advanced by log entries, so it is the same on every node. The nodes of a
+//! flushed database are dropped together with all its other rows.
 
 use bytes::Bytes;
 
@@ -18,8 +19,8 @@ use crate::store::{Rows, RowsMut, StoreError};
 /// Up to this many leaves are deleted at once instead of being queued. The value is part of the log
 /// format.
 const AT_ONCE_MAX: usize = 32;
-/// The most tree nodes that one clock item deletes, about a millisecond of work. The value is part
-/// of the log format.
+/// The most tree nodes that one round of garbage collection deletes, about a millisecond of work.
+/// The value is part of the log format.
 const DELETED_PER_CLOCK_MAX: usize = 1000;
 
 impl Keyspace<'_> {
@@ -51,13 +52,14 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Appends a purge of the sorted set at this key to the queue, and returns the entry's number.
+    /// Queues a task that purges the stale index entries of the sorted set at this key, and returns
+    /// the task's number.
     pub(super) fn queue_purge(&mut self, space: u32, key: &[u8]) -> u64 {
         let task = Task::Purge { space, key: Bytes::copy_from_slice(key) };
         self.meta.garbage.push(&mut self.rows, &task)
     }
 
-    /// Runs one bounded step of garbage collection if one is due, starting with the oldest task.
+    /// Runs one bounded round of garbage collection if one is due, starting with the oldest task.
     pub fn collect_garbage(&mut self) -> Result<(), StoreError> {
         let clock_ms = self.meta.clock_ms;
         if self.meta.garbage.due_ms().is_none_or(|due_ms| clock_ms < due_ms) {
@@ -79,7 +81,8 @@ impl Keyspace<'_> {
                     continue;
                 }
             };
-            // The nodes of a flushed database were dropped with its space.
+            // If the database has been flushed, its nodes were already dropped with all its other
+            // rows.
             let mut databases = self.meta.databases.iter();
             let space_exists = databases.any(|database| database.space == location.space);
             while let Some((level, node)) = nodes.0.pop_if(|_| space_exists && left > 0) {

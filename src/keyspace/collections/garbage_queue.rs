@@ -21,12 +21,12 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'G'];
 const QUEUE_BYTES: usize = 24;
 const LOCATION_BYTES: usize = 4 + 8 + 4;
 
-/// The bounds of the garbage queue.
+/// The range of task numbers in the garbage queue, and when the queue was last processed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GarbageQueue {
     pub(super) first: u64,
     pub(super) next: u64,
-    /// The log clock at the latest collection step.
+    /// The log clock at the latest round of garbage collection.
     pub(super) stepped_ms: u64,
 }
 
@@ -34,7 +34,7 @@ pub struct GarbageQueue {
 pub(super) enum Task {
     /// Deletes these nodes and their subtrees.
     Delete(Location, NodeList),
-    /// Purges the member index of the sorted set at this key.
+    /// Purges stale entries from the member index of the sorted set at this key.
     Purge { space: u32, key: Bytes },
 }
 
@@ -73,7 +73,8 @@ impl GarbageQueue {
         self.first += 1;
     }
 
-    /// Writes the bounds if they differ from those `before` the entry. An empty queue is reset.
+    /// Writes the queue's bounds if they differ from `before`, their value at the start of the log
+    /// entry. An empty queue is reset and its row is deleted.
     pub(in crate::keyspace) fn write(&mut self, rows: &mut dyn RowsMut, before: GarbageQueue) {
         if *self == before {
             return;
@@ -123,7 +124,7 @@ impl GarbageQueue {
         Ok(all)
     }
 
-    /// Returns whether the entry with this number purges the sorted set at `key`.
+    /// Returns whether the task with this number purges the sorted set at `key`.
     pub(in crate::keyspace) fn purges(
         &self,
         rows: &dyn Rows,
@@ -146,14 +147,14 @@ impl GarbageQueue {
         }
         let space = value.get_u32();
         let id = Id { index: value.get_u64(), number: value.get_u32() };
-        // Collections are numbered from 1, so none has the id 0.
+        // The id 0 marks a purge task. No collection has that id, because they are numbered from 1.
         if id == Id::default() {
             return Ok(Task::Purge { space, key: value });
         }
         Ok(Task::Delete(Location { space, id }, NodeList::decode(&value)?))
     }
 
-    /// Returns when the next step is due, or `None` if the queue is empty.
+    /// Returns when the next round of garbage collection is due, or `None` if the queue is empty.
     pub(in crate::keyspace) fn due_ms(&self) -> Option<u64> {
         (self.first < self.next).then(|| self.stepped_ms.saturating_add(STEP_EVERY_MS))
     }

@@ -6,7 +6,7 @@ use crate::keyspace::Type;
 use crate::keyspace::tree::{Found, Layout, Nodes, Order, Reader, StaleMembers};
 use crate::store::StoreError;
 
-/// Strings in insertion position: the elements of a list.
+/// Strings ordered by position: the elements of a list.
 pub(super) const SEQUENCE: Layout = Layout { order: Order::Position, pairs: false };
 /// Strings in hash order: the members of a set.
 pub(in crate::keyspace) const HASHED_NAMES: Layout = Layout { order: Order::Hash, pairs: false };
@@ -69,7 +69,8 @@ pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> 
     Ok((score, element.slice(SCORE_BYTES..)))
 }
 
-/// Returns whether an entry of the member index is valid. `scores` reads the score tree.
+/// Returns whether an entry of the member index belongs to a current member, rather than being left
+/// over from a removed one. `scores` reads the score tree.
 pub(super) fn is_valid<N: Nodes>(
     stale: Option<&StaleMembers>,
     entry: &Found,

@@ -10,7 +10,7 @@ use crate::keyspace::limits::read_quota::steps_of;
 use crate::keyspace::tree::{Content, Found, Layout, Location, Node, Nodes, Reader, read_node};
 use crate::keyspace::{Header, ReadError, Stored, Type, View};
 
-/// Visiting this many elements costs one step.
+/// Visiting this many elements costs one step, the unit of work in quotas and budgets.
 pub(in crate::keyspace) const ELEMENTS_PER_STEP: u64 = 8;
 
 /// A collection as seen through a view. Reads are charged to the view's quota.
@@ -81,7 +81,8 @@ impl<'v, 'a> Elements<'v, 'a> {
         self.content.bytes
     }
 
-    /// Returns whether this is a sorted set whose member index has stale entries.
+    /// Returns whether this is a sorted set whose member index still has entries of removed
+    /// members.
     pub fn has_stale_entries(&self) -> bool {
         self.content.stale.is_some()
     }

@@ -1,14 +1,15 @@
-//! Stale entries in the member index of a sorted set, from cluster version 2 on.
+//! Stale entries in the member-to-score index of a sorted set, from cluster version 2 on.
 //!
 //! Members that are adjacent in score order are scattered over the member index, so removing many
-//! of them would rewrite most of its leaves. A large range removal therefore changes only the score
-//! tree, and records a range that covers the removed elements ([`StaleMembers`]). An index entry
-//! outside that range is valid. An entry inside it is valid only if the score tree has its element.
+//! of them would rewrite most of its leaves. Removing a large range therefore changes only the
+//! score tree, and records a range that covers the removed elements ([`StaleMembers`]). An index
+//! entry outside that range is valid. An entry inside it is valid only if the score tree has its
+//! element.
 //!
-//! Clock entries purge the index in bounded steps, which they take from the garbage queue
-//! (`garbage.rs`). A purge changes neither the key's version nor its members. While more than half
-//! of an index is stale, each insertion purges a few entries as well, so that the index cannot keep
-//! growing when clients are faster than clock entries.
+//! Garbage collection (`garbage.rs`) purges the index in the background, a bounded amount at a
+//! time. A purge changes neither the key's version nor its members. While more than half of an
+//! index is stale, each insertion purges a few entries as well, so that the index cannot keep
+//! growing when clients are faster than garbage collection.
 
 use std::ops::Range;
 
@@ -25,11 +26,11 @@ use crate::store::{Rows, RowsMut, StoreError};
 const BYTES_PER_WORK: usize = 32;
 /// The work of one lookup in the score tree.
 const LOOKUP_WORK: usize = 32;
-/// The work that takes about as long as deleting one node.
+/// The amount of purge work that takes about as long as deleting one tree node.
 const WORK_PER_NODE: usize = 16;
 /// The index entries that an insertion examines while more than half of the index is stale.
 const ENTRIES_PER_INSERTION: usize = 4;
-/// The most work that an insertion spends on them.
+/// The most purge work that one insertion does.
 const WORK_PER_INSERTION_MAX: usize = 1 << 16;
 
 impl Collection<'_, '_> {
@@ -92,8 +93,8 @@ impl Collection<'_, '_> {
             self.retain(1, HASHED_PAIRS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
         // The size estimate does not include stale entries.
         self.bytes = bytes;
-        // The next pass starts right away. Otherwise insertions would keep moving the end of this
-        // one.
+        // At the end of the index, the next pass starts at rank 0 right away. Otherwise insertions
+        // could keep extending the index, and this pass would never end.
         let next_rank = if ranks.end < entries { ranks.end - removed } else { 0 };
         self.stale = Some(StaleMembers { next_rank, ..stale });
         self.reduce_stale(removed);
@@ -102,7 +103,8 @@ impl Collection<'_, '_> {
 
     /// Returns whether the stale range covers an element of the score tree.
     fn has_members_in(&self, stale: &StaleMembers) -> Result<bool, StoreError> {
-        // An element that is shorter than a bound sorts before the bound's padding.
+        // The lower bound's zero padding is stripped, because an element that is shorter than the
+        // bound would sort before the padded form and be missed.
         let length = stale.low.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         let rank = self.reader(0, SORTED_NAMES, |scores| scores.rank(&stale.low[..length]))?;
         Ok(self.at(rank)?.is_some_and(|element| stale.covers(&element.name, &[])))
@@ -110,8 +112,8 @@ impl Collection<'_, '_> {
 }
 
 impl Keyspace<'_> {
-    /// Returns the content for a key that becomes the new name or a copy of a value. The garbage
-    /// queue finds a sorted set by its key, so one with stale entries is queued again.
+    /// Returns the content to store at the destination `key` of a rename or copy. Purge tasks find
+    /// a sorted set by its key, so a set with stale index entries gets a new task for that key.
     pub(in crate::keyspace) fn requeue_purge(
         &mut self,
         key: &[u8],
@@ -128,10 +130,12 @@ impl Keyspace<'_> {
         Ok(decoded.encode().into())
     }
 
-    /// Runs one purge step for the queue entry with this number, and queues the key again if stale
-    /// entries remain. Does nothing if the key no longer holds the sorted set that was queued.
+    /// Runs the purge task with this number for a bounded time, and queues the key again if stale
+    /// index entries remain. Does nothing if the key no longer holds the sorted set that was
+    /// queued.
     ///
-    /// The step takes about as long as deleting `nodes_max` nodes. Returns its cost in that unit.
+    /// The call takes about as long as deleting `nodes_max` tree nodes. Returns its cost in that
+    /// unit.
     pub(super) fn purge_step(
         &mut self,
         queue_number: u64,

@@ -26,8 +26,8 @@ impl ReadBytes {
 pub struct KeyAccess {
     /// The key.
     pub key: Bytes,
-    /// The position of the item that accessed the key. `None` if no client caused it, as when a key
-    /// expires.
+    /// The position in the log entry of the command or transaction that accessed the key. `None` if
+    /// no client caused the access, as when a key expires.
     pub item: Option<u32>,
     /// Whether the key was only read.
     pub read: bool,

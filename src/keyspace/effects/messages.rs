@@ -1,5 +1,5 @@
-//! Pub/sub messages from a log entry or a read-only script. They are buffered until the outcome is
-//! certain.
+//! Pub/sub messages from a log entry or a read-only script. They are buffered until the command
+//! that published them can no longer be rolled back or repeated.
 
 use bytes::Bytes;
 

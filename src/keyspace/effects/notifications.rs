@@ -33,8 +33,9 @@ impl Keyspace<'_> {
         self.notify_in(self.database, class, event, key);
     }
 
-    /// Records the events for a key that received a whole value, as in RENAME or COPY. Redis also
-    /// reports a key that `was_there` as new, because it deletes the key first.
+    /// Records the events for the destination key of a command such as RENAME or COPY. If the key
+    /// already existed (`was_there`), Redis still reports it as new, because it deletes the key
+    /// first.
     pub fn notify_copied(&mut self, event: &'static str, key: &[u8], was_there: bool) {
         if was_there {
             self.notify(New, "new", key);

@@ -25,7 +25,8 @@ impl Keyspace<'_> {
         self.accesses.notes_reads = wanted;
     }
 
-    /// Attributes the following key accesses to this item.
+    /// Attributes the following key accesses to the command or transaction at this position of the
+    /// entry, or to no client with `None`.
     pub fn attribute_accesses_to(&mut self, item: Option<u32>) {
         self.accesses.item = item;
     }
@@ -57,7 +58,7 @@ impl Keyspace<'_> {
 }
 
 impl View<'_> {
-    /// Buffers a message. It is published once the reply of this read is certain.
+    /// Buffers a message. It is published once the result of this read is known to be valid.
     pub fn publish(&self, message: ChannelMessage) {
         self.published.borrow_mut().push(message);
     }

@@ -1,4 +1,5 @@
-//! Active expiry: each clock entry deletes a bounded number of expired keys and hash fields.
+//! Active expiry: each clock entry (a log entry for background work) deletes a bounded number of
+//! expired keys and hash fields.
 //!
 //! Two indexes avoid a scan of all keys. One orders keys by expiry time, and the other orders
 //! hashes by the earliest expiry time of a field.

@@ -12,7 +12,7 @@ use crate::store::StoreError;
 pub struct Version {
     /// The index of the log entry, starting at 1.
     pub index: u64,
-    /// The position of the item in its entry, starting at 0.
+    /// The position of the command or transaction in its log entry, starting at 0.
     pub place: u32,
 }
 
@@ -80,7 +80,8 @@ pub struct FieldDeadlines {
     pub first_ms: u64,
     /// The time at which the last field expires, or 0 if some field never expires.
     pub last_ms: u64,
-    /// Fields that expired after this time are not yet counted in the key's stored version.
+    /// The time up to which expired fields are already counted as changes in the key's stored
+    /// version. Reads add the fields that expired later.
     pub counted_ms: u64,
 }
 

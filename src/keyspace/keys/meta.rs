@@ -1,4 +1,5 @@
-//! The meta row, which holds the log clock and each database's space and counts.
+//! The meta row, which holds the log clock and each database's row key prefix (its space) and
+//! counts.
 //!
 //! They share one row because every entry advances the clock anyway, and a read then needs only one
 //! row in addition to the key's own.
@@ -13,15 +14,15 @@ use crate::store::{Rows, StoreError};
 pub const DATABASES: usize = 16;
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
-/// The base format, written while there are no range removals. Every release can read it.
+/// The base format, written while there are no range deletions. Every release can read it.
 const FORMAT: u8 = 1;
-/// The base format followed by the number of range removals and their due time. It is written only
-/// while there are any.
+/// The base format followed by the number of range deletions and the time when their next work is
+/// due. It is written only while such deletions exist.
 const FORMAT_REMOVALS: u8 = 2;
 const REMOVALS_BYTES: usize = 4 + 8;
-/// Like `FORMAT_REMOVALS`, followed by the version of each removal. It is written only while there
-/// is a bounded removal. Reads can then fetch the removals by row key, whereas a scan would go to
-/// the engine each time and wait there for a running flush.
+/// Like `FORMAT_REMOVALS`, followed by the version of each range deletion. It is written only while
+/// a deletion of format 2 (`removal_record.rs`) exists. Reads can then fetch the deletions by row
+/// key, whereas a scan would go to the engine each time and wait there for a running flush.
 const FORMAT_LISTED: u8 = 3;
 const VERSION_BYTES: usize = 8 + 4;
 /// Like `FORMAT_LISTED`, followed by the offset of the log clock from real time. It is written only
@@ -39,15 +40,15 @@ const ROW_BYTES: usize = DATABASES_AT + DATABASES * DATABASE_BYTES;
 /// One logical database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Database {
-    /// The space that holds the database's rows.
+    /// The numeric prefix of the database's row keys. Flushing the database assigns a new one.
     pub space: u32,
     /// The number of keys. Expired keys count until their rows are deleted.
     pub keys: u64,
     /// The number of keys that have an expiry time.
     pub keys_with_deadline: u64,
     /// A lower bound on the expiry times of all keys and fields, in ms since the epoch, or
-    /// `u64::MAX` if there are none. It can be too low after an expiry time was removed, until a
-    /// clock entry corrects it.
+    /// `u64::MAX` if there are none. It can be too low after an expiry time was removed, until
+    /// active expiry corrects it.
     pub earliest_ms: u64,
     /// The number of hashes that have expiring fields.
     pub expiring_hashes: u64,
@@ -103,14 +104,15 @@ impl LogClock {
 pub struct Meta {
     /// The log clock: the highest timestamp of any applied entry, in ms since the epoch.
     pub clock_ms: u64,
-    /// The space that the next flushed database gets.
+    /// The row key prefix (space) that the next flushed database gets.
     pub next_space: u32,
     /// The databases.
     pub databases: [Database; DATABASES],
-    /// The number of range removals that have an `R` row.
+    /// The number of range deletions that are unfinished or still keep their key count in an `R`
+    /// row.
     pub removals: u32,
-    /// When the next step of a range removal is due, in ms since the epoch. It is unused if
-    /// `removals` is 0.
+    /// When the next background work on a range deletion is due, in ms since the epoch. It is
+    /// unused if `removals` is 0.
     pub removals_due_ms: u64,
     /// The offset by which the log clock is ahead of real time. The log clock cannot go back, so a
     /// wrong clock is corrected through this offset. Expiry times stay on the log clock.
@@ -211,7 +213,7 @@ impl Meta {
         row.freeze()
     }
 
-    /// Allocates a space that has never been used.
+    /// Allocates a row key prefix (space) that has never been used.
     pub(in crate::keyspace) fn take_space(&mut self) -> u32 {
         let space = self.next_space;
         assert!(space < u32::MAX, "space {space} is reserved for the store");
@@ -219,8 +221,8 @@ impl Meta {
         space
     }
 
-    /// Returns a lower bound on the time at which a clock entry has work: an expiry, a range
-    /// removal step or garbage collection. Returns `None` if there is no such work.
+    /// Returns a lower bound on the time at which background work is due: expiring keys, continuing
+    /// a range deletion or collecting garbage. Returns `None` if there is no such work.
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
         let removals = (self.removals > 0).then_some(self.removals_due_ms);
         let deadlines = self.databases.iter().map(|database| database.earliest_ms);
@@ -309,12 +311,12 @@ impl<'a> Checked<'a> {
     }
 }
 
-/// How to find the rows of the range removals.
+/// How to find the rows that record range deletions.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::keyspace) enum RemovalRows {
     None,
     /// The rows have to be found by a scan.
     Unlisted,
-    /// The rows belong to these versions.
+    /// The meta row lists the versions of the range deletions, from which their row keys follow.
     Listed(Vec<Version>),
 }

@@ -1,4 +1,4 @@
-//! Deletes ranges of keys, either at once or in steps through a [`Removal`].
+//! Deletes ranges of keys, either at once or over several log entries through a [`Removal`].
 
 use super::header::{Header, Version};
 use super::range::{KeyRange, next_key};
@@ -18,9 +18,10 @@ pub enum Removed {
     BoundTooLong,
     /// This many keys were deleted at once.
     Now(u64),
-    /// The keys are hidden. The removal with this version will delete and count them.
+    /// The keys are now invisible. The range deletion with this version will delete and count their
+    /// rows in the background.
     Later(Version),
-    /// Nothing was deleted, because [`REMOVALS_MAX`] removals are unfinished.
+    /// Nothing was deleted, because [`REMOVALS_MAX`] range deletions are already in progress.
     Refused,
 }
 
@@ -31,11 +32,12 @@ struct FoundRows {
     next: Option<Vec<u8>>,
 }
 
-/// The most bytes that one scan of a bounded removal reads. The value is part of the log format.
+/// The most bytes that one scan reads for a range deletion of format 2 (`removal_record.rs`). The
+/// value is part of the log format.
 const BYTES_AT_ONCE_MAX: usize = 4 << 20;
-/// A step of a bounded removal may examine this many times as many rows as it may delete. New keys
-/// would have to arrive at that rate to keep it from finishing. The value is part of the log
-/// format.
+/// For each row that one round of a format 2 range deletion may delete, it may examine this many
+/// rows. New keys would have to arrive at that rate to keep the deletion from finishing. The value
+/// is part of the log format.
 const EXAMINED_PER_DELETED: usize = 10;
 
 /// The limits of one scan.
@@ -86,7 +88,8 @@ impl Keyspace<'_> {
         if self.unfinished().count() >= REMOVALS_MAX {
             return Ok(Removed::Refused);
         }
-        // Keys that this item sets afterwards get the removal's version, so it does not hide them.
+        // Keys that this transaction or script sets afterwards get the same version as the range
+        // deletion, which hides only older keys.
         self.version.place += 1;
         self.changes += 1;
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
@@ -99,18 +102,19 @@ impl Keyspace<'_> {
         Ok(Removed::Later(version))
     }
 
-    /// Records that the current command's reply will be the key count of this removal.
+    /// Records that the current command must wait for this range deletion, whose key count will be
+    /// its reply.
     pub fn reply_later(&mut self, removal: Version) {
         self.replies_later = Some(removal);
     }
 
-    /// Returns and clears the removal recorded by [`Keyspace::reply_later`].
+    /// Returns and clears the range deletion recorded by [`Keyspace::reply_later`].
     pub fn take_replies_later(&mut self) -> Option<Version> {
         self.replies_later.take()
     }
 
-    /// Deletes at most `limit` rows of the oldest unfinished removal, and drops the records of
-    /// removals that finished long ago. Returns whether this step finished the removal.
+    /// Deletes at most `limit` rows of the oldest unfinished range deletion, and drops the records
+    /// of those that finished long ago. Returns whether this call finished the deletion.
     pub fn continue_removals(&mut self, limit: usize) -> Result<bool, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let is_obsolete = |removal: &mut Removal| {
@@ -122,7 +126,8 @@ impl Keyspace<'_> {
         let unfinished = self.removals.iter().position(|removal| removal.finished_ms == 0);
         let Some(position) = unfinished else { return Ok(false) };
         let mut removal = self.removals[position].clone();
-        // Clock entries for other purposes can arrive before the step is due.
+        // This also runs for log entries that were proposed for other background work, so the next
+        // round may not be due yet.
         if clock_ms < removal.due_ms() {
             return Ok(false);
         }
@@ -137,8 +142,8 @@ impl Keyspace<'_> {
             removal.removed += u64::from(!header.gone_at(removal.clock_ms));
             match database {
                 Some(database) => self.remove(database, key, header)?,
-                // A flushed database has no counts to update, but the next removal must not find
-                // the row again.
+                // A flushed database has no counts to update. The row is still deleted, so that a
+                // later range deletion does not count it again.
                 None => with_key_row(removal.space, key, |row| self.rows.delete(row)),
             }
         }
@@ -154,8 +159,8 @@ impl Keyspace<'_> {
             self.removals.remove(position);
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
-            // Waiting clients judge progress by the latest step of the unfinished removals, so the
-            // next one takes over this step's time.
+            // Waiting clients detect progress by the latest `stepped_ms` among the unfinished range
+            // deletions, so the next deletion inherits this one's time.
             let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
             if let Some(next) = next.filter(|_| self.is_at_least(V2)) {
                 self.removals[next].stepped_ms = clock_ms;
@@ -171,22 +176,23 @@ impl Keyspace<'_> {
         Ok(finished)
     }
 
-    /// Returns when a clock entry next has work on removals. Unfinished removals run one after the
-    /// other.
+    /// Returns when background work on range deletions is next due. Unfinished deletions run one
+    /// after the other.
     pub(in crate::keyspace) fn removals_due_ms(&self) -> Option<u64> {
         let finished = self.removals.iter().filter(|removal| removal.finished_ms != 0);
         finished.chain(self.unfinished().next()).map(Removal::due_ms).min()
     }
 
-    /// Retires the space of a flushed database. If a removal still has to count keys in it, the
-    /// space is retired when that removal finishes.
+    /// Lets the store drop all rows of a flushed database, which have the prefix `space`. If a
+    /// range deletion still has to count keys there, the rows are dropped when it finishes.
     pub(in crate::keyspace) fn retire_unless_counted(&mut self, space: u32) {
         if !self.unfinished().any(|removal| removal.space == space) {
             self.rows.retire_space(space);
         }
     }
 
-    /// Counts a key whose row is about to be deleted, if a removal hides it.
+    /// Adds a key whose row is about to be deleted to the count of the range deletion that hides
+    /// it, if there is one.
     pub(in crate::keyspace) fn count_hidden(&mut self, space: u32, key: &[u8], header: &Header) {
         let Some(position) = hiding_removal(&self.removals, space, key, header) else { return };
         if !header.gone_at(self.removals[position].clock_ms) {
@@ -204,7 +210,7 @@ impl Keyspace<'_> {
         self.removals.iter().filter(|removal| removal.finished_ms == 0)
     }
 
-    /// Returns the database that uses this space, or `None` if it has been flushed.
+    /// Returns the database whose rows have the prefix `space`, or `None` if it has been flushed.
     pub(in crate::keyspace) fn database_of(&self, space: u32) -> Option<usize> {
         self.meta.databases.iter().position(|database| database.space == space)
     }

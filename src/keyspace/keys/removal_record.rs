@@ -43,48 +43,53 @@ const FINISHED: [u8; 5] = [0, 0, 0, 0, b'F'];
 const FINISHED_END: [u8; 5] = [0, 0, 0, 0, b'F' + 1];
 const FORMAT_FINISHED: u8 = 1;
 
-/// The most unfinished removals at a time. Every read checks its keys against all of them.
+/// The most range deletions that may be in progress at a time. Every read checks its keys against
+/// all of them.
 pub const REMOVALS_MAX: usize = 64;
-/// The longest bound of a removal that is not done at once. The bounds are stored in a row, and the
-/// rows of a snapshot have a limited size. The value is part of the log format.
+/// The longest start or end key of a range that is deleted in the background. Both are stored in a
+/// row, and the rows of a snapshot have a limited size. The value is part of the log format.
 pub const BOUND_BYTES_MAX: usize = 64 << 10;
-/// The interval between background steps, which leaves most of the time to client writes.
+/// The interval between rounds of range deletion or garbage collection, which leaves most of the
+/// time to client writes.
 pub const STEP_EVERY_MS: u64 = 10;
-/// How long the count of a finished removal of format 1 is kept.
+/// How long the key count of a finished range deletion of format 1 is kept for the waiting client.
 pub const KEPT_MS: u64 = 60_000;
-/// The number of most recent `F` rows that are kept. Each removal takes at least [`STEP_EVERY_MS`],
-/// so a client that checks every second finds its count. The value is part of the log format.
+/// The number of finished range deletions whose key counts (`F` rows) are kept. Each deletion takes
+/// at least [`STEP_EVERY_MS`], so a client that checks every second finds its count. The value is
+/// part of the log format.
 pub const FINISHED_MAX: usize = 256;
 
-/// A range removal that has an `R` row.
+/// The stored state (`R` row) of a key range that is deleted in the background.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
     /// Keys last changed before this version are hidden. It also identifies the removal.
     pub version: Version,
-    /// The space that holds the keys.
+    /// The row key prefix of the database that holds the keys.
     pub space: u32,
     /// The keys that remain to be processed. The lower bound advances as rows are deleted.
     pub range: KeyRange,
     /// The log clock when the removal began. Keys that had expired by then are not counted.
     pub clock_ms: u64,
-    /// The log clock at the latest step.
+    /// The log clock at the latest round of deleting rows.
     pub stepped_ms: u64,
     /// The number of keys counted so far.
     pub removed: u64,
     /// The log clock when the removal finished, or 0 while it is unfinished.
     pub finished_ms: u64,
-    /// Whether this is a bounded removal (format 2).
+    /// Whether the record has format 2, which also limits the bytes and rows that each round reads.
     pub bounded: bool,
 }
 
 impl Removal {
-    /// Returns whether the removal hides this key, which must be in the removal's space.
+    /// Returns whether this range deletion makes the key invisible. The key must belong to the
+    /// deletion's database.
     pub fn hides(&self, key: &[u8], header: &Header) -> bool {
         let older = header.version < self.version || plants(Bug::RemovalHidesNewerKeys);
         self.finished_ms == 0 && older && self.range.contains(key)
     }
 
-    /// Returns when the next step is due, or when the row of a finished removal can be deleted.
+    /// Returns when the next round of deleting rows is due or, once finished, when this record can
+    /// be deleted.
     pub fn due_ms(&self) -> u64 {
         match self.finished_ms {
             0 => self.stepped_ms.saturating_add(STEP_EVERY_MS),
@@ -172,7 +177,8 @@ impl Removal {
         }
     }
 
-    /// Returns the number of unfinished removals, and the log clock at their latest step or 0.
+    /// Returns the number of unfinished range deletions, and the log clock when one of them last
+    /// made progress (0 if there are none).
     pub fn in_progress(rows: &dyn Rows) -> Result<(usize, u64), StoreError> {
         let removals = Removal::read_all(rows, Meta::read_removals(rows)?)?;
         let unfinished = removals.iter().filter(|removal| removal.finished_ms == 0);

@@ -1,4 +1,5 @@
-//! The work and memory that one command or transaction may use while it is applied.
+//! The work and memory that one command or transaction (an *item* of a log entry) may use while it
+//! is applied.
 //!
 //! Every row that an item reads or writes passes through [`Budget`], so no command has to meter
 //! itself to be bounded. The counts depend only on the item and on the rows, never on other items
@@ -16,54 +17,59 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::store::StoreError;
 
-/// Steps of one item. A step is one row or 8 KiB of a value, which takes one to ten microseconds.
+/// The most work that one command or transaction may do, in steps. A step is one row or 8 KiB of a
+/// value, which takes one to ten microseconds.
 pub const ITEM_STEPS_MAX: u64 = 20_000_000;
-/// Bytes that one item may hold in written rows, replies and published messages.
+/// The most bytes that one command or transaction may hold in written rows, replies and published
+/// messages.
 pub const ITEM_BYTES_MAX: u64 = 512 << 20;
-/// Bytes of one row with its value: 16 MiB of key and value, and ample space for headers.
+/// The maximum size of one row with its value: 16 MiB of key and value, and ample space for
+/// headers.
 pub const ROW_BYTES_MAX: usize = 20 << 20;
 
 /// Memory that the entry needs for a changed row, in addition to its bytes.
 const ROW_OVERHEAD_BYTES: u64 = 64;
-/// Up to this total, a row that is written twice counts twice, so that small items need no hash
-/// table.
+/// Written rows are tracked individually only once a command or transaction holds more than this
+/// many bytes, so that small ones need no hash table. Until then, a row that is written twice
+/// counts twice.
 const UNTRACKED_BYTES_MAX: u64 = 1 << 20;
 
-/// The limit that an item exceeded.
+/// The limit that a command or transaction exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
-    /// The item needs more than this many steps.
+    /// It needs more than this many units of work (steps).
     Steps(u64),
-    /// The item holds more than this many bytes.
+    /// It holds more than this many bytes in memory.
     Bytes(u64),
-    /// The item wrote a row of this many bytes, which is above [`ROW_BYTES_MAX`].
+    /// It wrote a row of this many bytes, which is above [`ROW_BYTES_MAX`].
     RowSize(usize),
 }
 
-/// The limits of the running item and what it has used.
+/// The limits of the running command or transaction, and what it has used.
 #[derive(Clone, Copy, Debug)]
 struct Usage {
-    /// The value of `Budget::steps` when the item began.
+    /// The value of `Budget::steps` when the command or transaction began.
     first_step: u64,
     steps_max: u64,
     bytes: u64,
     bytes_max: u64,
 }
 
-/// Counts the steps of an entry, and enforces the limits of its running item.
+/// Counts the work of a log entry, and enforces the limits of its running command or transaction.
 #[derive(Default)]
 pub struct Budget {
-    /// The steps since the entry began. In every cluster version, a script is charged the
-    /// difference across each of its commands.
+    /// The units of work since the log entry began. In every cluster version, a script is charged
+    /// for the amount by which each of its commands increases this count.
     steps: Cell<u64>,
-    /// `None` if no limits apply: below cluster version 2, and in items that the master itself
-    /// proposes.
+    /// `None` if no limits apply: below cluster version 2, and for work that comes from the master
+    /// rather than from a client.
     usage: Cell<Option<Usage>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
     is_transaction: bool,
     is_in_script: Cell<bool>,
-    /// The rows that the running transaction has deleted, recorded only if it scans keys.
+    /// The rows that the running transaction has deleted, so that its scans can be charged for
+    /// skipping them. They are recorded only if it scans keys.
     deleted_rows: Option<BTreeSet<Vec<u8>>>,
     /// The size of the latest write to each row, by the row's hash. The entry keeps only that write
     /// in memory.
@@ -77,13 +83,14 @@ pub struct Checkpoint {
 }
 
 impl Budget {
-    /// Starts to enforce the limits for a new item.
+    /// Starts to enforce the limits for a new command or transaction.
     pub(in crate::keyspace) fn begin_item(&mut self) {
         let (first_step, steps_max, bytes_max) = (self.steps(), ITEM_STEPS_MAX, ITEM_BYTES_MAX);
         self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max }));
     }
 
-    /// Stops enforcing limits, and returns the bytes that the item held.
+    /// Stops enforcing limits, and returns the bytes that the command or transaction held in
+    /// memory.
     pub(in crate::keyspace) fn end_item(&mut self) -> u64 {
         self.exceeded.set(None);
         self.has_stopped_script.set(false);
@@ -94,8 +101,8 @@ impl Budget {
         self.usage.take().map_or(0, |usage| usage.bytes)
     }
 
-    /// Marks the running item as a transaction. `scans` says whether one of its commands scans
-    /// keys.
+    /// Marks the work since `begin_item` as a transaction. `scans` says whether one of its commands
+    /// scans keys.
     pub(in crate::keyspace) fn begin_transaction(&mut self, scans: bool) {
         (self.is_transaction, self.deleted_rows) = (true, scans.then(BTreeSet::new));
     }
@@ -111,7 +118,7 @@ impl Budget {
         self.is_enforced() && (self.is_transaction || self.is_in_script.get())
     }
 
-    /// Raises the limits of the running item to at least these values.
+    /// Raises the limits of the running command or transaction to at least these values.
     pub fn raise_limits(&self, steps_max: u64, bytes_max: u64) {
         self.usage.set(self.usage.get().map(|usage| Usage {
             steps_max: usage.steps_max.max(steps_max),
@@ -120,28 +127,28 @@ impl Budget {
         }));
     }
 
-    /// Returns whether an item is running under limits.
+    /// Returns whether a command or transaction is running under limits.
     pub(super) fn is_enforced(&self) -> bool {
         self.usage.get().is_some()
     }
 
-    /// Returns the steps since the entry began.
+    /// Returns the units of work (steps) used since the log entry began.
     pub fn steps(&self) -> u64 {
         self.steps.get()
     }
 
-    /// Returns how many more bytes the item may hold.
+    /// Returns how many more bytes the running command or transaction may hold in memory.
     pub fn bytes_left(&self) -> u64 {
         self.usage.get().map_or(u64::MAX, |usage| usage.bytes_max.saturating_sub(usage.bytes))
     }
 
-    /// Returns the first limit that the running item exceeded.
+    /// Returns the first limit that the running command or transaction exceeded.
     pub fn exceeded(&self) -> Option<Limit> {
         self.exceeded.get()
     }
 
-    /// Records that a script of the running item was stopped at a limit. Its error text cannot show
-    /// that, because a script can return any text.
+    /// Records that a script was stopped at a limit. The caller cannot rely on the error text for
+    /// this, because a script can return any text.
     pub fn note_stopped_script(&self) {
         self.has_stopped_script.set(true);
     }
@@ -151,7 +158,7 @@ impl Budget {
         self.has_stopped_script.get()
     }
 
-    /// Fails if the running item has exceeded a limit.
+    /// Fails if the running command or transaction has exceeded a limit.
     pub fn check(&self) -> Result<(), StoreError> {
         self.exceeded().map_or(Ok(()), |_| Err(StoreError::OverBudget))
     }
@@ -160,7 +167,7 @@ impl Budget {
         self.exceeded.set(self.exceeded().or(Some(limit)));
     }
 
-    /// Counts steps.
+    /// Charges units of work (steps), and records whether that exceeds the limit.
     pub fn spend(&self, steps: u64) {
         self.steps.set(self.steps().saturating_add(steps));
         if let Some(usage) = self.usage.get()
@@ -170,8 +177,9 @@ impl Budget {
         }
     }
 
-    /// Charges a scan of the rows `from..to` for those that the transaction has deleted, because
-    /// the scan has to skip them. Scripts pay for that in instructions.
+    /// Charges a scan of `from..to` one step for each row in that range that the transaction has
+    /// deleted, because the scan has to skip it. Scripts are exempt, because they pay for that in
+    /// instructions.
     pub(in crate::keyspace) fn spend_for_scan(&self, from: &[u8], to: &[u8]) {
         if let Some(deleted) = &self.deleted_rows
             && !self.is_in_script.get()
@@ -186,7 +194,8 @@ impl Budget {
         self.replace(0, bytes);
     }
 
-    /// Checks that the item can hold this many more bytes, without counting them.
+    /// Marks the budget as exceeded if this many more bytes would not fit. The bytes are not
+    /// charged.
     pub fn reserve(&self, bytes: u64) {
         if let Some(usage) = self.usage.get()
             && bytes > self.bytes_left()
@@ -233,8 +242,8 @@ impl Budget {
         self.usage.set(checkpoint.usage);
     }
 
-    /// Starts a separate record of written rows for work that may be undone without a trace.
-    /// Returns the record so far.
+    /// Starts a separate record of written rows, so that a script attempt can be undone without
+    /// affecting later charges. Returns the record so far.
     pub(in crate::keyspace) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
         std::mem::take(&mut self.row_bytes)
     }

@@ -8,8 +8,8 @@ use super::budget::Budget;
 use super::read_quota::steps_of;
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// Shorter values are not tracked, because the arguments and steps needed to write them already
-/// bound their total.
+/// The shortest value that counts towards a script's written bytes. The total of shorter values is
+/// already bounded by the arguments and the work needed to write them.
 const TRACKED_BYTES_MIN: usize = 256;
 
 /// The long values that a script has written. The entry keeps the latest value of each row in
@@ -35,7 +35,7 @@ impl ScriptWrites {
 
 /// The rows of an entry, with the budget that their use is charged to.
 pub(in crate::keyspace) struct MeteredRows<'a> {
-    /// Direct access for views, which count their own steps.
+    /// The rows without charging. Views use them, because they charge their own reads.
     pub unmetered: &'a mut dyn RowsMut,
     pub budget: Budget,
     /// `None` unless a script is running.
@@ -59,7 +59,8 @@ impl Rows for MeteredRows<'_> {
         self.count(&[]);
         self.budget.check()?;
         self.unmetered.peek(row, &mut |value| {
-            // The whole value may come from the disk. Cluster version 1 charges only the row.
+            // Only part of the value is used, but all of it may be read from disk, so its size is
+            // charged. Cluster version 1 charges only for the row.
             if self.budget.is_enforced() {
                 self.budget.spend(steps_of(value) - 1);
             }

@@ -1,4 +1,5 @@
-//! Limits on work and memory: the budget of a log item, and the quota of a read.
+//! Limits on work and memory: the budget of a logged command or transaction, and the quota of a
+//! read.
 
 pub(super) mod budget;
 pub(super) mod metered_rows;

@@ -1,8 +1,8 @@
 //! The quota that limits the work and the reply size of reads on one view.
 //!
 //! The caller of a read chooses the quota, and may repeat the read with a larger one. The
-//! [`Budget`](crate::keyspace::Budget) of a log item is different: its limits are fixed, and
-//! exceeding one rolls the item back on every node.
+//! [`Budget`](crate::keyspace::Budget) of a logged command or transaction is different: its limits
+//! are fixed, and exceeding one rolls the command or transaction back on every node.
 
 use crate::store::StoreError;
 
@@ -21,17 +21,18 @@ impl ReadQuota {
     pub const UNLIMITED: ReadQuota = ReadQuota { steps: u64::MAX, reply_bytes: u64::MAX };
 }
 
-/// The part of an [`ReadQuota`] that a read exceeded.
+/// The part of a [`ReadQuota`] that a read exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exceeded {
-    /// The read needs too many steps.
+    /// The read needs too much work.
     Steps,
     /// The reply is too large.
     ReplyBytes,
 }
 
 impl Exceeded {
-    /// Combines two results. `Steps` takes precedence, because a retry with more steps may succeed.
+    /// Returns which of two exceeded limits to report. `Steps` takes precedence, because a retry
+    /// with a larger work quota may succeed.
     pub fn and(self, other: Option<Exceeded>) -> Exceeded {
         match (self, other) {
             (Exceeded::ReplyBytes, Some(other)) => other,
@@ -52,7 +53,8 @@ pub enum ReadError {
 }
 
 impl ReadError {
-    /// Converts the error of a view that is limited only by the budget of the running item.
+    /// Converts the error of a read inside a log entry, where an exceeded quota can only mean that
+    /// the command's budget has run out.
     pub fn into_store_error(self) -> StoreError {
         match self {
             ReadError::Store(error) => error,
@@ -61,10 +63,10 @@ impl ReadError {
     }
 }
 
-/// This many bytes of a value count as one step.
+/// This many bytes of a value count as one step, the unit of work in quotas and budgets.
 pub(in crate::keyspace) const STEP_BYTES: usize = 8 << 10;
 
-/// Returns the steps that it costs to read a row with this value.
+/// Returns the units of work (steps) charged for reading a row with this value.
 pub(in crate::keyspace) fn steps_of(value: &[u8]) -> u64 {
     1 + (value.len() / STEP_BYTES) as u64
 }

@@ -32,8 +32,8 @@ fn row(name: &[u8]) -> Vec<u8> {
 }
 
 impl View<'_> {
-    /// Runs a script's command with this number, starting at 1. Each number gives a different
-    /// [`View::seed`].
+    /// Calls `run` as a script's command number `command`, counted from 1. Each number gives a
+    /// different [`View::seed`].
     pub fn for_script<T>(&self, command: u64, run: impl FnOnce() -> T) -> T {
         self.script.command.set(command);
         let result = run();
@@ -46,8 +46,8 @@ impl View<'_> {
         self.script.command.get() > 0
     }
 
-    /// Records that a write command was tried on this view, so the result must not come from a
-    /// stale state.
+    /// Records that a script tried a write command on this view. Its result must then not be based
+    /// on stale data.
     pub fn note_write(&self) {
         self.script.saw_write.set(true);
     }
@@ -101,14 +101,15 @@ impl Keyspace<'_> {
         result
     }
 
-    /// Returns the steps that the entry has used so far. A script that may write adds the same
-    /// number on every node.
+    /// Returns the units of work (steps) that the log entry has used so far. A script that may
+    /// write adds the same number on every node.
     pub fn steps(&self) -> u64 {
         self.rows.budget.steps()
     }
 
-    /// Returns the total current size of the long values that the running script has written.
-    /// Arguments do not bound it, because a short command can create a long value.
+    /// Returns the total current size of the long values that the running script has written. The
+    /// size of the commands' arguments does not limit this total, because a short command can
+    /// create a long value.
     pub fn held_bytes(&self) -> u64 {
         self.rows.script_writes.as_ref().map_or(0, |script_writes| script_writes.bytes as u64)
     }
@@ -129,8 +130,9 @@ impl Keyspace<'_> {
         std::mem::take(&mut self.script_bytes)
     }
 
-    /// Sets the random seed for the next item's first script that may write. Each further script
-    /// gets the next number. With `None`, the seeds are derived from the entry's seed.
+    /// Sets the random seed for the first script that may write in the next command or transaction.
+    /// Each further script gets the next number. With `None`, the seeds are derived from the
+    /// entry's seed.
     pub fn seed_scripts(&mut self, seed: Option<u64>) {
         self.script_seed = seed;
     }

@@ -12,8 +12,8 @@ use crate::keyspace::{Collection, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// A pass over a group's pending entries is faster than lookups if at least one entry in this many
-/// is removed.
+/// One pass over a group's pending entries is faster than individual lookups if at least one entry
+/// in this many is removed.
 const PASS_RATIO: u64 = 32;
 /// Up to this many pending entries are written one by one.
 const ONE_BY_ONE_MAX: usize = 16;
@@ -49,8 +49,8 @@ impl Collection<'_, '_> {
         self.cut_records(self.ranks_of(prefix)?)
     }
 
-    /// Cuts adjacent records of one kind out of the tree of groups. The first one's size is the
-    /// estimate for each.
+    /// Cuts adjacent records of one kind out of the tree of groups. The stream's size estimate is
+    /// reduced as if each record were as large as the first.
     pub(super) fn cut_records(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         if self.is_at_least(V2) && !ranks.is_empty() {
             let mut each = 0;
@@ -63,7 +63,7 @@ impl Collection<'_, '_> {
         self.remove_range(GROUPS, SORTED_PAIRS, ranks)
     }
 
-    /// Stores the stream's state. A new stream needs this call too.
+    /// Stores the stream's metadata. This must also be called when a stream is created.
     pub fn put_state(&mut self, state: StreamState) -> Result<(), StoreError> {
         self.touch();
         self.put_element(STATE, b"", &state.encode()).map(drop)

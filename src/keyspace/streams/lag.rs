@@ -3,7 +3,8 @@
 
 use super::{COUNTER_MAX, StreamGroup, StreamId, StreamState};
 
-/// The facts about a stream from which a group's position is derived.
+/// The stream's metadata, first id and length, from which a group's `entries-read` and `lag` are
+/// computed.
 #[derive(Clone, Copy, Debug)]
 pub struct Counters {
     pub(super) state: StreamState,
@@ -26,18 +27,21 @@ impl Counters {
 
     /// Returns the group's `entries-read` after it has read `id`, its next entry.
     pub fn read_with(&self, group: StreamGroup, id: StreamId) -> Option<u64> {
-        // Trimming may have removed entries that a group before the first entry never read.
+        // If the group's last delivered id is before the first entry, trimming may have removed
+        // entries that it never read, so its stored count cannot be used.
         let read = self.trusted_read(group).filter(|_| self.first <= Some(group.last));
         read.map(|read| (read + 1).min(COUNTER_MAX)).or_else(|| self.added_up_to(id))
     }
 
-    /// Returns the group's own count, unless an entry from its position on was deleted.
+    /// Returns the group's stored `entries-read`, unless an entry at or after its last delivered id
+    /// was deleted.
     fn trusted_read(&self, group: StreamGroup) -> Option<u64> {
         let deleted = self.state.deleted;
         group.read.filter(|_| deleted == StreamId::MIN || deleted < group.last)
     }
 
-    /// Returns how many entries were ever added up to this id, if the counters imply it.
+    /// Returns how many entries were ever added up to this id, if that can be derived from the
+    /// counters.
     fn added_up_to(&self, id: StreamId) -> Option<u64> {
         let StreamState { last, deleted, added, .. } = self.state;
         if id == last {

@@ -214,7 +214,7 @@ pub trait ReadStream {
         Ok((ends[0], ends[1]))
     }
 
-    /// Returns the facts from which the positions of groups are derived.
+    /// Returns the values from which a group's `entries-read` and `lag` are computed.
     fn counters(&self, state: StreamState) -> Result<Counters, Self::Error> {
         let mut first = None;
         self.walk(0, 0, false, &mut |found| {

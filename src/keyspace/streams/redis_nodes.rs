@@ -15,12 +15,14 @@ use crate::store::StoreError;
 /// The defaults of Redis' `stream-node-max-entries` and `stream-node-max-bytes`.
 const NODE_ENTRIES_MAX: u64 = 100;
 const NODE_BYTES_MAX: usize = 4096;
-/// A listpack's header and end, the node's two counts and the terminator of its field names.
+/// The fixed bytes of a Redis stream node: the listpack's header and end marker, the counts of live
+/// and deleted entries, and the terminator of the field names.
 const NODE_OVERHEAD_BYTES: usize = 7 + 2 + 2 + 2;
 
 impl Collection<'_, '_> {
-    /// Returns how many of the oldest entries, at most `most`, make up whole nodes. `added` counts
-    /// all entries that the stream ever had. Only a few nodes are read, however many there are.
+    /// Returns how many of the oldest entries, at most `most`, would fill whole Redis nodes and can
+    /// therefore be trimmed with `~`. `added` counts all entries that the stream ever had. Only the
+    /// entries of a few nodes are read, however long the stream is.
     pub fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
         let trimmed = added.saturating_sub(self.entries()) % NODE_ENTRIES_MAX;
         let Some(mut end) = self.node_length(0, most, trimmed)? else { return Ok(0) };
@@ -34,9 +36,10 @@ impl Collection<'_, '_> {
         Ok(end)
     }
 
-    /// Returns the length of the node that starts at this rank, unless it is above `most`. If its
-    /// entries are so small that nodes end by their count, `trimmed` entries of it are already
-    /// gone.
+    /// Returns the number of entries in the Redis node that starts at rank `start`, or `None` if
+    /// there are none or more than `most`. If the entries are so small that the node is limited by
+    /// their count rather than their size, it is shortened by the `trimmed` entries that it has
+    /// already lost.
     fn node_length(&self, start: u64, most: u64, trimmed: u64) -> Result<Option<u64>, StoreError> {
         if most == 0 {
             return Ok(None);

@@ -1,6 +1,6 @@
 //! Handles the references of consumer groups to entries that are being deleted.
 //!
-//! A group *needs* an entry that it has not been delivered yet, or that it has not acknowledged.
+//! A group *needs* an entry that has not been delivered to it yet, or that it has not acknowledged.
 
 use std::ops::Range;
 
@@ -10,16 +10,16 @@ use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::{Collection, V2};
 use crate::store::StoreError;
 
-/// The most pending ids of each group that trimming holds at a time.
+/// The most pending ids per group that trimming keeps in memory at a time.
 const BATCH_MAX: usize = 16_384;
-/// A pass over the leaves is faster than cuts between the needed entries if at least one entry in
-/// this many is needed.
+/// If groups still need at least one entry in this many, one pass over the leaves is faster than
+/// cutting out each range between the needed entries.
 const PASS_RATIO: u64 = 256;
 /// Up to this many adjacent entries are deleted one by one, which is faster than cutting the tree.
 const ONE_BY_ONE_MAX: u64 = 8;
 
-/// A summary of a stream's groups, for one command that deletes entries. It stays usable if the
-/// command acknowledges entries.
+/// A summary of a stream's groups, with which one command checks whether an entry is still unread
+/// or pending before deleting it. It stays usable if the command acknowledges entries.
 #[derive(Clone, Debug, Default)]
 pub struct Readers {
     /// The highest id that has been delivered to every group, or `None` if there are no groups.
@@ -101,8 +101,8 @@ impl Collection<'_, '_> {
         let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
         let count = ranks.end - ranks.start;
         if count > self.consumer_count(group)? {
-            // The `p` records sort before the `q` records, so their ranks stay valid while these
-            // are cut.
+            // The group's pending entries (`p` records) sort before their index by consumer (`q`
+            // records), so `ranks` stays valid while the index is cut.
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;

@@ -1,7 +1,7 @@
 //! Compares hashes that have expiring fields with plain maps, under random operations.
 //!
-//! Each operation is applied to two keyspaces. Clock entries delete expired data in only one of
-//! them, and reads must return the same results from both.
+//! Each operation is applied to two keyspaces. Active expiry runs in only one of them, and reads
+//! must return the same results from both.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -415,7 +415,8 @@ fn compare(seed: u64, steps: u64, checks_every: u64, fields_max: u64, deleted_at
     finish(&mut lazy, steps + 1, clock_ms, deleted_at_once);
 }
 
-/// Applies clock entries until no removal, garbage or expiring data is left, and checks the rows.
+/// Runs background work until no range deletion, garbage or expiring data is left, and checks the
+/// rows.
 fn finish(rows: &mut Map, index: u64, clock_ms: u64, deleted_at_once: usize) {
     for round in 0..3000 {
         let meta = change(rows, index + round, clock_ms + 10 * round, |keyspace| {

@@ -228,7 +228,7 @@ enum Action {
     Swap,
     /// Runs the action and rolls it back.
     Undo(Box<Action>),
-    /// Advances the time and applies a clock entry.
+    /// Advances the time, then deletes some expired keys and continues range deletions.
     Clock {
         ms: u64,
     },
@@ -343,7 +343,7 @@ proptest! {
             clock_ms += if let Action::Clock { ms } = action { *ms } else { 1 };
             removals.extend(apply(&mut rows, &mut model, clock_ms, action, *bounded));
         }
-        // This takes far less time than the counts of finished removals are kept.
+        // This finishes all range deletions, long before their key counts are discarded.
         for _ in 0..400 {
             clock_ms += 10;
             apply(&mut rows, &mut model, clock_ms, &Action::Clock { ms: 10 }, true);

@@ -44,7 +44,8 @@ impl Node {
         stale.map_or(0, |stale| stale.count)
     }
 
-    /// Applies a clock entry, which clients must not notice. Returns whether garbage remains.
+    /// Runs one round of garbage collection, which clients must not notice. Returns whether garbage
+    /// remains.
     fn collect(&mut self) -> bool {
         let meta = self.apply(|keyspace| {
             keyspace.collect_garbage().unwrap();
@@ -110,7 +111,8 @@ fn operate(
         0..6 => edit(keyspace, key, |set| {
             let members = model.entry(key).or_default();
             for _ in 0..if count < 600 { 2000 } else { random.u64(1..600) } {
-                // Most members come back with the score of their stale entry.
+                // Most removed members are added again with the same score as in their stale index
+                // entry.
                 let number = random.u64(..NAMES);
                 let score = ((number + random.u64(..4) / 3) % scores) as f64;
                 let old = set.set_score(&name(number), score).unwrap();
@@ -170,7 +172,8 @@ fn sorted_sets_with_stale_entries_match_a_model() {
     for seed in 0..9 {
         let mut random = fastrand::Rng::with_seed(seed);
         let scores = [1, 40, NAMES][seed as usize % 3];
-        // Some names differ only after the end of a bound, and some only in trailing zeros.
+        // Some names differ only beyond the bytes that a bound of the stale range stores, and some
+        // only in trailing zeros.
         let name = |number: u64| match seed / 3 {
             0 => number.to_string().into_bytes(),
             1 => format!("{number:040}").into_bytes(),

@@ -61,7 +61,7 @@ impl<N: Nodes> Search<'_, N> {
         self.find_child(key, |_| ())
     }
 
-    /// Returns that child and the number of elements below the children before it.
+    /// Returns the child for the key, and the total number of elements in the children before it.
     pub fn child_with_rank(&self, key: &SortKey) -> Result<(Child, u64), N::Error> {
         let mut count = 0;
         let add = |at: usize| count += read_u48(&self.branch[at + U48_BYTES..]).unwrap_or(0);
@@ -89,8 +89,8 @@ impl<N: Nodes> Search<'_, N> {
         Ok(child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))?)
     }
 
-    /// Returns whether the key belongs before the child at this offset, although it is not before
-    /// the child's separator.
+    /// Returns whether the key sorts before the first element of the child at this offset. A
+    /// truncated separator cannot decide that for a key that starts with it.
     #[cold]
     fn is_before_truncated(&self, key: &SortKey, at: usize) -> Result<bool, N::Error> {
         let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("malformed branch"))?;

@@ -101,8 +101,8 @@ impl<'c> Builder<'c> {
     }
 }
 
-/// Returns how many of these children go into the next branch. Two always do, so that each level is
-/// smaller.
+/// Returns how many of these children go into the next branch. It takes at least two if there are
+/// two, so that each level has fewer nodes than the one below.
 fn branch_length(members: &[OwnedChild]) -> usize {
     let mut bytes = 0;
     let fitting = members.iter().take_while(|member| {

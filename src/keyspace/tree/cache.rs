@@ -8,7 +8,7 @@ use super::node::{Data, Node, Nodes};
 use super::{Location, NODE_BYTES_MAX, damaged};
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// The nodes of one collection that an item of an entry has read, changed and deleted.
+/// The tree nodes of one collection that a command has read, changed or deleted.
 pub struct Cache {
     location: Location,
     next_node: u64,
@@ -19,7 +19,7 @@ pub struct Cache {
     pub(super) truncates_separators: bool,
     /// The cached nodes by number. `None` marks a deleted node.
     nodes: BTreeMap<u64, Option<Data>>,
-    /// The total length of `nodes`.
+    /// The total size in bytes of the cached nodes.
     bytes: usize,
 }
 
@@ -41,7 +41,7 @@ impl Cache {
         self.bytes
     }
 
-    /// Accounts for a node that has left `nodes`, and returns it.
+    /// Subtracts the size of a node that was removed from `nodes`, and returns the node.
     fn release(&mut self, old: Option<Option<Data>>) -> Option<Option<Data>> {
         self.bytes -= old.iter().flatten().map(|data| data.len()).sum::<usize>();
         old

@@ -49,7 +49,8 @@ pub struct Allocation {
     pub next_node: u64,
 }
 
-/// The stale entries in a sorted set's member index. The fields are stored in this order.
+/// Describes the entries of removed members that remain in a sorted set's member index until they
+/// are purged. The fields are stored in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaleMembers {
     /// The number of stale entries, at least 1.
@@ -65,8 +66,9 @@ pub struct StaleMembers {
 }
 
 impl StaleMembers {
-    /// Returns the first bytes of `front` followed by `back`, padded with zeros. The two form an
-    /// element of the score tree, and a later element never has a lower bound.
+    /// Returns a fixed-length prefix of a score tree element, padded with zeros. The element is
+    /// `front` followed by `back`. The prefixes preserve order: a later element never has a lower
+    /// one.
     pub fn bound(front: &[u8], back: &[u8]) -> [u8; BOUND_BYTES] {
         let mut bound = [0; BOUND_BYTES];
         let middle = front.len().min(BOUND_BYTES);

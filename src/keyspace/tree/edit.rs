@@ -436,9 +436,9 @@ pub(super) fn split_branch(mut members: Vec<OwnedChild>, edge: Edge, cache: &Cac
     Parts::Many(parts.collect())
 }
 
-/// Divides items with these sizes into groups of at least `least`, one group per node, by halving
-/// each group that is too large. A node that grew at an `edge` first splits off only the `least`
-/// items at that end.
+/// Divides elements or children with these sizes into groups of at least `least`, one group per
+/// node, by halving each group that is too large. A node that grew at an end of the tree (`edge`)
+/// first splits off only `least` of them at that end.
 fn cut(sizes: &[usize], least: usize, edge: Edge) -> Vec<Range<usize>> {
     let mut left: Vec<Range<usize>> = std::iter::once(0..sizes.len()).collect();
     let mut groups = Vec::new();

@@ -55,8 +55,8 @@ pub fn entries(leaf: &[u8], layout: Layout) -> Result<Vec<Entry>, StoreError> {
 
 /// Returns the entry with this name. The leaf need not be sorted.
 pub fn find(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, StoreError> {
-    // Most inserted names are new, and a substring search rules them out quickly. A larger leaf has
-    // only one entry.
+    // Most inserted names are new, and a substring search rules them out quickly. An oversized leaf
+    // skips that search, because it has only one entry to compare.
     if leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none() {
         return Ok(None);
     }

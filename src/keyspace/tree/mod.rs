@@ -75,7 +75,8 @@ const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
 /// Two nodes are merged only up to this total size, so that the result does not split again soon.
 const MERGED_NODE_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
 
-/// A branch holds at most two separators of this length, so it stays far below the row limit.
+/// The length at which separators are truncated. A branch holds at most two separators of this
+/// length, so it stays far below the row size limit.
 pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
 
 /// The tag of the rows that hold tree nodes.
@@ -97,7 +98,7 @@ pub struct Id {
 /// The common prefix of the rows that hold a collection's nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Location {
-    /// The space of the collection's database.
+    /// The row key prefix of the collection's database.
     pub space: u32,
     /// The collection's id.
     pub id: Id,

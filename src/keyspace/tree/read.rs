@@ -155,7 +155,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
             while let Some(entry) = entry_at(&leaf, at, self.layout)? {
                 at = entry.end();
                 let name = &leaf[entry.name.clone()];
-                // The leaf may have been merged with one that an earlier page visited.
+                // Elements before the cursor are skipped, because the leaf may have been merged
+                // with one that an earlier page visited.
                 if cursor == 0 || SortKey::new(Order::Hash, name).cursor() >= cursor {
                     visited += 1;
                     if !visit(Found::new(&leaf, &entry))? {

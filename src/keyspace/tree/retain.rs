@@ -46,7 +46,8 @@ struct Pass<'p, 'f> {
 }
 
 impl Pass<'_, '_> {
-    /// Returns the node itself if it lost nothing, and no bytes if it lost everything.
+    /// Filters a subtree and returns its top node, which is unchanged if no element was removed and
+    /// empty if all were.
     fn node(&mut self, level: u8, node: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         if level == 0 { self.leaf(node, ranks) } else { self.branch(level, node, ranks) }
     }
