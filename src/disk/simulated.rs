@@ -31,7 +31,7 @@ struct State {
     rng: fastrand::Rng,
     /// The files that a process sees.
     names: BTreeMap<PathBuf, Arc<Mutex<Content>>>,
-    /// The files that survive a power failure if no change in `unsynced` does.
+    /// The files that remain after a power failure that loses all directory changes in `unsynced`.
     durable_names: BTreeMap<PathBuf, Arc<Mutex<Content>>>,
     unsynced: Vec<NameChange>,
     /// Incremented by each crash, which invalidates all open files.
@@ -122,8 +122,9 @@ impl SimulatedDisk {
         self.state.lock().fail_next_write = true;
     }
 
-    /// Makes the next sync fail with EIO. Random sectors are then skipped by later syncs too,
-    /// although reads return them until the power fails.
+    /// Makes the next sync fail with EIO. A random subset of the unsynced sectors is then not
+    /// written by later syncs either, although reads return their new contents until the power
+    /// fails.
     pub fn fail_next_sync(&self) {
         self.state.lock().fail_next_sync = true;
     }

@@ -27,9 +27,9 @@ pub use format::VERSION;
 pub use reader::{ReadAt, SnapshotReader, SnapshotRows};
 pub use writer::{SnapshotSummary, SnapshotWriter};
 
-/// The largest row with its value that the format's 32-bit lengths can hold, with space for
-/// compression overhead. The keyspace allows far less, but cluster version 1 had no such guard, and
-/// every row that exists must be written.
+/// The maximum size of a row's key and value together: what the format's 32-bit lengths can hold,
+/// less a margin for compression overhead. The keyspace allows far less, but cluster version 1 did
+/// not enforce that limit, and a snapshot must be able to hold every existing row.
 pub const ROW_BYTES_MAX: usize = 3 << 30;
 
 /// Why a snapshot cannot be written or read.

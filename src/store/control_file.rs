@@ -1,4 +1,4 @@
-//! The control file, `store.control_file`, which decides whether the engine can be reused after a restart.
+//! The control file, `store.trust`, which decides whether the engine can be reused after a restart.
 //!
 //! The file is kept outside of the engine, in the directory of the transaction log. It records the
 //! index that the engine had synced, and how the last run started and ended. On any mismatch, the
@@ -31,7 +31,7 @@ pub enum RebuildReason {
     /// The engine lost data that it had synced.
     #[error("the engine is at index {applied}, but had synced index {synced_index}")]
     LostSyncedData {
-        /// The engine's marker.
+        /// The applied index that is stored in the engine.
         applied: u64,
         /// The index that the engine had synced.
         synced_index: u64,
@@ -82,7 +82,8 @@ pub fn boot_clock_ms() -> u64 {
     now.tv_sec as u64 * 1000 + now.tv_nsec as u64 / 1_000_000
 }
 
-/// The mark during a rebuild. It is stored on disk and compared at startup, so it must not change.
+/// The reason to rebuild that the control file holds while a rebuild runs. The text is stored on
+/// disk and compared at startup, so it must not change.
 pub(super) const REBUILD_MARK: &str = "a rebuild was interrupted";
 
 /// The contents of the control file.
@@ -105,7 +106,7 @@ pub(super) struct ControlState {
 /// The progress of a stopped rebuild. The engine holds exactly the source's rows up to `last`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RebuildProgress {
-    /// Identifies the source of the rows. Never empty.
+    /// Identifies the snapshot that the rows come from. Never empty.
     pub source: Vec<u8>,
     /// The last row key that was written to the engine.
     pub last: Vec<u8>,

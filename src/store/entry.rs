@@ -46,8 +46,8 @@ struct Savepoint {
     begin: usize,
 }
 
-/// Returns whether the row's last write precedes the savepoint. Higher numbers belong to savepoints
-/// that were nested in it.
+/// Returns whether the row has not been written since `savepoint` was opened, so that it needs an
+/// undo record. Writes with a higher number were made by savepoints nested in that one.
 fn is_before(written: &Option<Written>, savepoint: u32) -> bool {
     written.as_ref().is_none_or(|written| written.savepoint < savepoint)
 }
@@ -137,8 +137,8 @@ impl EntryRows {
     }
 }
 
-/// Copies a long value that is a slice of a log entry, which it would otherwise keep in memory.
-/// Short values are copied at commit.
+/// Copies a long value that is a slice of a log entry, because the slice would keep the whole entry
+/// in memory. Short values are copied at commit.
 fn owned(value: Bytes) -> Bytes {
     match value.len() <= COPIED_BYTES_MAX || value.is_unique() {
         true => value,
@@ -182,9 +182,9 @@ impl Rows for EntryRows {
     ) -> Result<(), StoreError> {
         let mut memtables = self.memtables();
         if !memtables.request_sort(first, end) {
-            // Sorting needs the write lock, so this must not happen inside another scan. It cannot:
-            // an outer scan of bulk rows has already sorted them, and no caller scans bulk rows
-            // from inside a scan of non-bulk rows.
+            // Sorting needs the write lock, so it would deadlock inside another scan. That cannot
+            // happen: an outer scan of bulk rows (user keys and collection nodes) has already
+            // sorted them, and no caller scans bulk rows from inside a scan of other rows.
             drop(memtables);
             self.shared.sort_memtables();
             memtables = self.memtables();
@@ -253,7 +253,8 @@ impl RowsMut for EntryRows {
         };
         let outer = self.savepoints.last().map(|outer| outer.number);
         let undo_log = self.undo_log.drain(begin..);
-        // The enclosing savepoint keeps only the records of rows that it has not written itself.
+        // The enclosing savepoint takes over the undo records, except for rows that it wrote
+        // itself: it already has older records of those.
         if let Some(outer) = outer {
             let new: Vec<_> = undo_log.filter(|(_, before)| is_before(before, outer)).collect();
             self.undo_log.extend(new);

@@ -2,17 +2,18 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// The space of the store's internal rows. It sorts after all other spaces.
+/// The space (four-byte key prefix) of the store's internal rows. It sorts after all other spaces.
 pub const LOCAL_SPACE: u32 = u32::MAX;
 
-/// The lowest key of the local space.
+/// The lowest possible key of an internal row.
 pub(super) const LOCAL_FIRST: [u8; 4] = LOCAL_SPACE.to_be_bytes();
 
-/// The key of the marker: the index of the state that the engine holds, as a little-endian u64.
+/// The key of the marker row, which stores the index of the last log entry whose changes are all in
+/// the engine, as a little-endian u64.
 pub(super) const MARKER: &[u8] = b"\xff\xff\xff\xffapplied";
 
-/// The key of the flush-in-progress row. Its value is the flush's target index, as a little-endian
-/// u64.
+/// The key of a row that exists only while a flush is partly applied. Its value is the log index
+/// that the engine will have after the flush, as a little-endian u64.
 pub(super) const FLUSHING: &[u8] = b"\xff\xff\xff\xffdraining";
 
 const RETIRED: &[u8] = b"\xff\xff\xff\xffretired";
@@ -24,7 +25,8 @@ pub(super) const RETIRED_END: &[u8] = b"\xff\xff\xff\xffretiree";
 /// The lower bound of the keys from [`retired`].
 pub(super) const RETIRED_FIRST: &[u8] = RETIRED;
 
-/// Returns the key of the row that marks a space as retired but not yet purged.
+/// Returns the key of the row that records that a space (key prefix) is no longer used, and that
+/// its rows still have to be deleted.
 pub(super) fn retired(space: u32) -> Bytes {
     let mut row = BytesMut::with_capacity(RETIRED.len() + 4);
     row.put_slice(RETIRED);
@@ -32,13 +34,14 @@ pub(super) fn retired(space: u32) -> Bytes {
     row.freeze()
 }
 
-/// Extracts the space from a key created by [`retired`].
+/// Extracts the space (key prefix) from a key created by [`retired`].
 pub(super) fn retired_space(row: &[u8]) -> Option<u32> {
     let space = row.strip_prefix(RETIRED)?;
     Some(u32::from_be_bytes(space.try_into().ok()?))
 }
 
-/// Returns the inclusive start and exclusive end of a space's keys. The last space has no end.
+/// Returns the inclusive start and exclusive end of the keys with the prefix `space`. The highest
+/// prefix has no end.
 pub(super) fn space_range(space: u32) -> ([u8; 4], Option<[u8; 4]>) {
     (space.to_be_bytes(), space.checked_add(1).map(u32::to_be_bytes))
 }

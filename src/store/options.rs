@@ -9,15 +9,16 @@ pub struct StoreOptions {
     pub memtable_bytes: usize,
     /// The memory limit for all memtables together. See [`super::MemtableUsage`].
     pub memtables_bytes_max: usize,
-    /// The directory for memtables that a long-lived view blocks when memory runs low. The files
-    /// are unlinked at once, so no cleanup is needed. With `None`, such memtables stay in memory
-    /// and writes stall when it is full.
+    /// The directory to which memtables are spilled when memory runs low and a long-lived view
+    /// prevents their flush. The files are unlinked at once, so no cleanup is needed. With `None`,
+    /// such memtables stay in memory, and writes stall at the memory limit.
     pub spill_directory: Option<PathBuf>,
     /// The size of the row cache, or 0 to disable it.
     pub cache_bytes: u64,
-    /// The maximum number of rows in one engine batch.
+    /// The maximum number of rows in one atomic write to the engine.
     pub flush_batch_rows: usize,
-    /// A flush of at least this many rows uses ingestion, if the engine supports it.
+    /// A flush of at least this many rows writes them directly to new engine files (bulk
+    /// ingestion), if the engine supports that.
     pub ingest_rows_min: usize,
 }
 

@@ -25,10 +25,11 @@ const CACHED_ROW_BYTES_MAX: usize = u16::MAX as usize;
 const OVERHEAD_BYTES: usize = 64;
 /// The limit of a row's use count.
 const USES_MAX: u8 = 3;
-/// The clock hand skips at most this many rows per eviction.
+/// An eviction skips at most this many recently used rows. It then evicts the next row, whatever
+/// its use count.
 const SKIPPED_MAX: usize = 64;
-/// Each shard has its own lock and table. Resizing a table blocks the shard, so there are enough
-/// shards to keep each below twice this size.
+/// The target size of a shard, which has its own lock and hash table. Resizing a table blocks its
+/// shard, so the cache has enough shards to keep each below twice this size.
 const SHARD_BYTES: usize = 2 << 20;
 /// A table shrinks when its capacity exceeds its length by this factor.
 const SHRINK_FACTOR: usize = 4;

@@ -30,8 +30,8 @@ pub enum StoreError {
     /// The state is being rebuilt, or was rebuilt after this view was taken.
     #[error("the store is being rebuilt from a snapshot")]
     Replaced,
-    /// The item that is being applied exceeded its budget. It is rolled back, and the node
-    /// continues.
+    /// The command or transaction that is being applied exceeded its budget. It is rolled back, and
+    /// the node continues.
     #[error("the command exceeded its budget")]
     OverBudget,
 }
@@ -134,11 +134,12 @@ pub trait RowsMut: Rows {
     fn delete(&mut self, row: &[u8]);
     /// Like [`Rows::touch`], for rows that are about to be modified.
     fn expect(&mut self, _rows: &RowList) {}
-    /// Hints that `first..=last`, within one space, is permanently empty, so that later entries can
-    /// skip its tombstones when they scan. Only the latest range of each space is kept.
+    /// Hints that `first..=last` is permanently empty, so that later entries can skip its
+    /// tombstones when they scan. Both keys must be in the same space (key prefix). Only the latest
+    /// range of each space is kept.
     fn declare_empty(&mut self, _first: Bytes, _last: Bytes) {}
-    /// Retires a whole space in constant time. Its rows must never be read or written again. The
-    /// store purges them in the background.
+    /// Discards all rows with the key prefix `space` in constant time. They must never be read or
+    /// written again. The store deletes them in the background.
     fn retire_space(&mut self, space: u32);
     /// Opens a savepoint. Savepoints can be nested.
     fn begin_savepoint(&mut self);

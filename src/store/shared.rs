@@ -36,10 +36,12 @@ pub(super) struct Shared {
     pub unflushed: Arc<UsageCounters>,
     /// Lock order: this is locked before `memtables`.
     pub flusher: Mutex<Flusher>,
-    /// The number of urgent threads that are waiting for `flusher`.
+    /// The number of threads that are waiting for `flusher` to start a rebuild. A flush should not
+    /// pause while one waits.
     pub flush_waiters: AtomicUsize,
     pub entry_open: AtomicBool,
-    /// The current number of rows per engine batch.
+    /// The current number of rows that a flush writes to the engine at once. It adapts to the
+    /// engine's speed.
     pub batch_rows: AtomicUsize,
 }
 
@@ -111,9 +113,10 @@ impl Shared {
         self.cache.as_ref().and_then(|cache| cache.get(key))
     }
 
-    /// Passes the current value to `look`, for a writer. The value is not cached, because a
-    /// memtable will soon shadow it and it would only evict another row. On a miss, `fetch` reads
-    /// the engine (see [`Shared::get_from_engine`]).
+    /// Passes a row's current value to `look`, for a caller that is about to modify the row. The
+    /// value is not cached: the new value in the memtable will soon hide it, so caching would only
+    /// evict another row. If the row is not in memory, `fetch` reads the engine (see
+    /// [`Shared::get_from_engine`]).
     pub fn peek_for_write<R>(
         &self,
         memtables: &Memtables,
@@ -133,7 +136,8 @@ impl Shared {
         Ok(look(fetch(key.row())?.as_deref()))
     }
 
-    /// Returns the current value for a writer, without caching it.
+    /// Returns a row's current value without caching it, for a caller that is about to modify the
+    /// row.
     pub fn get_for_write(
         &self,
         memtables: &Memtables,
@@ -246,8 +250,8 @@ impl Store {
         self.shared.memtables.read().frozen.len()
     }
 
-    /// Requests sorted order for all rows. Returns whether they are already sorted or can be sorted
-    /// quickly.
+    /// Announces a scan of all rows, so that new memtables are kept sorted. Returns whether the
+    /// existing ones are already sorted or can be sorted quickly.
     pub fn request_sort(&self) -> bool {
         self.shared.memtables.read().request_sort(&[], None)
     }
@@ -280,7 +284,8 @@ impl Store {
             .shared
             .update_control_file(|control| control.synced_index = control.synced_index.max(flushed))
         {
-            // The old file is intact. The log is merely retained until the next sync.
+            // The old control file is intact. The only cost is that old log entries are kept until
+            // the next sync.
             Err(StoreError::Io(error)) if is_full_disk(&error) => {}
             changed => changed?,
         }

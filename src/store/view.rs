@@ -17,7 +17,7 @@ use super::merge::scan_merged;
 use super::rows::{RowList, Rows, StoreError};
 use super::shared::{Shared, Store};
 
-/// Limits the end of a scan so that it excludes the local space.
+/// Limits the end of a scan so that it excludes the store's internal rows.
 pub(super) fn clamp(end: Option<&[u8]>) -> &[u8] {
     end.map_or(&LOCAL_FIRST, |end| end.min(&LOCAL_FIRST))
 }
@@ -117,8 +117,9 @@ impl Store {
         ReadView { shared: &self.shared, memtables, may_wait, may_sort }
     }
 
-    /// Returns a long-lived view of the current state. Panics during a rebuild, which only the
-    /// thread that applies entries can rule out. Other threads use [`Store::freeze_if_ready`].
+    /// Returns a long-lived view of the current state. Panics during a rebuild. Only the thread
+    /// that applies entries can be sure that no rebuild is running, so other threads use
+    /// [`Store::freeze_if_ready`].
     pub fn freeze(&self) -> FrozenView {
         self.freeze_if_ready().expect("no rebuild is in progress")
     }
@@ -158,8 +159,8 @@ impl FrozenView {
         self.applied
     }
 
-    /// Visits the rows that belong in a snapshot, in ascending order from `first`. The local space
-    /// and retired spaces are excluded.
+    /// Visits the rows that belong in a snapshot, in ascending order from `first`. It skips the
+    /// store's internal rows, and discarded rows that are waiting to be deleted (retired spaces).
     pub fn export_rows(
         &self,
         first: &[u8],
@@ -223,7 +224,8 @@ impl FrozenView {
         let visit = &mut skip_tombstones(visit);
         let scanned =
             scan_merged(memtables, &*self.shared.engine, first, Some(end), reverse, visit);
-        // Check after the scan, which proves that all visited rows belong to this view's state.
+        // Check for a rebuild after the scan. If none has started by now, all visited rows belong
+        // to this view's state.
         self.check()?;
         self.shared.record_corruption(scanned)
     }

@@ -87,7 +87,8 @@ impl BlockBuffer {
     }
 
     fn grow(&mut self, length: usize) {
-        // Large saves are rare and their buffer is freed afterwards, so they get no spare capacity.
+        // Large log writes are rare and their buffer is freed afterwards, so they get no spare
+        // capacity.
         let spare = if length <= DOUBLED_BYTES_MAX { length } else { 0 };
         let mut buffer = vec![0; length + spare + 2 * BLOCK];
         let first = buffer.as_ptr().align_offset(BLOCK);

@@ -126,7 +126,8 @@ fn a_valid_record_after_a_hole_in_the_unsynced_tail_is_discarded() {
 
 #[test]
 fn damage_below_the_synced_offset_stops_with_file_and_offset() {
-    // Record 3 proves that records 1 and 2 were synced, even if it is found after the corruption.
+    // Record 3 stores a synced offset that covers records 1 and 2. Recovery must use it even though
+    // record 3 follows the corruption.
     for (record, lost) in [(0, 0..32), (0, 40..41), (1, 0..1500), (1, 1000..1001)] {
         let (disk, starts) = four_records();
         alter(&disk, 1, |bytes| {
@@ -224,8 +225,8 @@ fn a_last_record_lost_from_a_full_segment_stops() {
     let disk = many_segments();
     let bytes = disk.contents(&segment(2)).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
-    // Zeroing the last record looks like a regular end, but the next segment's checkpoint reveals
-    // it.
+    // A segment whose last record is zeroed looks complete, but the next segment's checkpoint
+    // reveals the loss.
     let last = (0..end - 24)
         .step_by(8)
         .rfind(|at| bytes[at + 12] == 1 && bytes[at + 16..at + 24] == 2u64.to_le_bytes())

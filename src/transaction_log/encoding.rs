@@ -111,8 +111,9 @@ pub(super) fn seal_record(
     header[0..4].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// Appends a record with a blank header and a padded body; [`seal_record`] completes it. `after` is
-/// the log's last position after the save's reset and truncation.
+/// Encodes one atomic log update (a `Save`) as a record with a blank header and a padded body;
+/// [`seal_record`] completes it. `after` is the log's last position once the update's reset and
+/// truncation are applied, before its entries are appended.
 pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
     out.reserve(save.entries.iter().map(|entry| entry.value.size_bytes()).sum::<usize>() + 512);
     let start = begin(out);
@@ -190,7 +191,7 @@ pub(super) fn decode_checkpoint(body: &[u8]) -> Option<Checkpoint> {
     cursor.is_at_end().then_some(checkpoint)
 }
 
-/// A decoded save record, without its entries.
+/// A decoded record of one atomic log update (a `Save`), without its entries.
 #[derive(Clone, Debug)]
 pub(super) struct SaveRecord {
     pub reset_to: Option<Position>,

@@ -42,7 +42,8 @@ pub(super) struct Change {
     pub after: Position,
     /// The number of appended entries.
     pub count: u64,
-    /// The ballots of the appended entries, as runs with their first index.
+    /// The ballots of the appended entries, run-length encoded: each pair gives the index at which
+    /// a ballot starts.
     pub runs: Vec<(Index, Ballot)>,
     pub segment: u64,
     pub offset: u64,
@@ -102,7 +103,7 @@ impl LogIndex {
         self.position_at(self.last).expect("the last index is the base or has a run")
     }
 
-    /// Returns the ballot runs of the retained entries.
+    /// Returns the ballots of the retained entries, each with the index at which it starts.
     pub fn ballots(&self) -> Vec<(Index, Ballot)> {
         self.runs.iter().copied().collect()
     }
@@ -165,8 +166,9 @@ impl LogIndex {
         self.last = from.previous();
     }
 
-    /// Returns the records that hold `from..=to`, each with its last live index, until their total
-    /// size reaches `bytes_max`. Returns at least one if the log contains `from`.
+    /// Returns the records that hold `from..=to`, until their total size reaches `bytes_max`. Each
+    /// comes with the index of its last entry that was not truncated. Returns at least one if the
+    /// log contains `from`.
     pub fn records(&self, from: Index, to: Index, bytes_max: usize) -> Vec<(IndexedRecord, Index)> {
         let mut found = Vec::new();
         let mut bytes = 0;
@@ -180,8 +182,8 @@ impl LogIndex {
                 break;
             }
             let last = self.records.get(at + 1).map_or(self.last, |next| next.first.previous());
-            // The first record may mostly hold entries before `from`. It is not counted, so that
-            // the next record is returned too.
+            // The first record may mostly hold entries before `from`. Its size then does not count
+            // toward `bytes_max`, so that the next record is returned too.
             bytes += if location.first < from { 0 } else { location.length as usize };
             found.push((location, last));
         }

@@ -23,8 +23,8 @@ use crate::planted::{Bug, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
-/// The size of the segment that starts when the cluster version is raised. It is small because
-/// writes wait while it is filled with zeros.
+/// The size of the segment that is started by a cluster version upgrade. It is small because writes
+/// wait while it is filled with zeros.
 const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
 /// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
@@ -39,7 +39,7 @@ pub struct TransactionLog {
     preparer: SegmentPreparer,
     index: Arc<RwLock<LogIndex>>,
     active: Active,
-    /// The state as of the last encoded save.
+    /// The durable Paxos state, including updates that are encoded but not yet written.
     state: DurableState,
     chosen: Index,
     last: Position,
@@ -189,11 +189,9 @@ impl TransactionLog {
         }
     }
 
-    /// Deletes the log in `directory`, if there is one. This is safe only for a log without a
-    /// membership, because any other log holds promises. An interrupted wipe can be repeated.
-    ///
-    /// # Errors
-    /// [`LogError::Io`].
+    /// Deletes the log in `directory`, if there is one. This is safe only if the log records no
+    /// cluster membership yet, because any other log holds Paxos promises. An interrupted wipe can
+    /// be repeated.
     pub fn wipe(disk: &dyn Disk, directory: &Path) -> Result<(), LogError> {
         for id in segment_ids(disk, directory)? {
             remove_durably(disk, directory, id)?;
@@ -216,10 +214,8 @@ impl TransactionLog {
         self.preparer.clone()
     }
 
-    /// Appends one save. It is durable after [`TransactionLog::sync`].
-    ///
-    /// # Errors
-    /// See [`TransactionLog::append_all`].
+    /// Appends one `Save`, an atomic update of the entries and the Paxos state. It is durable after
+    /// [`TransactionLog::sync`].
     pub fn append(&mut self, save: &Save) -> Result<(), LogError> {
         self.append_all(std::slice::from_ref(save))
     }

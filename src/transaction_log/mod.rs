@@ -95,10 +95,11 @@ pub struct Recovered {
     pub base: Position,
     /// The index of the last entry, or `base.index` if the log is empty.
     pub last: Index,
-    /// The index up to which entries are known to be chosen: the highest saved hint, clamped to
-    /// `base.index..=last`.
+    /// The index up to which entries are known to be chosen: the highest chosen index in any
+    /// record, clamped to `base.index..=last`.
     pub chosen: Index,
-    /// The ballots of the retained entries, as runs with their first index.
+    /// The ballots of the retained entries, run-length encoded: each pair gives the index at which
+    /// a ballot starts.
     pub ballots: Vec<(Index, Ballot)>,
     /// The torn tail that was discarded, if there was one.
     pub torn_tail: Option<TornTail>,

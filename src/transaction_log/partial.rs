@@ -1,7 +1,7 @@
 //! A view of a damaged log that shows only its readable part, for disaster recovery.
 //!
-//! The view hides segments and ends one segment early. It never changes the log's files, so the
-//! node still refuses to start from them: it may have forgotten what it promised.
+//! The view can hide whole segments and the damaged end of one segment. It never changes the log's
+//! files, so the node still refuses to start from them, because it may have lost Paxos promises.
 
 use std::io;
 use std::ops::RangeBounds;
@@ -17,12 +17,13 @@ pub struct PartialLog {
     directory: PathBuf,
     /// The names of the visible segments. Their order is that of the log.
     names: Vec<String>,
-    /// This segment reads as zeros from this offset on.
+    /// The damaged segment, and the offset from which it reads as zeros.
     cut: Option<(PathBuf, u64)>,
 }
 
 impl PartialLog {
-    /// Returns the records before `offset` of the segment `file`, or `None` if there are none.
+    /// Returns a view of the log that ends at `offset` in the segment `file`, or `None` if no
+    /// records precede that point.
     pub fn before(disk: &Arc<dyn Disk>, file: &Path, offset: u64) -> Option<PartialLog> {
         let name = name_of(file)?;
         // A segment is of no use without its first record, the checkpoint.
@@ -99,10 +100,11 @@ impl Disk for PartialLog {
     }
 }
 
-/// A segment that discards writes. Opening a log rewrites its tail, which recovery does not need.
+/// A segment that ignores writes. Opening a log rewrites its tail, but disaster recovery only reads
+/// and must leave the files unchanged.
 struct PartialSegment {
     file: Arc<dyn DiskFile>,
-    /// From this offset on, the segment reads as zeros without end.
+    /// If set, all reads from this offset on return zeros, even past the end of the file.
     end: Option<u64>,
 }
 

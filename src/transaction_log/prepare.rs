@@ -19,15 +19,16 @@ use super::segment::{PREPARING_NAME, segment_path, spare_path};
 use crate::disk::{BLOCK_BYTES, Disk, DiskFile, Open};
 
 const SLICE_BYTES: u64 = 256 << 10;
-/// The ratio of zero-filled bytes to appended bytes when no file is ready. Filling starts once
-/// 1/[`START_DIVISOR`] of the active segment is used. The ratio is just high enough to finish in
-/// time, because a burst of writes would delay the log's syncs.
+/// How fast the next segment is filled with zeros when no file is ready, as a ratio to the bytes
+/// appended to the log. Filling starts once 1/[`START_DIVISOR`] of the active segment is used. The
+/// ratio is just high enough to finish in time, because a burst of writes would delay the log's
+/// syncs.
 const FILLED_PER_APPENDED: (u64, u64) = (5, 4);
 /// The number of files that are prepared while the log is idle, once it has rolled over and
 /// segments have their full size. While segments still grow, only one is prepared.
 const IDLE_FILES: usize = 2;
-/// Preparation starts when more than one over this number of the active segment is used. A log that
-/// stays smaller may never need another segment.
+/// Preparation of the next segment starts when more than `1 / START_DIVISOR` of the active segment
+/// is used. A log that stays smaller may never need another segment.
 const START_DIVISOR: u64 = 8;
 /// The maximum number of spare files. Compaction after two snapshots frees about this many.
 const SPARES_MAX: usize = 8;
@@ -51,7 +52,8 @@ struct Shared {
     active_bytes: AtomicU64,
     /// Whether the log has rolled over to a new segment since it was opened.
     has_rolled_over: AtomicBool,
-    /// Whether idle preparation found the disk full.
+    /// Whether the disk was full when a file was prepared ahead of need. If so, that is not tried
+    /// again until the next rollover.
     found_full: AtomicBool,
 }
 
@@ -110,13 +112,9 @@ impl SegmentPreparer {
         Ok(())
     }
 
-    /// Fills one slice of a future segment if one is due. Returns whether another slice is due now.
-    /// `is_idle` means that the log is idle and the disk has free space.
-    ///
-    /// # Errors
-    /// [`LogError::Full`] if the disk has no space for the segment. The caller should report it;
-    /// appends to the active segment continue, and a later call retries. Any other error means that
-    /// the disk is failing.
+    /// Writes one more slice of zeros to a future segment, if the preparation schedule calls for
+    /// it. Returns whether the caller should call again at once. `is_idle` means that the log is
+    /// idle and the disk has free space.
     pub fn prepare_step(&self, is_idle: bool) -> Result<bool, LogError> {
         let Shared { next, spares, .. } = &*self.shared;
         let (mut next, next_bytes) = (next.lock(), self.next_bytes());
@@ -137,7 +135,8 @@ impl SegmentPreparer {
             return Ok(false);
         }
         match self.fill_slice(&mut next, bytes) {
-            // Do not report it yet, because space may be freed before the file is needed.
+            // Do not report the full disk yet, because space may be freed before the file is
+            // needed.
             Err(LogError::Full { .. }) if !self.is_half_full() => Ok(false),
             filled => filled,
         }

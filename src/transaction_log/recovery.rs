@@ -77,8 +77,9 @@ pub(super) fn recover(
         let mut segment = Segment { file, path, seed, length_bytes, end: 0 };
         let mut scan = Scan::new(&segment, id);
         let end = scan.replay_records(&mut replay)?;
-        // A recycled file has stale data after its records, so that region proves nothing. A
-        // missing record is detected through the end offset in the next segment's checkpoint.
+        // A recycled file has stale data after its records, so non-zero bytes there are no sign of
+        // damage. A missing record is detected through the end offset in the next segment's
+        // checkpoint.
         let remainder = match is_last || header.is_zeroed {
             true => scan.examine_tail(end, header.is_zeroed)?,
             false => Tail::NONE,
@@ -295,8 +296,8 @@ impl<'a> Scan<'a> {
             if !header.matches(body) {
                 break;
             }
-            // The checksum is valid, so the record was written this way. If it is inconsistent,
-            // that is corruption rather than a torn write.
+            // The checksum is valid, so the record was written completely. If its contents are
+            // inconsistent, that is corruption rather than a torn write.
             let is_first = offset == RECORDS_START;
             let taken = match header.kind {
                 RecordKind::Checkpoint if is_first => replay.checkpoint(body),

@@ -94,8 +94,8 @@ impl SegmentHeader {
             block.extend_from_slice(&(name.len() as u16).to_le_bytes());
             block.extend_from_slice(name.as_bytes());
         }
-        // A random salt makes the seed unpredictable, so a client cannot store a value that looks
-        // like a valid record.
+        // A random salt makes this header's checksum, which seeds the record checksums,
+        // unpredictable. A client therefore cannot store a value that looks like a valid record.
         block.extend_from_slice(&fastrand::u64(..).to_le_bytes());
         block.resize(SEGMENT_HEADER_BYTES, 0);
         let crc = crc32c::crc32c(&block);

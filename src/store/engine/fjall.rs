@@ -112,10 +112,10 @@ impl FjallEngine {
         self.files.read().clone().ok_or_else(|| StoreError::Engine("fjall is closed".into()))
     }
 
-    /// Triggers compactions and the deletion of obsolete files by forcing a flush of fjall's write
-    /// buffer, which schedules one compaction per worker. An ingestion schedules only one, which
-    /// does nothing if another compaction holds its tables, and leaves the journal and replaced
-    /// tables on disk.
+    /// Triggers compactions and the deletion of obsolete files. It forces a flush of fjall's write
+    /// buffer, which schedules one compaction per worker. An ingestion alone is not enough: it
+    /// leaves the journal and replaced tables on disk, and schedules only one compaction, which
+    /// does nothing if another one is using the same tables.
     fn request_compactions(rows: &Keyspace) -> fjall::Result<()> {
         rows.remove(UNUSED_KEY)?;
         rows.rotate_memtable().map(drop)
@@ -163,7 +163,8 @@ fn is_full(directory: &Path) -> bool {
     statvfs(directory).is_ok_and(|stat| stat.f_bavail * stat.f_frsize < FREE_BYTES_MIN)
 }
 
-/// Returns the fjall key for a row, and the key suffix that must be stored before the value.
+/// Returns the fjall key for a row, and the part of a long row key that does not fit in it. That
+/// part must be stored in front of the value.
 fn stored(row: &[u8]) -> (Bytes, &[u8]) {
     match row.split_at_checked(PLAIN_BYTES) {
         None | Some((_, [])) => (Bytes::copy_from_slice(row), &[]),
@@ -204,9 +205,10 @@ impl Ingest for FjallEngine {
                     None => ingestion.write_tombstone(&row[..])?,
                 }
             }
-            // After a kill, fjall replays the journal entries that are newer than all its tables.
-            // The marker is never removed, so compaction cannot drop these tables together with
-            // their tombstones.
+            // After a kill, fjall replays the journal entries that are newer than all its tables,
+            // so the ingested tables must not vanish. The row with the applied index is never
+            // deleted, so compaction cannot drop these tables entirely together with their
+            // tombstones.
             ingestion.finish()?;
             self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
             let journal_grows = database.journal_disk_space()? > JOURNAL_BYTES_MAX;

@@ -20,9 +20,9 @@ const FRAME_BYTES: usize = 8 + 1 + 8 + 8 + 4;
 /// A complete journal.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::store) struct Journal {
-    /// The value of the marker before the flush.
+    /// The engine's applied index before the flush.
     pub from: u64,
-    /// The value of the marker after the flush.
+    /// The engine's applied index after the flush.
     pub end: u64,
     pub changes: Vec<Change>,
 }

@@ -1,15 +1,17 @@
-//! Flushes frozen memtables to the engine, and purges the rows of retired spaces.
+//! Flushes frozen memtables to the engine, and deletes the rows of retired spaces (key prefixes
+//! that are no longer used).
 //!
 //! A flush takes the oldest memtable, or several if more are waiting, through the steps below. If
-//! the process is killed between any two steps, startup restores the engine to an entry boundary.
+//! the process is killed between any two steps, startup restores the engine to the state after a
+//! whole log entry.
 //! 1. All rows are written to the flush journal.
 //! 2. The rows are applied in sorted batches. The first batch also sets the flush-in-progress row.
-//!    The last batch sets the marker and removes that row.
+//!    The last batch removes that row and sets the marker row, which holds the applied index.
 //! 3. [`Engine::flush`] is called, because until then a kill may lose any suffix of the batches.
 //! 4. The journal is removed and the memtables are dropped.
 //!
 //! If the engine supports [`Ingest`], a large flush is a single atomic ingestion that includes the
-//! marker.
+//! marker row.
 
 pub(super) mod journal;
 pub(super) mod state;
@@ -44,7 +46,8 @@ const BATCH_US_MIN: u64 = 3_000;
 /// The minimum batch size, in rows.
 const BATCH_ROWS_MIN: usize = 16;
 
-/// An ingestion offers to pause after this many rows, which take about a millisecond.
+/// An ingestion calls the throttling callback each time it has written this many rows, which take
+/// about a millisecond.
 const INGEST_CHUNK_ROWS: usize = 1024;
 
 /// The number of flushed rows added to the row cache per lock acquisition. It is small so that the
@@ -66,8 +69,8 @@ pub enum FlushProgress {
     Idle,
     /// Part of a flush was done, and more may remain.
     Worked,
-    /// Work other than flushing was done: rows of a retired space were purged, or a memtable was
-    /// spilled.
+    /// Work other than flushing was done: discarded rows were deleted from the engine, or a
+    /// memtable was spilled to a file.
     Maintenance,
     /// A flush completed. The engine holds the state at this index.
     Flushed(u64),
@@ -82,7 +85,7 @@ impl FlushProgress {
     }
 }
 
-/// The limits that a flush step must respect.
+/// The limits for one unit of flush work.
 pub struct FlushLimits<'a> {
     /// Returns the index up to which the local transaction log is durable. See
     /// [`Store::flush_step`].
@@ -107,7 +110,8 @@ fn checksummed_change(row: Bytes, value: Option<&Bytes>) -> Change {
     (row, value)
 }
 
-/// Returns the changes that complete a flush: set the marker and remove the flush-in-progress row.
+/// Returns the changes that complete a flush: they set the engine's applied index to `end` and
+/// remove the flush-in-progress row.
 pub(in crate::store) fn index_changes(end: u64) -> [Change; 2] {
     let end = if plants(Bug::IndexBehindRows) { end - 1 } else { end };
     [local_index(MARKER, end), (Bytes::from_static(FLUSHING), None)]
@@ -131,8 +135,9 @@ pub(in crate::store) fn apply_journal(
 }
 
 impl Store {
-    /// Adapts the batch size to the duration of the last step, so that readers are not blocked for
-    /// long. If this is never called, batches have the maximum size.
+    /// Adapts the number of rows per engine write to the duration of the last flush step, in
+    /// microseconds, so that readers are not blocked for long. If this is never called, the maximum
+    /// number is used.
     pub fn adapt_batch_size(&self, us: u64) {
         let shared = &*self.shared;
         let rows = shared.batch_rows.load(Ordering::Relaxed);
@@ -146,8 +151,8 @@ impl Store {
         shared.batch_rows.store(rows, Ordering::Relaxed);
     }
 
-    /// Estimates the bytes that the next step writes before it pauses. The step may write more if
-    /// it combines several memtables.
+    /// Estimates the bytes that the next flush step writes before it pauses. The step may write
+    /// more if it combines several memtables.
     pub fn flush_step_bytes(&self) -> usize {
         let in_progress = self.shared.flusher.lock().current.is_some();
         let memtables = self.shared.memtables.read();
@@ -157,7 +162,7 @@ impl Store {
         }
     }
 
-    /// Returns whether another thread is waiting for the current step to end.
+    /// Returns whether another thread is waiting for the current flush step to end.
     pub fn flush_is_awaited(&self) -> bool {
         self.shared.flush_waiters.load(Ordering::Relaxed) > 0
     }
@@ -198,7 +203,8 @@ impl Flusher {
             return match self.start_memtables(shared, limits)? {
                 FlushProgress::Idle => match spill(shared, limits)? {
                     FlushProgress::Maintenance => Ok(FlushProgress::Maintenance),
-                    // Purge even if the spill found the disk full, because purging frees space.
+                    // Delete discarded rows even if the spill found the disk full, because that
+                    // frees disk space.
                     none => match self.purge(shared)? {
                         FlushProgress::Idle => Ok(none),
                         purged => Ok(purged),
@@ -236,7 +242,8 @@ impl Flusher {
     }
 
     /// Starts to flush the oldest eligible memtables together, so that a row present in several is
-    /// written once. A large flush is ingested at once; any other is written to the journal.
+    /// written once. A large flush is completed here by one bulk ingestion. Otherwise this writes
+    /// only the journal, and later steps apply the rows.
     fn start_memtables(
         &mut self,
         shared: &Shared,
@@ -297,8 +304,9 @@ impl Flusher {
         Ok(FlushProgress::Worked)
     }
 
-    /// Removes one batch of a retired space's rows from the engine. This is safe while views exist,
-    /// because a retirement that has reached the engine is visible to all of them.
+    /// Deletes one batch of rows of a retired space (a discarded key prefix) from the engine. This
+    /// is safe while views exist: once the engine records the space as retired, every view sees it
+    /// as retired too.
     fn purge(&mut self, shared: &Shared) -> Result<FlushProgress, StoreError> {
         let Some(&space) = self.retired.first() else { return Ok(FlushProgress::Idle) };
         let (first, end) = space_range(space);
@@ -357,8 +365,8 @@ fn report_progress(shared: &Shared, bytes: usize, rows: usize, all: usize) {
     shared.unflushed.written.store(written_bytes as usize, Ordering::Relaxed);
 }
 
-/// Ingests the changes and the marker `end` atomically. `memtables_bytes` is the size of the
-/// memtables that the changes come from.
+/// Ingests the changes and the new applied index `end` atomically. `memtables_bytes` is the size of
+/// the memtables that the changes come from.
 fn ingest(
     shared: &Shared,
     engine: &dyn Ingest,
@@ -373,7 +381,8 @@ fn ingest(
     };
     let checksummed =
         |change: &ChangeRef| checksummed_change(Bytes::copy_from_slice(change.row), change.value);
-    // Ingested rows must be sorted, so the marker is inserted among the store's internal rows.
+    // Ingested rows must be sorted, so the row with the applied index is inserted at its position
+    // among the store's internal rows.
     let marker_position = changes.partition_point(|change| *change.row < *MARKER);
     let (before, after) = changes.split_at(marker_position);
     let (all, mut bytes) = (changes.len(), 0);
@@ -398,8 +407,8 @@ fn ingest(
     Ok(())
 }
 
-/// Adds flushed rows to the row cache, since recently written rows are likely to be read. The
-/// cached values stay shadowed while this or a newer memtable holds the row.
+/// Adds flushed rows to the row cache, since recently written rows are likely to be read. Reads
+/// check the memtables first, so a cached value is not used while any memtable holds the row.
 fn cache_flushed(shared: &Shared, changes: &[ChangeRef]) {
     let _memtables = shared.memtables.read();
     shared.cache_rows(changes);
@@ -421,8 +430,8 @@ fn merged<'a>(older: Vec<ChangeRef<'a>>, newer: Vec<ChangeRef<'a>>) -> Vec<Chang
     all
 }
 
-/// Spills the oldest memtable that a frozen view blocks, if memtables use too much memory. Returns
-/// `Idle` if there is nothing to spill.
+/// If memtables use too much memory, moves to a file the oldest one whose flush is blocked by a
+/// frozen view. Returns `Idle` if there is nothing to spill.
 fn spill(shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
     let Some(directory) = &shared.options.spill_directory else { return Ok(FlushProgress::Idle) };
     let memtable = {

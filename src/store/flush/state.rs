@@ -1,4 +1,4 @@
-//! The state that flushing keeps between steps.
+//! The state that is kept between calls to `Store::flush_step`.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,12 @@ use crate::store::engine::Engine;
 use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
 use crate::store::rows::StoreError;
 
-/// The state of flushing between steps.
+/// The background work that is unfinished: the current flush, and discarded rows to delete.
 #[derive(Default)]
 pub(in crate::store) struct Flusher {
     pub(super) current: Option<ActiveFlush>,
-    /// Spaces that the engine records as retired and whose rows it may still hold.
+    /// The spaces (key prefixes) that the engine records as discarded, and whose rows may still
+    /// have to be deleted.
     pub(super) retired: BTreeSet<u32>,
 }
 
@@ -23,7 +24,7 @@ pub(super) struct ActiveFlush {
     pub(super) memtables: usize,
     /// The size of these memtables when held in memory.
     pub(super) memtables_bytes: usize,
-    /// The value of the marker after this flush.
+    /// The engine's applied index after this flush.
     pub(super) end: u64,
     /// The number of changes already applied to the engine.
     pub(super) done: usize,

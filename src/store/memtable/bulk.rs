@@ -12,10 +12,10 @@ pub const BULK_TAG: u8 = b'K';
 pub const UNSCANNED_TAG: u8 = b'L';
 const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "the bulk tags must be adjacent");
 
-/// The offset of the tag in a row key.
+/// The offset of the tag, the byte that gives the kind of row, in a row key.
 const TAG_AT: usize = 4;
 
-/// Returns whether `row` is a bulk row.
+/// Returns whether `row` is a bulk row, which holds a user key or a collection node.
 pub(in crate::store) fn is_bulk(row: &[u8]) -> bool {
     matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }

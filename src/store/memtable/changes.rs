@@ -249,7 +249,8 @@ pub(in crate::store) struct Changes {
     order: OnceLock<BTreeSet<SortKey>>,
     /// Whether a scan has requested the sorted order.
     sort_requested: AtomicBool,
-    /// The keys of non-bulk rows, always sorted.
+    /// The keys of all rows other than user keys and collection nodes. They are scanned often, so
+    /// they are always kept sorted.
     non_bulk: BTreeSet<SortKey>,
 }
 

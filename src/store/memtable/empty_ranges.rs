@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-/// The permanently empty ranges, at most one per space.
+/// The permanently empty ranges, at most one per space (four-byte key prefix).
 #[derive(Default)]
 pub(in crate::store) struct EmptyRanges {
     /// Inclusive bounds of each range.
@@ -10,8 +10,8 @@ pub(in crate::store) struct EmptyRanges {
 }
 
 impl EmptyRanges {
-    /// Records that `first..=last` stays empty until its space is retired. Replaces the space's
-    /// previous range.
+    /// Records that `first..=last` stays empty until its whole space (key prefix) is discarded.
+    /// Replaces the previous range of that space.
     pub fn note(&mut self, first: Bytes, last: Bytes) {
         assert!(
             first <= last,
@@ -35,7 +35,7 @@ impl EmptyRanges {
         assert!(!within, "row {} was written into a range declared empty", row.escape_ascii());
     }
 
-    /// Removes the range of a space.
+    /// Forgets the empty range with the key prefix `space`.
     pub fn forget(&mut self, space: [u8; 4]) {
         self.ranges.retain(|(from, _)| space_of(from) != space);
     }

@@ -23,7 +23,7 @@ pub(in crate::store) struct Written {
 pub(in crate::store) struct EntryChanges {
     /// In insertion order, so that committing a large entry reads memory sequentially.
     rows: Vec<OwnedChange>,
-    /// Kept small so that it stays in the CPU cache.
+    /// Finds a key's position in `rows`. Its elements are small, so that it stays in the CPU cache.
     index: HashTable<Indexed>,
     order: OnceCell<BTreeSet<SortKey>>,
 }

@@ -35,7 +35,7 @@ const QUICK_SORT_BYTES_MAX: usize = 4 << 20;
 const PRESORTED_MEMTABLES: usize = 64;
 
 /// If an entry has more rows than this, its first rows have left the CPU cache by the time it
-/// commits.
+/// commits, so the commit uses prefetching.
 const CACHED_ROWS_MAX: usize = 1024;
 
 /// The approximate memory overhead per row.
@@ -171,7 +171,7 @@ impl<'a> MemtableRef<'a> {
 pub(in crate::store) struct Memtables {
     /// The index of the last applied entry.
     pub applied: u64,
-    /// The engine's marker: the index of the last completed flush.
+    /// The index of the last entry whose changes have been completely flushed to the engine.
     pub flushed: u64,
     active: Changes,
     active_bytes: usize,
@@ -184,7 +184,8 @@ pub(in crate::store) struct Memtables {
     unflushed: Arc<UsageCounters>,
     /// Ranges that are permanently empty as of `applied`. Older views must not use them.
     pub empty: EmptyRanges,
-    /// The number of live frozen views at each index.
+    /// The number of live frozen views at each log index. Entries after the lowest such index must
+    /// not be flushed, because these views read the engine.
     pub pins: BTreeMap<u64, usize>,
     /// Incremented whenever the state is replaced. Views of an older generation are stale.
     pub generation: u64,

@@ -24,7 +24,8 @@ impl MemtableUsage {
         self.memory_bytes > self.memory_bytes_max
     }
 
-    /// Returns whether the limit is exceeded by more than ordinary in-flight entries can add.
+    /// Returns whether the limit is exceeded by more than the entries that are normally still in
+    /// flight when writes stall.
     pub fn is_overfull(&self) -> bool {
         const IN_FLIGHT_BYTES: usize = 64 << 20;
         self.memory_bytes > self.memory_bytes_max.saturating_add(IN_FLIGHT_BYTES)

@@ -31,7 +31,7 @@ pub struct StoreLocation {
     pub engine: EngineChoice,
     /// The flush journal. It must be outside of the engine's directory.
     pub journal: Box<dyn SmallFile>,
-    /// The control file, `store.control_file`, in the directory of the transaction log.
+    /// The control file, `store.trust`, in the directory of the transaction log.
     pub control_file: Box<dyn SmallFile>,
     /// The machine's boot id. See [`crate::store::boot_id`].
     pub boot_id: String,
@@ -102,10 +102,10 @@ impl Store {
         let mut opened = None;
         if reason_to_rebuild.is_none() {
             // Update the control file before touching the engine, so that only `close` records a
-            // clean stop. A missing file stays missing until the engine is found to be empty, so
-            // that a kill here loses no evidence. The file is marked during the open, because a
-            // corrupt length can make the engine abort on allocation, which would recur at every
-            // start.
+            // clean stop. A missing file is not created until the engine is found to be empty;
+            // otherwise a kill here would hide that it was missing. While the engine opens, the
+            // file says that a rebuild is needed, because a corrupt length can make the engine
+            // abort on allocation, which would recur at every start.
             if !missing {
                 let mark = RebuildReason::OpenInterrupted.to_string();
                 ControlState { mark, ..running.clone() }.write(&*control_file)?;

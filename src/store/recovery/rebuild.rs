@@ -18,7 +18,7 @@ use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
 use crate::store::small_file::SmallFile;
 
-/// The size limit of a batch.
+/// The size limit of one atomic write to the engine.
 const BATCH_BYTES: usize = 1 << 20;
 /// The size limit of an ingestion, for engines that support it.
 const INGESTED_BYTES: usize = 32 << 20;
@@ -59,7 +59,7 @@ pub struct Rebuild {
     batch_bytes: usize,
     rows: u64,
     last: Option<Bytes>,
-    /// Identifies the source of the rows. Empty if the rebuild cannot be resumed.
+    /// Identifies the snapshot that the rows come from. Empty if the rebuild cannot be resumed.
     source: Vec<u8>,
 }
 
@@ -131,8 +131,8 @@ impl Store {
 }
 
 impl Rebuild {
-    /// Adds the next row. A row that is out of order or in the local space means that the source is
-    /// corrupt.
+    /// Adds the next row. A row that is out of order, or whose key is reserved for the store's
+    /// internal rows, means that the source is corrupt.
     pub fn push(&mut self, row: Bytes, value: &[u8]) -> Result<(), StoreError> {
         if self.last.as_ref().is_some_and(|last| *last >= row) {
             return Err(StoreError::Damaged("the snapshot's rows are not sorted".into()));
@@ -212,7 +212,7 @@ impl Rebuild {
     /// Completes the rebuild and makes the rows durable as the state at index `applied`.
     pub fn finish(mut self, applied: u64) -> Result<(), StoreError> {
         self.write_buffered()?;
-        // The marker is written last, so its presence implies that all rows are present.
+        // The applied index is written last, so its presence implies that all rows are present.
         self.batch.extend(index_changes(applied));
         self.write_buffered()?;
         let shared = &*self.store.shared;

@@ -12,8 +12,9 @@ use crate::store::small_file::SmallFile;
 
 type Validated = Result<(Box<dyn Engine>, Flusher, u64), RebuildReason>;
 
-/// Opens the engine and brings it to an entry boundary. Returns the engine, the flush state and the
-/// applied index, or the reason why the engine must be rebuilt.
+/// Opens the engine and completes any interrupted flush, so that it holds only whole log entries.
+/// Returns the engine, the flush state and the applied index, or the reason why the engine must be
+/// rebuilt.
 pub(super) fn open_and_validate(
     choice: &EngineChoice,
     journal: &dyn SmallFile,
@@ -59,8 +60,8 @@ pub(super) fn open_and_validate(
     }
 }
 
-/// Completes an interrupted flush from its journal. Returns the marker, or the reason why the
-/// engine cannot be brought to an entry boundary.
+/// Completes an interrupted flush from its journal. Returns the engine's applied index, or the
+/// reason why the engine cannot be brought to the state after a whole log entry.
 fn finish_flushing(
     engine: &dyn Engine,
     journal_file: &dyn SmallFile,

@@ -1,4 +1,5 @@
-//! Tests of flushing, frozen views and retired spaces, including kills between steps.
+//! Tests of flushing, frozen views and the deletion of discarded key prefixes, including kills
+//! between flush steps.
 
 use std::fs;
 
@@ -84,7 +85,8 @@ fn a_kill_at_any_step_of_flushing_leaves_an_entry_boundary() {
     let batches: fn() -> Persistent = Persistent::default;
     let (one_by_one, together) = (steps(batches, false), steps(batches, true));
     assert!(together >= 7 && one_by_one >= 12, "only {together} and {one_by_one} steps");
-    // With ingestion there is one step per flush plus the purge steps, and none for batches.
+    // With bulk ingestion, each flush takes a single step. The only other steps delete discarded
+    // rows.
     let ingested = (steps(Persistent::ingesting, false), steps(Persistent::ingesting, true));
     assert!(ingested.0 < one_by_one && ingested.1 < together, "{ingested:?} steps");
     let kills =
@@ -274,7 +276,7 @@ fn many_short_rows_are_ingested_and_others_are_batched() {
     assert_eq!(step(&store), FlushProgress::Worked);
     assert!(persistent.journal.bytes().is_some());
     assert_eq!(step(&store), FlushProgress::Flushed(2));
-    // One key is a byte too long for ingestion, counting its space prefix.
+    // One key is a byte too long for ingestion, counting its four-byte prefix.
     let long = |bytes: usize| "x".repeat(bytes - 4);
     put(&[names(4), vec![long(INGESTED_ROW_BYTES_MAX + 1)]].concat());
     assert_eq!(step(&store), FlushProgress::Worked);

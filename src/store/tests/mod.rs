@@ -115,7 +115,7 @@ fn exported(view: &FrozenView) -> Model {
     found
 }
 
-/// Applies an entry that sets each named row in space 1 to the entry's index.
+/// Applies an entry that sets each named row, under key prefix 1, to the entry's index.
 fn apply(store: &Store, names: &[&str]) -> u64 {
     let index = store.applied() + 1;
     let mut entry = store.entry();
@@ -292,7 +292,7 @@ fn entries_skip_empty_ranges_and_views_do_not() {
         rows.scan(&row(1, name), None, false, count).expect("scans");
         found
     };
-    // The range still has rows, which makes it observable that the scan skips it.
+    // Declare a range empty although it has rows, so that the test can see whether a scan skips it.
     let mut entry = store.entry();
     entry.declare_empty(row(1, ""), row(1, "c"));
     assert_eq!(from(&entry, "a"), 2);
