@@ -68,8 +68,8 @@ pub struct ClusterConfig {
     pub snapshot_every_bytes: u64,
     /// The size of one preallocated log file.
     pub log_segment_bytes: u64,
-    /// How many bytes of log are kept for lagging nodes although they could be compacted. A node
-    /// that lags further receives a snapshot.
+    /// How many bytes of log are kept after a snapshot has made them unnecessary, so that lagging
+    /// nodes can catch up from the log. A node that lags further receives a snapshot.
     pub log_keep_bytes: u64,
     /// The free disk space below which a master refuses writes.
     pub disk_reserve_bytes: u64,
@@ -229,7 +229,8 @@ impl Config {
         self.nodes.iter().find(|node| node.name == name)
     }
 
-    /// Returns how many nodes of this config share the peer host of `node`, including itself.
+    /// Returns how many nodes of this config have the same host in their peer address as `node`,
+    /// including `node` itself.
     pub fn nodes_on_machine(&self, node: &NodeConfig) -> usize {
         let host = |node: &NodeConfig| node.peer.rsplit_once(':').map(|(host, _)| host.to_owned());
         let own = host(node);

@@ -7,8 +7,8 @@ use super::numbers::to_i64;
 /// The maximum number of values that a library function may hold, which is Lua's limit for a C
 /// function.
 pub const VALUES_MAX: usize = 8000;
-/// The stack level of the function that the script called. Level 0 is the Rust function inside that
-/// wrapper.
+/// The Lua stack level of the library function that the script called. That function is a C
+/// wrapper; level 0 is the Rust function that it wraps.
 const LEVEL: usize = 1;
 
 /// The arguments of one call. Positions start at 1.

@@ -102,8 +102,9 @@ fn write_integer(output: &mut Output, number: i64) -> Result<()> {
     output.push(&number.to_be_bytes()[8 - length..])
 }
 
-/// Writes a length. Up to `short_max` it is embedded in the marker `short`. Otherwise it follows
-/// one of `markers`, the last of which is for a 32-bit length.
+/// Writes the header of a string, array or map. A length up to `short_max` is stored in the low
+/// bits of the type byte `short`. A larger one follows one of the type bytes in `markers`, the last
+/// of which is for a 32-bit length.
 fn write_length(
     output: &mut Output,
     length: usize,
@@ -149,7 +150,7 @@ fn write_table(lua: &Lua, output: &mut Output, table: &Table, depth: usize) -> R
 }
 
 /// Decodes up to `limit` values from `offset`, and returns the next offset followed by the values.
-/// If both are 0, returns all values and no offset.
+/// If `limit` and `offset` are both 0, returns all values and no offset.
 fn unpack(mut arguments: Arguments, limit: i64, offset: i64) -> Result<MultiValue> {
     let data = arguments.string(1)?;
     let data = data.as_bytes();

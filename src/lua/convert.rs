@@ -14,8 +14,9 @@ const DEPTH_MAX: usize = 100;
 /// fixed so that all nodes agree.
 const ELEMENT_BYTES: usize = 64;
 
-/// Creates an array with the capacity that it would reach by growing, as in Redis. The length of a
-/// table with holes depends on its capacity.
+/// Creates an array with the capacity that it would have in Redis, which appends the elements one
+/// by one. Scripts can observe this, because the length of a table with nil elements depends on its
+/// capacity.
 pub fn new_array(lua: &Lua, length: usize) -> Result<Table> {
     lua.create_table_with_capacity(if length == 0 { 0 } else { length.next_power_of_two() }, 0)
 }
@@ -41,7 +42,7 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
         Reply::Bulk(bytes) => string(&bytes),
         Reply::Simple(text) => field("ok", string(text.as_bytes())?),
         Reply::Error(text) => field("err", string(text.as_bytes())?),
-        // RESP2 uses `false`, because nil would terminate an array.
+        // In RESP2, a null reply becomes `false`, because nil would terminate a Lua array.
         Reply::Null | Reply::NullArray if resp3 => Ok(Value::Nil),
         Reply::Null | Reply::NullArray => Ok(Value::Boolean(false)),
         Reply::Array(replies) | Reply::Push(replies) => array(replies),
@@ -90,8 +91,8 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     }
 }
 
-/// A memory budget for copying values out of Lua, where one string or table can be referenced many
-/// times at no cost.
+/// A limit on the bytes copied out of Lua. Lua's own memory limit does not bound them, because a
+/// string or table that is stored once can be referenced, and so copied, many times.
 pub struct MemoryBudget {
     pub bytes: usize,
 }

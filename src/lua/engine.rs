@@ -13,13 +13,13 @@ use super::libraries::{Loader, Registered};
 use super::{Host, Limits, Program, Stop, convert, redis};
 use crate::planted::{Bug, noise};
 
-/// A state that uses more memory than this after a script is replaced by a new one.
+/// A Lua state that still uses more memory than this after a script is replaced by a new one.
 const KEPT_BYTES_MAX: usize = 32 << 20;
-/// A state with more compiled chunks is also replaced, because every garbage collection traverses
-/// them.
+/// A Lua state that caches more compiled chunks than this is replaced by a new one, because every
+/// garbage collection traverses them.
 pub(super) const COMPILED_MAX: usize = 1000;
-/// The limits for compiling. Each source byte costs at least four instructions, which also bounds
-/// the memory.
+/// The limits for compiling. Each source byte is charged as at least four instructions, so the
+/// instruction limit also bounds the memory.
 const COMPILING: Limits = Limits::new(200_000_000, usize::MAX);
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 /// The prelude that [`Bug::ScriptUsesLocalOrder`] prepends to a script.

@@ -21,8 +21,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Creates limits for a new Lua state. Memory use includes uncollected garbage, so it is the
-    /// same on all nodes only in a new state.
+    /// Creates limits for a newly created Lua state. Memory use includes uncollected garbage, so
+    /// only in a new state does a script reach the memory limit at the same point on all nodes.
     pub const fn new(instructions: u64, memory_bytes: usize) -> Limits {
         Limits { instructions, memory_bytes, is_conservative: false, is_trial: false }
     }
@@ -33,18 +33,20 @@ impl Limits {
         Limits { is_conservative: true, ..self }
     }
 
-    /// Returns limits for a trial run that can be repeated with higher limits. The instruction
-    /// limit then also applies to compiling.
+    /// Returns limits for a trial run, which the caller can repeat with higher limits if it is
+    /// aborted. The instruction limit then also applies to compiling.
     pub const fn trial(self) -> Limits {
         Limits { is_trial: true, ..self }
     }
 
     /// Returns the number of bytes that the script may allocate.
     ///
-    /// A conservative run gets no credit for freed memory and only a quarter of the limit. In a new
-    /// state, the script holds at most what it allocates here plus what it finds here (strings,
-    /// stack, buffers). That can double where buffers grow from a different initial size, and
-    /// double again because space for a string of up to that size is reserved in advance.
+    /// A conservative run, in a reused Lua state, must succeed only if it would also fit the limit
+    /// in a new state. It therefore gets no credit for freed memory, and only a quarter of the
+    /// limit, less `used_bytes`. In a new state, the script would hold at most what it allocates in
+    /// the reused one plus what already exists there (strings, stack, buffers). That amount can
+    /// double where buffers grow from a different initial size, and double again because space for
+    /// a string of up to that size is reserved in advance.
     pub(super) fn allocated_bytes_max(self, used_bytes: usize) -> usize {
         match self.is_conservative {
             true => (self.memory_bytes / 4).saturating_sub(used_bytes),

@@ -37,8 +37,8 @@ pub type Name = [u8; 40];
 
 /// Executes the commands that a script calls.
 pub trait Host {
-    /// Executes a command. An error reply can be caught by the script. [`Stopped`] aborts the
-    /// script unconditionally, and the host keeps the reason.
+    /// Executes a command. The script can catch an error reply. [`Stopped`] aborts the script
+    /// unconditionally; the host itself must remember why it did so.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped>;
 
     /// Returns and resets the cost, in instructions, of the commands executed since the last call.
@@ -54,8 +54,9 @@ pub trait Host {
     /// nodes.
     fn seed(&self) -> u64;
 
-    /// Returns a flag that aborts the script with an error once it is set. A replicated script must
-    /// not have one.
+    /// Returns the flag for `SCRIPT KILL`, which aborts the script with an error once it is set. A
+    /// script that runs from the log must not have one, because the nodes would stop at different
+    /// points.
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
         None
     }

@@ -20,7 +20,8 @@ const LOG_LEVELS: [&str; 4] = ["LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WA
 const LOG_WARNING: i32 = 3;
 const REPLICATION: [(&str, i32); 5] =
     [("REPL_NONE", 0), ("REPL_AOF", 1), ("REPL_SLAVE", 2), ("REPL_REPLICA", 2), ("REPL_ALL", 3)];
-/// The selectors of the functions that need the host.
+/// The values that tell `command` whether the script called `redis.call`, `redis.pcall` or
+/// `redis.acl_check_cmd`.
 const CALL: i64 = 0;
 const PCALL: i64 = 1;
 const ACL_CHECK_CMD: i64 = 2;

@@ -22,7 +22,7 @@ impl Stream {
     }
 
     /// Wraps a socket that a listener has accepted. Call this on the task that serves the
-    /// connection, not in the accept loop, which a handshake must never block.
+    /// connection, so that a transport's handshake (as in TLS) can never block the accept loop.
     pub fn accept(socket: TcpStream) -> io::Result<Stream> {
         Stream::over(socket)
     }

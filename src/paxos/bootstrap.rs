@@ -1,7 +1,8 @@
 //! Cluster bootstrap, and the return of a node that has lost its log.
 //!
-//! A cluster is bootstrapped once, by the first member, after every other member has told its
-//! current incarnation that it is empty too.
+//! A member's *incarnation* is a number that rises each time the member starts with an empty disk.
+//! A node is *empty* while it belongs to no cluster. The first member bootstraps the cluster once,
+//! after all other members have told its current incarnation that they are empty too.
 //!
 //! A node that has lost its log has also lost its promises and votes, so it must not vote as if
 //! nothing had happened. If it finds a cluster that knows another incarnation of its member id, it
@@ -21,15 +22,15 @@ use super::replica::{Deferred, Event, Replica};
 use super::types::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::planted::{Bug, plants};
 
-/// How often an empty node asks the others for their cluster.
+/// How often a node without a cluster asks the other nodes whether they have one.
 const DISCOVER_EVERY_US: u64 = 50_000;
 /// How often a learner asks whether the cluster knows a later incarnation of it.
 const LEARNER_DISCOVER_EVERY_US: u64 = 500_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Bootstrap {
-    /// The other members that told this incarnation that they are empty, with the bases of their
-    /// logs.
+    /// The other members that have reported that they have no cluster, each with its incarnation
+    /// and the position after which its log starts.
     empty: Vec<(NodeId, Incarnation, Position)>,
     discover_at_us: u64,
 }
@@ -42,7 +43,8 @@ fn predate_recovery(members: &[Incarnation], origin: Position) -> bool {
 }
 
 impl Replica {
-    /// Returns the origin that this node holds or has heard of from another node without a cluster.
+    /// Returns the position at which the logs start after `arakoon recover`, if this node's log
+    /// starts there or another node without a cluster has reported it.
     fn origin(&self) -> Option<Position> {
         let heard = self.bootstrap.empty.iter().map(|(.., base)| *base);
         std::iter::once(self.log.base()).chain(heard).find(|base| base.index > Index(0))
@@ -63,9 +65,10 @@ impl Replica {
         }
     }
 
-    /// Requests a restart with a higher incarnation if the origin names this member with a higher
-    /// one than it has now. That can happen if the recovered node loses its disk and its wall clock
-    /// goes back. Returns whether a restart was requested.
+    /// Requests a restart with a higher incarnation if the ballot of `origin`, the position where a
+    /// recovered cluster's log starts, names a later incarnation of this member. That can happen if
+    /// the recovered node loses its disk and its wall clock goes back. Returns whether a restart
+    /// was requested.
     fn restart_if_below(&mut self, origin: Position) -> bool {
         let Ballot { node, incarnation, .. } = origin.ballot;
         let below = node == self.settings.node && incarnation > self.settings.incarnation;
@@ -107,9 +110,9 @@ impl Replica {
 
     pub(super) fn on_discover(&mut self, from: NodeId, incarnation: Incarnation) {
         let members = self.state.members.clone();
-        // The leader may have heard from a higher incarnation that lost its disk before it was
-        // admitted. It ignores lower incarnations from then on, so the sender must learn of the
-        // higher one or it would wait forever.
+        // The leader may have heard from a higher incarnation of the sender, which lost its disk
+        // again before it was admitted as a voter. The leader then ignores lower incarnations, so
+        // the reply must name the higher one, or the sender would wait forever.
         let newest = self.newest_heard(from);
         // Reply only once the members are durable. If the first member forgot them in a crash, it
         // could bootstrap a second cluster.
@@ -140,8 +143,8 @@ impl Replica {
             self.leave_cluster_before(base);
         }
         if !self.state.members.is_empty() {
-            // This node may have joined through a node that had not yet heard of a later
-            // incarnation.
+            // The node through which this one joined may not have known of a later incarnation of
+            // this member, so check every reply for one.
             let own_index = usize::from(self.settings.node.0);
             let known = members.get(own_index).copied().unwrap_or_default().max(newest);
             if !self.state.voting && known > self.settings.incarnation {
@@ -212,8 +215,7 @@ impl Replica {
             let members = self.state.members.clone();
             self.broadcast(&Message::Bootstrap { members });
         }
-        // The first member leads a new cluster unless it is slow, because that is the node users
-        // try first.
+        // Users try the first member first, so it gets a head start in a new cluster's election.
         let after_us = if announce { 0 } else { self.settings.lease_us / 2 + self.jitter_us() };
         self.election_at_us = self.now_us + after_us;
         self.event(Event::Joined { voting: self.state.voting });

@@ -265,7 +265,8 @@ impl Replica {
         }
         self.following.matched = self.chosen;
         if best.last.index <= self.chosen {
-            // The best log ranks higher, but has no entries that this log lacks.
+            // The best log ranks higher, but it ends within the chosen entries that this node
+            // already has, so there is nothing to fetch.
             self.truncate_after(self.chosen);
             return self.lead_if_promises_still_count(ballot, &promises);
         }
@@ -325,8 +326,8 @@ impl Replica {
         if !follows || self.contradicts(&entries) {
             return;
         }
-        // Keep the old accepted ballot. Until adoption is complete, this log must not outrank the
-        // logs it is copied from.
+        // Keep the old accepted ballot, by which elections compare logs. A partly copied log must
+        // not rank above the log that it is copied from.
         let end = self.merge(previous, entries);
         self.following.matched = end;
         self.election_at_us = self.election_at_us.max(self.now_us + self.settings.lease_us);
@@ -343,13 +344,13 @@ impl Replica {
         self.lead_if_promises_still_count(ballot, &promises);
     }
 
-    /// Becomes the leader if the promises still form a quorum without those of superseded
-    /// incarnations.
+    /// Becomes the leader if the promises still form a quorum after discarding those from members
+    /// that have since lost their disks.
     ///
-    /// The adopted log may admit a newer incarnation of a member that promised. That admission was
-    /// accepted by a quorum of other members, so one node of our quorum knows it. The new
-    /// incarnation knows nothing of the old promise and may have voted for entries since, so the
-    /// promise must not count.
+    /// The adopted log may hold an Admit entry for a newer incarnation of a member that promised. A
+    /// quorum of other members accepted that entry, so one node of this candidate's quorum knows
+    /// it. The new incarnation knows nothing of the old promise and may have voted for entries
+    /// since, so the promise must not count.
     fn lead_if_promises_still_count(&mut self, ballot: Ballot, promises: &[ReceivedPromise]) {
         let is_current = |promise: &&ReceivedPromise| {
             promise.incarnation >= self.latest_incarnation(promise.node)
@@ -369,9 +370,9 @@ impl Replica {
         }
     }
 
-    /// Returns the index up to which the adopted log is known to be chosen. This matters because
-    /// chosen admissions decide whose votes count, and without those votes the admissions might
-    /// never be chosen again.
+    /// Returns the index up to which the adopted log is known to be chosen. The new leader needs it
+    /// because a member that lost its disk votes only once its Admit entry is known to be chosen.
+    /// Without that member's vote, the leader might never get the entry chosen again.
     ///
     /// Returns `None` if a promise names a chosen entry that the adopted log lacks. Adoption covers
     /// everything chosen under lower ballots, so that entry was chosen under a higher ballot and
@@ -383,8 +384,8 @@ impl Replica {
                 Some(ballot) => {
                     self.log.holds(Position { index: promise.chosen, ballot }) == Holds::Yes
                 }
-                // Without the ballot, the chosen index is reliable only if the sender's log is a
-                // prefix of this one.
+                // An old node does not send the ballot of its last chosen entry. Its chosen index
+                // is then reliable only if its log is a prefix of this one.
                 None if self.log.holds(promise.last) == Holds::Yes => true,
                 None => continue,
             };

@@ -1,8 +1,9 @@
 //! The follower (acceptor): appends a leader's entries and grants it a lease.
 //!
 //! A follower appends entries only after a `previous` position that its log holds, and truncates
-//! only from the first entry that differs. Its accepted ballot rises in the same record that makes
-//! its log cover everything the leader adopted. Until then, the log keeps its old rank.
+//! only from the first entry that differs. Elections rank logs by their *accepted* ballot. A
+//! follower sets that to the leader's ballot only once it holds the whole log that the leader
+//! adopted in its election, and saves the ballot in the same record as the last of those entries.
 
 use super::election::contiguous;
 use super::log::Holds;
@@ -17,7 +18,8 @@ pub(super) struct FollowerState {
     ballot: Ballot,
     /// The log matches the leader's up to this index. 0 means that this is not known yet.
     pub matched: Index,
-    /// The end of the log that the leader adopted. `None` until the first Accept or Behind arrives.
+    /// The last index of the log that the leader started with after its election. `None` until the
+    /// first Accept or Behind message arrives.
     adopted: Option<Index>,
     /// The end of the lease granted to `granted_to`.
     pub granted_until_us: u64,
@@ -171,7 +173,8 @@ impl Replica {
         let Some(adopted) = self.following.adopted else { return };
         let covers = self.following.matched >= adopted || plants(Bug::HalfSyncedOutranks);
         if self.state.accepted < ballot && covers {
-            // Leftover entries of an older ballot must not add to the log's rank under the new one.
+            // Elections compare logs of the same accepted ballot by length, so remove the entries
+            // of older leaders that would make this log look longer.
             let matched = self.following.matched.max(self.chosen);
             self.truncate_after(matched);
             self.state.accepted = ballot;
@@ -225,8 +228,8 @@ impl Replica {
         }
         let until_us = self.now_us.saturating_add(lease_us);
         if lease_us > self.state.lease_bound_us {
-            // A restart must wait for the longest lease ever granted, so save the new bound before
-            // replying.
+            // After a restart, this node waits out the longest lease that it ever granted, so save
+            // the new maximum before replying.
             self.state.lease_bound_us = lease_us;
             self.save_state();
             if !self.may_vote() {
@@ -243,9 +246,9 @@ impl Replica {
             self.following.granted_to = ballot;
         }
         self.election_at_us = until_us + self.jitter_us();
-        // Every leader's log holds all chosen entries, so the logs match at least that far. A
-        // restarted follower knows no more than this, and an idle leader has no other way to find
-        // out.
+        // Every leader's log holds all chosen entries, so report that the logs match at least up to
+        // the chosen index. A restarted follower knows of no longer match, and an idle leader
+        // learns of the match only from this reply.
         let known_match = if self.following.conflict.is_some() { Index(0) } else { self.chosen };
         let index = self.durable().min(self.following.matched.max(known_match));
         let vote = self.votes_under(ballot);
@@ -282,15 +285,15 @@ impl Replica {
         members: &[Incarnation],
     ) -> bool {
         self.tick(now_us);
-        // The snapshot written by `arakoon recover` lists no members. It remains the newest one
-        // until the new cluster writes its own.
+        // The snapshot written by `arakoon recover` lists no members. Nodes may receive it until
+        // the new cluster writes a snapshot of its own.
         let is_origin = members.is_empty();
         if is_origin {
             self.leave_cluster_before(position);
         }
         if self.state.members.is_empty() {
-            // This node has no cluster yet. The snapshot is the base on which one will be
-            // bootstrapped.
+            // This node has no cluster yet. The snapshot becomes the start of its log, from which
+            // the new cluster will be bootstrapped.
             let is_new = position.index > self.log.base().index && is_plausible_position(position);
             if is_new {
                 self.reset_log(position);
@@ -309,8 +312,8 @@ impl Replica {
             return false;
         }
         if self.log.holds(position) == Holds::No {
-            // Everything in a snapshot is chosen. Entries that differ from it are not, nor are the
-            // entries after them.
+            // Everything in a snapshot is chosen. Local entries that conflict with it, and all
+            // entries after those, were never chosen and can be discarded.
             self.reset_log(position);
             self.following.matched = position.index;
         }

@@ -15,12 +15,13 @@ use crate::planted::{Bug, plants};
 /// A leader steps down if a quorum replies to its heartbeats but no entry is chosen for this long,
 /// or for four leases if that is longer.
 const STUCK_US_MIN: u64 = 2_000_000;
-/// That timeout doubles each time it ends this node's leadership, at most this many times. If no
-/// leader can get entries chosen, reads should not be interrupted every few seconds.
+/// The timeout for choosing no entry doubles each time it makes this node step down, at most this
+/// many times. If no leader can get entries chosen, elections should not interrupt reads every few
+/// seconds.
 const STUCK_DOUBLINGS_MAX: u32 = 5;
 
-/// The most chosen entries that a learner may lack when it is admitted. Its votes cover only
-/// entries that it holds.
+/// A learner is admitted as a voter once it lags at most this many chosen entries behind. The lag
+/// is safe, because it votes only for entries that it holds.
 const CAUGHT_UP_WITHIN: u64 = 1000;
 
 /// The fields of a heartbeat reply that concern the lease and the follower's health.
@@ -36,19 +37,22 @@ pub(super) struct HeartbeatGrant {
 #[derive(Debug)]
 pub(super) struct LeaderState {
     pub ballot: Ballot,
-    /// The last index of the adopted log.
+    /// The last index of the log that this leader started with after its election.
     adopted: Index,
     progress: Vec<Progress>,
     pub lease_until_us: u64,
-    /// Grants for heartbeats sent before this time are ignored.
+    /// Lease grants for heartbeats sent before this time are ignored, because the clock may have
+    /// stopped since then.
     grants_from_us: u64,
     heartbeat_at_us: u64,
     elected_at_us: u64,
     /// The last time that an entry was chosen or that none was pending.
     chosen_at_us: u64,
-    /// The index up to which the leader's own log is durable, and so has its vote.
+    /// The index up to which the leader's own log is durable. The leader's own vote counts up to
+    /// here.
     own: Index,
-    /// The total size of the values proposed under this ballot.
+    /// The total size of the values proposed under this ballot. Its growth determines how fast
+    /// lagging followers are sent entries.
     pub proposed_bytes: u64,
 }
 
@@ -97,8 +101,8 @@ pub struct FollowerStatus {
 }
 
 impl Replica {
-    /// Becomes the leader. A prepare quorum has promised `ballot`, this node has adopted the best
-    /// of its logs, and all entries up to `chosen` are chosen.
+    /// Becomes the leader. A quorum has promised `ballot`, this node has copied the best log of
+    /// that quorum, and all entries up to `chosen` are chosen.
     pub(super) fn lead(
         &mut self,
         ballot: Ballot,
@@ -134,8 +138,8 @@ impl Replica {
         };
         self.role = Role::Leader(Box::new(leading));
         self.advance_chosen(chosen);
-        // Save both in one record: the new ballot may rank this log only if the log holds
-        // everything adopted.
+        // Save the accepted ballot in the same record as the last adopted entries. Elections rank
+        // logs by this ballot, so it must not reach the disk before the log is complete.
         self.state.accepted = ballot;
         self.save_state();
         let establish = last.index.next();
@@ -231,8 +235,8 @@ impl Replica {
     fn is_stuck(&mut self) -> bool {
         let (now_us, lease_us) = (self.now_us, self.settings.lease_us);
         let has_pending = self.log.last().index > self.chosen;
-        // A slow local disk is handled separately. Large entries get extra time, at 1 MB per
-        // second.
+        // Time spent waiting for a slow local disk does not count, because `tick_leader` handles
+        // that case. The timeout grows by one second for each MB in flight.
         let own_disk_is_healthy = self.disk_stall_us() <= lease_us;
         let timeout_us = self.stuck_timeout_us();
         let Role::Leader(leading) = &mut self.role else { return false };
@@ -288,8 +292,9 @@ impl Replica {
         self.renew_lease();
     }
 
-    /// Resends timed-out entries from the oldest, one message at a time. This includes probes,
-    /// because an idle leader sends nothing else that would replace a lost one.
+    /// Resends entries that were not acknowledged in time, starting with the oldest, one message at
+    /// a time. This includes the single Accepts that probe a follower's log, because an idle leader
+    /// sends nothing else that would replace a lost one.
     fn resend(&mut self) {
         let now_us = self.now_us;
         let Role::Leader(leading) = &mut self.role else { return };
@@ -371,7 +376,8 @@ impl Replica {
         matches!(&self.role, Role::Leader(leading) if leading.ballot == ballot)
     }
 
-    /// Returns whether this is the member's admitted incarnation, whose votes and grants count.
+    /// Returns whether `incarnation` is the one that the cluster has admitted as a voter for this
+    /// member. Only its votes and lease grants count.
     fn is_member(&self, node: NodeId, incarnation: Incarnation) -> bool {
         self.state.members.get(usize::from(node.0)) == Some(&incarnation)
     }
@@ -466,17 +472,18 @@ impl Replica {
             // All logs share the chosen entries, so it is safe to resume after them.
             progress.next = chosen.max(progress.matched).min(last).next();
             progress.restart(now_us);
-            // After a second Gap at the same index, pause before retrying. Otherwise conflicting
-            // logs would make the two nodes exchange messages at network speed.
+            // If the follower again reports a gap at the same index, pause before retrying.
+            // Otherwise conflicting logs would make the two nodes exchange messages at network
+            // speed.
             if progress.gap_at.replace(progress.next) == Some(progress.next) {
                 progress.flow = Flow::Probe { waiting_until_us: now_us + resend_us };
             }
         }
     }
 
-    /// Advances the chosen index. An entry is chosen when an accept quorum holds it in logs
-    /// accepted under this ballot. Unlike in Raft, this also applies to adopted entries, because
-    /// logs are ranked by accepted ballot and not by their last entry.
+    /// Advances the chosen index. An entry is chosen once a quorum holds it in logs whose accepted
+    /// ballot is this leader's. Unlike in Raft, this also applies to entries of earlier leaders,
+    /// because elections rank logs by accepted ballot and not by their last entry.
     fn count_votes(&mut self) {
         let me = self.settings.node;
         let chosen = self.chosen;
@@ -602,8 +609,8 @@ impl Replica {
         self.role = Role::Leader(leading);
     }
 
-    /// Proposes an Admit entry for a learner that has caught up. Only one admission is pending at a
-    /// time.
+    /// Proposes an Admit entry, which makes a learner a voter, once the learner has caught up. Only
+    /// one such entry is pending at a time.
     fn admit_learners(&mut self) {
         if self.log.admissions().iter().any(|(index, ..)| *index > self.chosen) {
             return;

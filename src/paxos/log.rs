@@ -24,11 +24,12 @@ pub(super) enum Holds {
 pub(super) struct Log {
     base: Position,
     last: Index,
-    /// The first index of each run of equal ballots after `base`.
+    /// The ballots of the entries after `base`, run-length encoded: the first index and the ballot
+    /// of each run.
     runs: Vec<(Index, Ballot)>,
     cache: VecDeque<Entry>,
     cache_bytes: usize,
-    /// The Admit entries after `base`, in log order.
+    /// The Admit entries after `base`, in log order. Each makes a member's new incarnation a voter.
     admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 

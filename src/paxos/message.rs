@@ -15,7 +15,8 @@ use super::types::{Ballot, Entry, Incarnation, Index, Position, Value};
 /// A protocol message. `docs/paxos.md` lists the sender, receiver and timing of each.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// An empty node or a learner asks all nodes for their view of the cluster.
+    /// A node without a cluster, or a learner, asks all nodes which members and incarnations they
+    /// know.
     Discover,
     /// The reply to [`Message::Discover`].
     DiscoverReply {
@@ -24,11 +25,11 @@ pub enum Message {
         to: Incarnation,
         /// The incarnation of each member. The list is empty if the sender has no cluster either.
         members: Vec<Incarnation>,
-        /// The newest incarnation of the asking member that the sender has heard from, admitted or
-        /// not.
+        /// The newest incarnation of the asking member that the sender has heard from, whether or
+        /// not it has become a voter.
         newest: Incarnation,
-        /// The base of the sender's log. For a sender without a cluster, it is non-zero only after
-        /// `arakoon recover`. Nodes of cluster version 0 send `None`.
+        /// The position after which the sender's log starts. For a sender without a cluster, it is
+        /// non-zero only after `arakoon recover`. Nodes of cluster version 0 send `None`.
         base: Option<Position>,
     },
     /// Announces that all members were empty and that the cluster has been bootstrapped.
@@ -107,8 +108,8 @@ pub enum Message {
         entries: Vec<Entry>,
         /// All entries up to this index are chosen.
         chosen: Index,
-        /// The last index of the log that the leader adopted. A follower raises its accepted ballot
-        /// only once its log matches up to here.
+        /// The last index of the log that the leader started with after its election. A follower
+        /// takes `ballot` as its accepted ballot only once its log matches up to here.
         adopted: Index,
     },
     /// Phase 2b: a cumulative acknowledgement, sent once the entries are durable.
@@ -117,8 +118,8 @@ pub enum Message {
         ballot: Ballot,
         /// The sender's durable log matches the leader's up to this index.
         index: Index,
-        /// Whether this counts as a vote: the sender may vote, and its log covers the leader's
-        /// adopted log.
+        /// Whether this counts as a vote: the sender is a voter, and it holds the whole log that
+        /// the leader started with.
         vote: bool,
     },
     /// Reports that the sender's log does not hold the `previous` position of an Accept.
@@ -152,7 +153,8 @@ pub enum Message {
         granted: bool,
         /// The sender's durable log matches the leader's up to this index.
         index: Index,
-        /// Repeats the flag of [`Message::Accepted`], because that message may have been lost.
+        /// Whether `index` counts as a vote. This repeats the flag of [`Message::Accepted`],
+        /// because that message may have been lost.
         vote: bool,
         /// Whether the sender's disk completes its syncs in time. Nodes of cluster version 0 send
         /// `None`.

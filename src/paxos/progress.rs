@@ -33,7 +33,8 @@ pub(super) struct InFlight {
     pub first: Index,
     pub end: Index,
     pub bytes: usize,
-    /// The leader's total of proposed bytes when it sent this message.
+    /// The total bytes that the leader had proposed when it sent this message. The growth since
+    /// then widens a lagging follower's window.
     pub proposed_bytes: u64,
 }
 
@@ -45,7 +46,7 @@ pub(super) struct Progress {
     pub incarnation: Incarnation,
     /// The follower's durable log matches the leader's up to this index.
     pub matched: Index,
-    /// Whether the follower has marked its replies as votes.
+    /// Whether the follower has reported that its acknowledgements count as votes.
     pub votes: bool,
     /// The next entry to send.
     pub next: Index,
@@ -55,7 +56,8 @@ pub(super) struct Progress {
     pub in_flight_bytes: usize,
     /// The time of the follower's last reply of any kind.
     pub heard_at_us: u64,
-    /// The last time that the window advanced.
+    /// When the follower last acknowledged new entries, or when sending started. The resend timeout
+    /// runs from this time.
     pub moved_at_us: u64,
     /// The send time of the newest heartbeat that the follower granted, by the leader's clock.
     pub granted_us: Option<u64>,
@@ -63,8 +65,8 @@ pub(super) struct Progress {
     pub behind: bool,
     /// Whether the follower's last heartbeat reply reported a healthy disk.
     pub disk_is_healthy: bool,
-    /// The index at which sending resumed after the last Gap, unless the follower has advanced
-    /// since.
+    /// The index at which sending resumed after the follower's last Gap message, or `None` if it
+    /// has advanced since. It detects a repeated gap at the same index.
     pub gap_at: Option<Index>,
     /// The round-trip time of the last heartbeat.
     round_trip_us: u64,
@@ -142,7 +144,8 @@ impl Progress {
         self.restart(now_us);
     }
 
-    /// Returns whether another message may be sent. `proposed_bytes` is the leader's total.
+    /// Returns whether another message may be sent. `proposed_bytes` is the total size of the
+    /// values that the leader has proposed.
     pub fn may_send(
         &self,
         now_us: u64,
@@ -167,10 +170,11 @@ impl Progress {
         }
     }
 
-    /// Returns the window for a lagging follower. No client waits for it, but it may share disk and
-    /// network with nodes that clients do wait for. It therefore gets one chunk per round trip
-    /// (chunks are at least half full), plus twice what the leader proposed during that round trip.
-    /// This lets it catch up from any distance.
+    /// Returns how many bytes may be in flight to a lagging follower. No client waits for this
+    /// follower, but it may share disk and network with nodes that clients do wait for. It
+    /// therefore gets one message of entries per round trip (such messages are at least half full),
+    /// plus twice what the leader proposed during that round trip. This lets it catch up from any
+    /// distance.
     fn catch_up_window_bytes(&self, proposed_bytes: u64, settings: &Settings) -> usize {
         let since_bytes = self.in_flight.front().map_or(0, |it| proposed_bytes - it.proposed_bytes);
         let chunk_bytes = settings.window_bytes_max.min(settings.chunk_bytes_max / 2);
@@ -192,8 +196,8 @@ impl Progress {
             self.moved_at_us = now_us;
         }
         self.in_flight_bytes -= acknowledged_bytes;
-        // The reply to a probe may belong to an earlier copy of it, so it says nothing about the
-        // link's speed.
+        // While probing, the reply may belong to an earlier copy of a resent message, so its delay
+        // says nothing about the link's speed.
         let probes = matches!(self.flow, Flow::Probe { .. });
         if !probes
             && acknowledged_bytes > 0

@@ -1,7 +1,8 @@
 //! Quorums, defined as predicates over sets of members.
 //!
-//! Every accept quorum and every lease quorum must intersect every prepare quorum. Otherwise a new
-//! leader could miss a chosen entry, or two nodes could hold the lease at once.
+//! Every quorum that chooses an entry (accept) or grants a lease must intersect every quorum that
+//! elects a leader (prepare). Otherwise a new leader could miss a chosen entry, or two nodes could
+//! hold the lease at once.
 
 use super::types::NodeId;
 use crate::planted::{Bug, plants};

@@ -37,9 +37,10 @@ pub struct Recovered {
     pub last: Index,
     /// All entries up to this index are known to be chosen.
     pub chosen: Index,
-    /// The first index of each run of equal ballots after `base`.
+    /// The ballots of the entries after `base`, run-length encoded: the first index and the ballot
+    /// of each run.
     pub runs: Vec<(Index, Ballot)>,
-    /// The Admit entries after `base`.
+    /// The Admit entries after `base`. Each makes a member's new incarnation a voter.
     pub admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 
@@ -79,7 +80,7 @@ pub enum Event {
         /// Whether this incarnation may vote.
         voting: bool,
     },
-    /// This incarnation was admitted and may vote from now on.
+    /// This node, which joined as a learner, has been admitted as a voter.
     Admitted,
 }
 
@@ -148,16 +149,16 @@ pub(super) enum Deferred {
 #[error("not the leader")]
 pub struct NotLeader;
 
-/// A save that is not durable yet.
+/// A record for the transaction log that has not been synced yet.
 #[derive(Clone, Copy, Debug)]
 struct PendingSave {
     id: SaveId,
-    /// The log is durable up to this index once the save is.
+    /// Once this save is synced, the log is durable up to this index.
     end: Index,
-    /// The size of its entries; 0 while it is open.
+    /// The size of this save's entries, or 0 while entries can still be added to it.
     bytes: usize,
     opened_us: u64,
-    /// From this time on, waiting for it counts as a disk stall.
+    /// If this save is still not synced at this time, further waiting counts as a disk stall.
     due_us: u64,
 }
 
@@ -184,7 +185,8 @@ pub struct Replica {
     /// This node makes no promise before this time, because a lease granted before the restart may
     /// still be valid.
     pub(super) restart_wait_until_us: u64,
-    /// The ballot whose Release ends that wait early. [`Ballot::ZERO`] means that none does.
+    /// The ballot promised before the restart. If its leader releases the lease,
+    /// `restart_wait_until_us` ends early. With [`Ballot::ZERO`], no release ends the wait.
     restart_ballot: Ballot,
     /// The time at which this node campaigns, unless it hears from a leader first.
     pub(super) election_at_us: u64,
@@ -194,7 +196,7 @@ pub struct Replica {
     /// Until this time, the node is a nominated successor and retries its pre-vote quickly.
     pub(super) nominated_until_us: u64,
 
-    /// The save that is being assembled for the next [`Ready`].
+    /// The transaction log record that collects changes until the next [`Ready`] is taken.
     open_save: Option<Save>,
     /// The last save that includes the [`DurableState`].
     state_save: SaveId,
@@ -232,7 +234,8 @@ impl Replica {
             time_ms: 0,
             catching_up: false,
             restart_wait_until_us: now_us + wait_us,
-            // A learner does not know to which ballot its previous incarnation granted a lease.
+            // A learner does not know to which leader it granted a lease before it lost its disk,
+            // so no Release may end its wait early.
             restart_ballot: match state.voting || plants(Bug::ReleaseEndsInheritedWait) {
                 true => state.promised,
                 false => Ballot::ZERO,
@@ -252,8 +255,8 @@ impl Replica {
             settings,
         };
         replica.election_at_us = now_us + wait_us + replica.jitter_us();
-        // The node may have crashed after an admission was chosen but before it saved the resulting
-        // state.
+        // The node may have crashed after an Admit entry was chosen but before it saved the new
+        // list of voters, so apply those entries again.
         for (index, node, incarnation) in replica.log.admissions().to_vec() {
             if index <= replica.chosen {
                 replica.admit(node, incarnation);
@@ -584,8 +587,8 @@ impl Replica {
         }
         self.log.truncate(from);
         self.cap_durable(from.previous());
-        // A record truncates before it appends, so entries of the open save must be removed from
-        // its own list.
+        // A log record applies its truncation before its appends, so the truncation would miss
+        // entries in the same record. Remove those from the record directly.
         let save = self.save();
         save.entries.retain(|entry| entry.index < from);
         if save.entries.is_empty() {
@@ -622,7 +625,8 @@ impl Replica {
         }
     }
 
-    /// Marks all entries up to `index` as chosen, and applies the admissions among them.
+    /// Marks all entries up to `index` as chosen, and updates the voters from the Admit entries
+    /// among them.
     pub(super) fn advance_chosen(&mut self, index: Index) {
         assert!(index <= self.log.last().index, "chosen {index} past {}", self.log.last().index);
         if index <= self.chosen {
@@ -668,18 +672,20 @@ impl Replica {
             .fold(member, Ord::max)
     }
 
-    /// Returns whether this incarnation may promise, vote and campaign. The messages that depend on
-    /// this wait until the flag is durable.
+    /// Returns whether this incarnation may promise, vote and campaign. Promises and votes are not
+    /// sent until the `voting` flag is durable.
     pub(super) fn may_vote(&self) -> bool {
         plants(Bug::WipedNodeVotes) || self.state.voting
     }
 
-    /// Returns how long the oldest save has waited for the disk, beyond what its size explains.
+    /// Returns how long the sync of the oldest pending save is overdue. Large saves are allowed
+    /// extra time.
     pub(super) fn disk_stall_us(&self) -> u64 {
         self.unsaved.front().map_or(0, |save| self.now_us.saturating_sub(save.due_us))
     }
 
-    /// Gives the pending saves more time if `newest` makes them large. One sync may cover them all.
+    /// Extends the deadlines of all pending saves if, with `newest`, their total size is large. The
+    /// disk may write them all in one sync, so the oldest may have to wait for the newest.
     fn extend_disk_deadline(&mut self, newest: &Save) {
         let Some(pending) = self.unsaved.back_mut() else { return };
         pending.bytes = newest.entries.iter().map(|entry| entry.value.size_bytes()).sum();
@@ -709,8 +715,8 @@ impl Replica {
         self.save_state();
     }
 
-    /// Ends the wait after a restart if `ballot`, which has been released, is the one promised
-    /// before the restart.
+    /// Called when the leader of `ballot` has released its lease. If this node promised that ballot
+    /// before it restarted, it no longer needs to wait for that lease to expire.
     pub(super) fn end_restart_wait(&mut self, ballot: Ballot) {
         if ballot == self.restart_ballot && self.now_us < self.restart_wait_until_us {
             self.restart_wait_until_us = self.now_us;

@@ -86,21 +86,22 @@ impl Settings {
         4 * self.window_bytes_max
     }
 
-    /// Lengthens a duration so that, once the result has passed on this clock, `span_us` has passed
-    /// on every other.
+    /// Lengthens `span_us` to allow for clock drift. When the returned duration has passed on this
+    /// node's clock, at least `span_us` has passed on every other node's.
     pub fn lengthened(&self, span_us: u64) -> u64 {
         span_us + span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)
     }
 
-    /// Shortens a duration so that, until the result has passed on this clock, `span_us` has not
-    /// passed on any other.
+    /// Shortens `span_us` to allow for clock drift. Until the returned duration has passed on this
+    /// node's clock, `span_us` has not passed on any other node's.
     pub fn shortened(&self, span_us: u64) -> u64 {
         span_us - span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)
     }
 }
 
-/// Returns the time that timeouts add while this many bytes are being written and synced: a quarter
-/// of a second for each whole MiB. A busy or throttled disk is then not mistaken for a failed one.
+/// Returns the extra time to add to timeouts while this many bytes are being written and synced: a
+/// quarter of a second for each whole MiB. A busy or throttled disk is then not mistaken for a
+/// failed one.
 pub fn large_write_us(bytes: usize) -> u64 {
     (bytes >> 20) as u64 * 250_000
 }

@@ -84,8 +84,8 @@ fn a_wiped_node_waits_out_leases_of_its_previous_incarnation() {
     assert_eq!(willing(&mut replica, 1_000 + LEASE_US + 1_000, NodeId(1)), Some(true));
 }
 
-/// The node crashed after its admission was applied, but before it saved the resulting state. No
-/// leader would admit this incarnation a second time.
+/// The node crashed after the entry that makes it a voter was applied, but before it saved the
+/// resulting state. No leader would propose that entry a second time.
 #[test]
 fn a_chosen_admission_survives_a_restart() {
     let own_incarnation = Incarnation(3);
@@ -108,9 +108,9 @@ fn a_chosen_admission_survives_a_restart() {
     assert_eq!(replica.state().members, members, "the second one is not chosen yet");
 }
 
-/// The leader has heard from an incarnation that lost its disk before it was admitted. If the next
-/// incarnation has a lower number, the leader ignores it, so it must be told to restart with a
-/// higher one.
+/// A member loses its disk twice, and the leader has heard from the incarnation in between, which
+/// never became a voter. If the latest incarnation has a lower number than that one, the leader
+/// ignores it, so the member must be told to restart with a higher number.
 #[test]
 fn an_incarnation_below_an_unadmitted_one_must_restart() {
     let mut leader = voter(0);
@@ -183,7 +183,8 @@ fn a_node_that_is_catching_up_does_not_campaign() {
     assert!(campaigns(&mut replica, 20 * LEASE_US));
 }
 
-/// Adopting a long log takes time, and the log clock from a promise must advance by that time.
+/// A candidate takes time to fetch a long log. The log clock that it received in a promise must
+/// advance by that time.
 #[test]
 fn the_log_clock_advances_during_adoption() {
     let mut candidate = voter(0);

@@ -98,16 +98,17 @@ pub struct Position {
 /// that were never chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// The ballot of the latest leader whose adopted log this log covers.
+    /// The ballot of the latest leader whose initial log, as adopted in its election, is completely
+    /// contained in this log.
     pub ballot: Ballot,
     /// The index of the last entry.
     pub index: Index,
 }
 
 impl Rank {
-    /// Returns the rank of a log that ends at `last`. A log that is still catching up keeps its old
-    /// `accepted` ballot, but an entry of a later ballot proves that it covers the log adopted by
-    /// that ballot's leader.
+    /// Returns the rank of a log that ends at `last`. A node that is still catching up keeps its
+    /// old `accepted` ballot. If its last entry has a later ballot, that ballot is used instead,
+    /// because the log then holds everything that the later leader started with.
     pub fn new(accepted: Ballot, last: Position) -> Rank {
         Rank { ballot: accepted.max(last.ballot), index: last.index }
     }
@@ -137,7 +138,8 @@ pub enum Value {
     },
     /// Client commands in the encoding of `command::batch`. The protocol does not interpret them.
     Batch(Bytes),
-    /// Replaces a member's incarnation with a new one.
+    /// Makes a member that lost its disk a voter again, by replacing its incarnation with the new
+    /// one.
     Admit {
         /// The member's id.
         node: NodeId,
@@ -180,17 +182,17 @@ impl Entry {
 pub struct DurableState {
     /// Messages with a lower ballot than this are rejected.
     pub promised: Ballot,
-    /// The ballot of the latest leader whose adopted log this log covers. It ranks logs in an
-    /// election.
+    /// The ballot of the latest leader whose initial log, as adopted in its election, this node
+    /// holds completely. Elections compare logs by this ballot first.
     pub accepted: Ballot,
     /// The longest lease ever granted, in microseconds. A restarted node waits this long before it
     /// promises, because it does not know when it last granted a lease.
     pub lease_bound_us: u64,
-    /// The admitted incarnation of each member, ordered by id. The list is empty until this node
-    /// has a cluster.
+    /// The incarnation of each member that may vote, ordered by id. The list is empty until this
+    /// node has a cluster.
     pub members: Vec<Incarnation>,
-    /// Whether this incarnation may vote: it took part in the bootstrap, or its log holds its own
-    /// chosen admission.
+    /// Whether this incarnation may vote: it took part in the bootstrap, or its log holds a chosen
+    /// Admit entry for it.
     pub voting: bool,
 }
 
@@ -204,7 +206,7 @@ pub struct SaveId(pub u64);
 pub struct Save {
     /// The id to pass to `Replica::saved` once the record is synced.
     pub id: SaveId,
-    /// Discards all entries after a snapshot was installed. The log then starts after this
+    /// Set when a snapshot was installed: all entries are discarded, and the log starts after this
     /// position.
     pub reset_to: Option<Position>,
     /// Removes the entries at and above this index.

@@ -11,8 +11,8 @@ use super::config::PeersConfig;
 use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, Membership, NodeId};
 
-/// If neither node knew its cluster's identity during the handshake, they reconnect this long after
-/// learning it.
+/// If neither node knew its cluster's identity during the handshake, the connection is reopened
+/// this long after this node learns the identity, so that the two can compare theirs.
 const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
 
 /// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
@@ -66,9 +66,9 @@ impl HandshakeState {
         self.identity.send_if_modified(|known| known.replace(identity) != Some(identity));
     }
 
-    /// Completes when a connection must repeat its handshake. `ours` and `theirs` are the
-    /// identities exchanged in it. If this node learns its identity later, the peer may turn out to
-    /// belong to another cluster.
+    /// Completes when a connection must repeat its handshake. `ours` and `theirs` are the cluster
+    /// identities that the two nodes sent in the last one. If this node learns its cluster's
+    /// identity only afterwards, the peer may turn out to belong to another cluster.
     pub(super) async fn handshake_outdated(&self, ours: Option<u128>, theirs: Option<u128>) {
         let mut identity = self.identity.subscribe();
         // This cannot fail, because `self` holds the sender.

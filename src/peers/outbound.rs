@@ -123,8 +123,8 @@ impl Outbound {
         let hello =
             Hello::ours(&self.config.membership, incarnation, self.to, self.channel, description);
         let Reply { verdict, description } = send_hello(&mut stream, &hello).await?;
-        // An old node accepts the connection whatever the cluster version is, so this side must
-        // refuse.
+        // A peer that runs an old release accepts the connection even if the cluster version is too
+        // high for it, so the dialer must check the version too.
         let (name, version) =
             (self.config.membership.name(self.to), version_of(description.as_ref()));
         let verdict = match (verdict, self.handshake_state.versions.reason_to_refuse(name, version))
@@ -148,8 +148,9 @@ impl Outbound {
     }
 
     fn record_refusal(&self, reason: &str, description: Option<ClusterDescription>) {
-        // The order stored by the cluster determines the member ids, not the order in this node's
-        // config.
+        // Member ids follow the order that the cluster stored at bootstrap. If this node has no
+        // cluster yet and its config only lists the members in another order, report the stored
+        // order instead of a refusal.
         if let Some(description) = description
             && description.identity.is_some()
             && self.handshake_state.identity().is_none()

@@ -125,8 +125,8 @@ impl Peers {
         });
     }
 
-    /// Sets the identity of this node's cluster. Connections whose peer has not confirmed it repeat
-    /// their handshake.
+    /// Sets the identity of this node's cluster. A connection repeats its handshake unless the peer
+    /// has already reported the same identity.
     pub fn set_identity(&self, identity: u128) {
         self.handshake_state.set_identity(identity);
     }

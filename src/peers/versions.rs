@@ -1,7 +1,8 @@
 //! Tracks the cluster versions that peers support, as reported in the handshakes of their open
 //! connections.
 //!
-//! A closed connection does not count, because its node may have been rolled back since.
+//! A closed connection does not count, because its node may have been downgraded to an older
+//! release since.
 
 use std::sync::Arc;
 

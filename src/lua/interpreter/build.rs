@@ -8,8 +8,8 @@ use anyhow::{Context, Result, ensure};
 
 const HERE: &str = "src/lua/interpreter";
 const ADDITIONS: [&str; 3] = ["calls.c", "meter.c", "values.c"];
-/// Fixes behaviour that C leaves to the compiler and the CPU: signed overflow, the signedness of
-/// `char`, and fused multiply-add.
+/// Compiler flags that pin down behaviour which C leaves to the compiler and the CPU: signed
+/// overflow, the signedness of `char`, and fused multiply-add.
 const FLAGS: [&str; 3] = ["-fwrapv", "-fsigned-char", "-ffp-contract=off"];
 
 fn main() -> Result<()> {
@@ -40,9 +40,9 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Returns the directory of Lua's sources, for which `lua-src` has no API. A directory in place of
-/// `lua.h` makes its build fail with an error that names the source path. `cargo metadata` would
-/// also work, but it downloads the test-only dependencies.
+/// Returns the directory of Lua's sources, for which `lua-src` has no API. This creates a directory
+/// where `lua-src` wants to copy `lua.h`, so that its build fails with an error that names the
+/// source path. `cargo metadata` would also work, but it downloads the test-only dependencies.
 fn find_sources(scratch: &Path) -> Result<PathBuf> {
     fs::create_dir_all(scratch.join("include/lua.h"))?;
     let built = lua_src::Build::new().out_dir(scratch).opt_level("0").try_build(lua_src::Lua51);

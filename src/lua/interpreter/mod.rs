@@ -20,7 +20,8 @@ use super::limits::{Limits, Stop};
 
 /// The cost of reading or creating one Lua value from Rust, in instructions.
 pub const VALUE_COST: usize = 8;
-/// Rust reports its accumulated cost to the meter once it reaches this many instructions.
+/// Work done in Rust is charged in instructions, which are passed on to the instruction counter in
+/// C once this many have accumulated.
 const UNPAID_MAX: usize = 4000;
 /// Mirrors `enum Stop` in `additions.h`.
 const STOPS: [Option<Stop>; 4] =
@@ -29,7 +30,8 @@ const STOP_KILLED: usize = 4;
 /// Higher than any real limit, and exactly representable as a Lua number.
 const UNLIMITED: u64 = 1 << 53;
 
-/// Handles to the functions in `calls.c`, and the Rust side of the meter.
+/// Handles to the functions in `calls.c`, and the Rust side of the meter, which counts a script's
+/// instructions and memory.
 pub struct Interpreter {
     begin: Function,
     call: Function,
@@ -53,7 +55,7 @@ pub struct RunContext {
     pub killed: Option<Arc<AtomicBool>>,
 }
 
-/// The meter's results for one run.
+/// How a run ended, and how much of its instruction limit is left.
 pub struct Usage {
     pub stop: Option<Stop>,
     pub is_killed: bool,
@@ -216,7 +218,8 @@ pub fn to_lua_result(lua: &Lua, result: Result<impl IntoLuaMulti>) -> Result<(bo
         Err(error) => error,
     };
     let text = message_of(&error);
-    // If this exceeds the limit, the caller aborts the script instead of raising the error.
+    // Ignore the error: if this charge exceeds the instruction limit, the caller aborts the script
+    // instead of raising the original error.
     let _ = pay(lua, text.len() / 4);
     let raised = match error.downcast_ref::<ErrorReply>() {
         Some(_) => lua.create_table_from([("err", text)])?.into_lua_multi(lua),

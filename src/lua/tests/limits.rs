@@ -110,7 +110,8 @@ fn hoard(engine: &mut Engine, count: usize, limits: Limits) -> Result<Reply, Sto
     engine.run(program, &[], &[count.to_string().into()], limits, &mut Echo)
 }
 
-/// The number must be the same in every build; see `isolation.rs`.
+/// The number of tables at which the script runs out of memory must be the same in every build; see
+/// `isolation.rs`.
 #[test]
 fn a_new_state_hits_the_memory_limit_deterministically_and_a_reused_one_earlier() {
     let limits = Limits { memory_bytes: 1 << 20, ..LIMITS };
