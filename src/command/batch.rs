@@ -1,4 +1,5 @@
-//! The encoding of a batch, which is the payload of one log entry.
+//! The encoding of a batch, which is the payload of one log entry. A batch is a list of items:
+//! commands, transactions and internal operations. An item's level is the version of its semantics.
 //!
 //! ```text
 //! batch:       version u8 = 1, stamp_ms u64, seed u64, count u32, then `count` items
@@ -45,15 +46,16 @@ const REAL_TIME: u8 = 8;
 const SEED: u8 = 9;
 const CONFIRM_SKIPS: u8 = 10;
 
-/// The maximum number of expired keys that one clock item deletes.
+/// The maximum number of expired keys that one `Item::Clock` deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 
-/// The highest item level that this release can apply. Level 2 adds SET with IFEQ, IFNE, IFDEQ or
+/// The highest item level that this release can apply. A level is the version of a command's
+/// semantics, recorded with the command in the log. Level 2 adds SET with IFEQ, IFNE, IFDEQ or
 /// IFDNE. Level 3 is [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
-/// From this level on, results are bounded (`apply/version_1.rs`), large range removals run in
-/// steps, each command of a transaction writes its own key version, and any error of an assertion
-/// rolls back its transaction.
+/// The item level that adds these rules: the size of results is limited (`apply/version_1.rs`),
+/// large key ranges are deleted over several entries, each command of a transaction writes its own
+/// key version, and any error of an assertion rolls back its transaction.
 pub const LEVEL_BOUNDED: u8 = 3;
 
 /// A key and the version it must still have when the transaction is applied.
@@ -76,7 +78,8 @@ pub struct Call {
     pub args: Vec<Bytes>,
 }
 
-/// A part of a batch that is applied atomically and has one reply.
+/// One operation in a log entry: a command, a transaction or an internal operation. It is applied
+/// atomically and has one reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
     /// One command.
@@ -88,7 +91,7 @@ pub enum Item {
         /// The commands, which run in order without interleaving.
         calls: Vec<Call>,
     },
-    /// Advances the log clock to the batch's timestamp, and deletes expired keys.
+    /// Advances the log clock to the entry's timestamp, and deletes expired keys.
     Clock {
         /// The maximum number of keys to delete.
         expired_keys_max: u16,
@@ -110,8 +113,8 @@ pub enum Item {
     },
 }
 
-/// A batch is corrupt or too new for this node. This stops the node, because it would diverge from
-/// the others if it skipped an entry.
+/// The payload of a log entry is corrupt or too new for this node. The node must stop, because it
+/// would diverge from the others if it skipped the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// A newer release wrote this batch format.
@@ -137,7 +140,8 @@ pub enum BatchError {
     Damaged(&'static str),
 }
 
-/// Appends the level of the next item. Level 1 is the default and appends nothing.
+/// Appends the level (the version of the command's semantics) of the next item. Level 1 is the
+/// default and appends nothing.
 pub fn encode_level(out: &mut BytesMut, level: u8) {
     assert!(level <= LEVEL_MAX, "level {level} is above {LEVEL_MAX}");
     if level > 1 {
@@ -146,9 +150,10 @@ pub fn encode_level(out: &mut BytesMut, level: u8) {
     }
 }
 
-/// Appends the random seed with which the next item's scripts were tried on a view. With a new
-/// seed, a script that writes with probability p would write with probability p squared, because
-/// both runs would have to decide so.
+/// Appends the random seed for the scripts of the next command or transaction. The master first
+/// tries a script as a read, and the run from the log must reuse that seed. Otherwise a script that
+/// writes with probability p would write with probability p squared, because both runs would have
+/// to decide to write.
 pub fn encode_seed(out: &mut BytesMut, seed: u64) {
     out.put_u8(SEED);
     out.put_u64(seed);
@@ -178,8 +183,8 @@ pub fn encode_transaction<'a>(
     calls.for_each(|(db, args)| put_call(out, db, args));
 }
 
-/// Appends a clock item that deletes at most `expired_keys_max` expired keys, capped at
-/// [`EXPIRED_PER_CLOCK_MAX`].
+/// Appends an item that advances the log clock and deletes at most `expired_keys_max` expired keys,
+/// capped at [`EXPIRED_PER_CLOCK_MAX`].
 pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
     if expired_keys_max >= EXPIRED_PER_CLOCK_MAX {
         // Cluster version 0 knows only this form.
@@ -213,8 +218,9 @@ pub fn encode_confirm_skips(out: &mut BytesMut, digest: u64) {
     out.put_u64(digest);
 }
 
-/// Builds a batch from `count` items, whose encodings are concatenated in `items`. `stamp_ms` is
-/// the master's time, and `seed` is the source of all randomness in the batch.
+/// Builds the payload of a log entry from `count` items, whose encodings are concatenated in
+/// `items`. `stamp_ms` is the master's time, and `seed` is the source of all randomness in the
+/// entry.
 pub fn seal<B: AsRef<[u8]>>(stamp_ms: u64, seed: u64, count: u32, items: &[B]) -> Bytes {
     let size: usize = items.iter().map(|items| items.as_ref().len()).sum();
     let mut batch = BytesMut::with_capacity(HEADER_BYTES + size);
@@ -249,7 +255,7 @@ fn put_number(out: &mut BytesMut, number: usize) {
     out.put_u8(rest as u8);
 }
 
-/// A decoder for a batch.
+/// A decoder for a batch, which is the payload of one log entry.
 #[derive(Debug)]
 pub struct Batch {
     /// The master's time when it proposed the batch, as Unix time in milliseconds.
@@ -283,7 +289,8 @@ impl Batch {
         self.items.next_item()
     }
 
-    /// Returns the level of the most recently decoded item.
+    /// Returns the level (the version of the command's semantics) of the most recently decoded
+    /// item.
     pub fn level(&self) -> u8 {
         self.items.level
     }

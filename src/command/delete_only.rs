@@ -16,7 +16,8 @@ pub fn adds_nothing(spec: &Spec) -> bool {
         || (deletes_from_keys && !spec.has(Flag::DenyOom) && !spec.runs_lua())
 }
 
-/// Returns whether none of the encoded items adds data.
+/// Returns whether the encoded commands and transactions add no data, so that a node with a nearly
+/// full disk may accept them.
 pub fn only_deletes(items: Bytes, count: u32) -> bool {
     let passes = |call: &Call| table::find_call(&call.args).is_some_and(adds_nothing);
     let mut items = Items::new(items, count);

@@ -10,11 +10,12 @@ use resp::Reply;
 use super::v1_texts;
 use crate::keyspace::{Exceeded, Limit, ROW_BYTES_MAX};
 
-/// An entry starts no further item once its items hold this many bytes. All nodes must use the same
-/// value.
+/// Once the commands of an entry hold this many bytes of changes and replies, its remaining
+/// commands are deferred to a later entry. All nodes must use the same value.
 pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
-/// An entry starts no further item after this many steps, which are a few seconds of work. All
-/// nodes must use the same value.
+/// Once an entry has taken this many steps (a step is one row or 8 KiB of data), its remaining
+/// commands are deferred to a later entry. This is a few seconds of work. All nodes must use the
+/// same value.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 
 /// The prefixes of the limit errors. Scripts can store these texts, so they cannot change within a
@@ -44,14 +45,14 @@ pub fn may_be_limit_error(reply: &Reply) -> bool {
         || matches!(reply, Reply::Error(text) if of_script.iter().any(|it| text.starts_with(it)))
 }
 
-/// Returns the error for the commands that were not proposed because the replies before them in the
-/// same submission take too much memory.
+/// Returns the error for pipelined writes that were not proposed, because the replies to the
+/// earlier writes of the same submission already take too much memory.
 pub fn held_replies_too_large() -> Reply {
     limit_error("the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)")
 }
 
-/// Replaces the command's position, counted from 0, in an error from [`rolled_back`]. Other replies
-/// stay as they are.
+/// Renumbers the failed command in an error from [`rolled_back`]. `position_of` maps its old
+/// position to the new one, both counted from 0. Other replies stay as they are.
 pub fn reposition(reply: Reply, position_of: impl FnOnce(usize) -> Option<usize>) -> Reply {
     const BEFORE: &str = " the transaction was rolled back at its command ";
     let changed = |text: &str| {
@@ -76,7 +77,7 @@ pub fn too_large_to_restore(limit: &str) -> Reply {
     limit_error(format!("RESTORE accepts at most {limit} (write the value in parts)"))
 }
 
-/// Returns the error for an item that exceeded its budget.
+/// Returns the error for a command or transaction that exceeded its budget.
 pub fn over_budget(limit: Limit) -> Reply {
     limit_error(match limit {
         Limit::Steps(steps) => format!(

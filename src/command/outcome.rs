@@ -84,8 +84,8 @@ pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreE
     within_quota(read(view, args)?, view, before)
 }
 
-/// Counts a reply against `before`, the view's budget before the read. Returns the reply, or a
-/// limit error if it is too large.
+/// Subtracts the size of a reply from `before`, the view's budget before the read. Returns the
+/// reply, or a limit error if the reply is too large.
 pub fn within_quota(reply: Reply, view: &View, before: ReadQuota) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
         Err(ReadError::Exceeded(what)) => Ok(read_exceeded(what)),

@@ -82,8 +82,8 @@ pub fn offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     }
 }
 
-/// Works like [`offset_range`], except that two offsets before the start always select the first
-/// item, as in BITPOS.
+/// Works like [`offset_range`], except that two offsets before the start always select offset 0, as
+/// in BITPOS.
 pub fn clamped_offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     let length = i64::try_from(length).unwrap_or(i64::MAX);
     let from_start = |offset: i64| if offset < 0 { offset.saturating_add(length) } else { offset };

@@ -28,7 +28,8 @@ pub fn of_arguments(spec: &Spec, args: &[Bytes]) -> usize {
 /// Estimates the bytes that a command writes and returns when it runs on this view. Parts that are
 /// about as long as its arguments are not counted. The arity must be valid.
 pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, ReadError> {
-    // Only the key's own row of a collection is rewritten, unless the collection is copied.
+    // Changing a collection rewrites only its key's own row, so the size of the whole collection
+    // counts only if it is copied.
     let copies = (spec.cost.values)(args) == Values::Copied;
     let size = |key: &Bytes| -> Result<usize, ReadError> {
         let Some(stored) = view.find(key)? else { return Ok(0) };
@@ -55,8 +56,8 @@ pub fn worst(spec: &Spec, args: &[Bytes]) -> usize {
     if depends_on_values(spec, args) { PAIR_BYTES_LIMIT } else { of_arguments(spec, args) }
 }
 
-/// Returns the estimate for a read of many keys or a range that runs from the log, and 0 for other
-/// commands.
+/// Returns the estimated reply size of a read of many keys or a range, for when the read runs from
+/// the log. Returns 0 for other commands.
 pub fn of_multi_key_read(spec: &Spec, args: &[Bytes]) -> usize {
     if (spec.cost.values)(args) == Values::Many { ENTRY_ESTIMATE_MAX } else { 0 }
 }

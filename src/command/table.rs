@@ -166,7 +166,7 @@ fn build_lookup() -> Lookup {
     Lookup { slots, subcommands: all().flat_map(|spec| spec.more.subcommands).collect() }
 }
 
-/// FNV-1a, folded.
+/// Hashes a name with FNV-1a, and XORs the high 16 bits into the low ones.
 fn hash(name: &[u8]) -> usize {
     let hash = name
         .iter()
@@ -231,7 +231,8 @@ mod tests {
 
     #[test]
     fn commands_with_several_specs_are_not_fast() {
-        // A run of fast commands in a pipeline is looked up only once, by the command name.
+        // Consecutive calls of a fast command in a pipeline share one lookup by command name, so
+        // the spec must not depend on the arguments.
         let has_one_spec =
             |spec: &Spec| spec.more.subcommands.is_empty() && spec.more.variant.is_none();
         assert!(all().all(|spec| has_one_spec(spec) || !spec.has(Flag::Fast)));

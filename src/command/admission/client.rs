@@ -12,7 +12,8 @@ use crate::keyspace::V1;
 /// The state of a connection that restricts its commands.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClientMode {
-    /// The client has subscriptions and uses RESP2, in which a reply looks like a message.
+    /// The client has subscriptions and uses RESP2, in which it could not distinguish a reply from
+    /// a published message.
     pub is_resp2_subscriber: bool,
     /// The client has sent MONITOR.
     pub is_monitor: bool,
@@ -20,7 +21,8 @@ pub struct ClientMode {
     pub in_transaction: bool,
 }
 
-/// What admission needs to know about the node. It asks only for commands that depend on it.
+/// The node's settings and state that admission checks. Each method is called only for the commands
+/// that depend on it.
 pub trait NodePolicy {
     /// Returns whether the configuration lets this client use DEBUG.
     fn allows_debug(&self) -> bool;
@@ -45,9 +47,11 @@ pub(super) fn check(
         return Err((Reason::Subscribed, Reply::error(text)));
     }
     check_allowed(spec, args, mode, node).map_err(|reply| (Reason::Forbidden, reply))?;
-    // This check is last, because a command that is refused anyway must not raise the version.
+    // The version check is last, because failing it triggers a cluster version upgrade. A command
+    // that is refused for another reason must not cause one.
     let needed = spec.min_version(args);
-    // The log holds all commands of a transaction that writes. Other reads affect no other node.
+    // A read in a transaction may reach other nodes, because the log holds all commands of a
+    // transaction that writes. Other reads stay on this node.
     let affects_other_nodes = spec.is_write() || spec.publishes() || mode.in_transaction;
     if (needed > V1 || affects_other_nodes) && !node.has_cluster_version(needed) {
         let text = format!("TRYAGAIN {} needs cluster version {needed}", spec.name.to_uppercase());
@@ -81,7 +85,7 @@ fn check_allowed(
         _ if spec.has(Flag::NoMulti) => {
             Err(Reply::error("ERR Command not allowed inside a transaction"))
         }
-        // It would suppress a part of EXEC's reply.
+        // CLIENT REPLY could suppress a part of EXEC's reply.
         Kind::Connection(Connection::Client) if args.get(1).is_some_and(|it| is(it, "REPLY")) => {
             Err(Reply::error("ERR CLIENT REPLY is not allowed in transactions"))
         }

@@ -145,7 +145,7 @@ impl<'a> Resolved<'a> {
 #[derive(Clone, Copy)]
 pub struct Admitted<'a>(Resolved<'a>);
 
-/// What running an admitted call means.
+/// How to run an admitted call.
 #[derive(Clone, Copy)]
 pub enum Action {
     /// Run this function on a view.
@@ -196,7 +196,8 @@ impl<'a> Admitted<'a> {
         self.keys().next().map(|key| &key[..])
     }
 
-    /// Makes statistics count this call as `original`, which it replaces.
+    /// Makes the command statistics count this call under the command of `original`, the call that
+    /// it replaces.
     pub fn counted_as(self, original: Admitted) -> Admitted<'a> {
         Admitted(Resolved { table_index: original.table_index, ..self.0 })
     }

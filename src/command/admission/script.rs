@@ -25,7 +25,8 @@ pub(in crate::command) const NOT_ALLOWED: Reply =
 pub struct ScriptMode<'a> {
     /// Returns whether the state that the script sees has reached a cluster version.
     pub is_at_least: &'a dyn Fn(u16) -> bool,
-    /// Every node runs the script from the log, so it must not use what some nodes may lack.
+    /// Whether the script runs from the log. Every node then runs it, so it must not use commands
+    /// or options that some nodes may lack.
     pub is_from_log: bool,
 }
 
@@ -34,7 +35,8 @@ pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(),
         check_version(spec, args, mode)?;
     }
     if !spec.more.subcommands.is_empty() && args.len() > 1 {
-        // The subcommand does not exist. A session command is not allowed in any case.
+        // The subcommand does not exist. If the session handles the parent command, the error is
+        // "not allowed" instead of "unknown".
         let is_session_command = matches!(spec.kind, Kind::Connection(_));
         return Err((Reason::Malformed, if is_session_command { NOT_ALLOWED } else { UNKNOWN }));
     }

@@ -20,11 +20,12 @@ use crate::keyspace::{ITEM_BYTES_MAX, Limit};
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::store::StoreError;
 
-/// The number of steps that loading function libraries costs. Their code runs during parsing, where
-/// the budget cannot count it.
+/// The fixed cost, in budget steps, of loading function libraries. Their code runs while the
+/// command is parsed, where the budget cannot measure it.
 const LIBRARY_LOAD_STEPS: u64 = 40_000;
 
-/// The reply of an item that is kept, or the error of one that must be rolled back.
+/// `Ok` holds the reply of a command or transaction whose changes are kept. `Err` holds the error
+/// of one that must be rolled back.
 type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
@@ -53,8 +54,8 @@ impl Applying<'_> {
                 let spec = spec_of(call).ok_or_else(|| unknown(call))?;
                 applying.part = position;
                 if position > 0 {
-                    // Each command gets its own version. Otherwise, after SWAPDB, two keys with the
-                    // same name in different databases could share one.
+                    // Each command writes its own key version. Otherwise, after SWAPDB, two keys
+                    // with the same name in different databases could have the same version.
                     applying.keyspace.next_item();
                 }
                 match applying.run(call)? {
@@ -115,7 +116,7 @@ impl Applying<'_> {
         }
         panic_if_planted(&call.args);
         if let Some(removal) = keyspace.take_replies_later() {
-            // The caller fills in the item.
+            // `item` is a placeholder; the loop over the entry sets the real position.
             self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
         }
         // As in Redis, a script keeps what it wrote before it raised an error.

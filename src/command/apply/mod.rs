@@ -29,8 +29,8 @@ use crate::keyspace::{
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// The number of rows that one clock item examines for range removals, which is about a millisecond
-/// of work. All nodes must use the same value.
+/// The number of rows that one `Item::Clock` examines to continue the deletion of large key ranges.
+/// This is about a millisecond of work. All nodes must use the same value.
 pub const REMOVED_PER_CLOCK_MAX: usize = 250;
 
 /// The approximate number of rows that are prefetched into the processor's caches together. They
@@ -40,20 +40,23 @@ const PREFETCH_ROWS: usize = 64;
 /// The replies and side effects of an applied entry.
 #[derive(Debug, PartialEq)]
 pub struct Effects {
-    /// One reply for each item that was not deferred. A transaction's reply is an array,
-    /// `NullArray` if a watched key changed, or the error that rolled it back. The items that are
-    /// not commands reply OK.
+    /// One reply for each item (command, transaction or internal operation) that was not deferred.
+    /// A transaction's reply is an array, `NullArray` if a watched key changed, or the error that
+    /// rolled it back. Internal operations reply OK.
     pub replies: Vec<Reply>,
-    /// The replies whose count is not known yet, in item order.
+    /// The range deletions that continue in later entries, so that their replies are not known yet.
+    /// They are in the order of the entry's commands.
     pub pending_counts: Vec<PendingCount>,
-    /// Whether a range removal finished, so that its count is now known.
+    /// Whether the deletion of a large key range finished, so that its client can now get the
+    /// number of deleted keys.
     pub removal_ended: bool,
     /// Whether the state after this entry must be frozen and written as a snapshot.
     pub snapshot_requested: bool,
     /// The log clock after the entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
-    /// A lower bound on when the next key expires or the next removal step is due. The master
-    /// proposes a clock item at that time. `None` means that nothing is scheduled.
+    /// A lower bound on when the next key expires or a range deletion must continue. The master
+    /// proposes an `Item::Clock` at that time to do this work. `None` means that nothing is
+    /// scheduled.
     pub earliest_deadline_ms: Option<u64>,
     /// The number of keys that were deleted because they had expired.
     pub expired_keys: usize,
@@ -63,9 +66,10 @@ pub struct Effects {
     pub changes: u64,
     /// How far the log clock is known to be ahead of real time, in milliseconds.
     pub ahead_ms: i64,
-    /// Whether the entry contained a cluster record.
+    /// Whether the entry contained a cluster record, which sets the cluster's identity, members and
+    /// version.
     pub sets_cluster_record: bool,
-    /// Whether the entry changed the record of skipped commands.
+    /// Whether the entry changed the record of the commands that were skipped after a panic.
     pub changes_skips: bool,
     /// The keys that received elements, in order, so that blocked clients can be woken.
     pub filled: Vec<ReadyKey>,
@@ -80,15 +84,15 @@ pub struct Effects {
     pub changed: Changed,
 }
 
-/// A reply that is null until a range removal finishes, and then becomes the number of removed
-/// keys. See `keyspace::Removal`.
+/// A reply that is null until the deletion of a large key range finishes, and then becomes the
+/// number of deleted keys. See `keyspace::Removal`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PendingCount {
-    /// The position in the entry of the item that the reply belongs to.
+    /// The position in the entry of the command or transaction that the reply belongs to.
     pub item: usize,
     /// The position of the command in its transaction, or 0 outside of one.
     pub part: usize,
-    /// The id of the removal that produces the count.
+    /// The id of the range deletion that produces the count.
     pub removal: Version,
 }
 
@@ -153,8 +157,8 @@ impl Mode {
     }
 }
 
-/// Applies the batch at `index` of the log. The caller commits the rows on success, and must
-/// discard them on an error.
+/// Applies `batch`, the payload of the log entry at `index`. The caller commits the rows on
+/// success, and must discard them on an error.
 pub fn apply_batch(
     index: u64,
     batch: &Bytes,
@@ -175,12 +179,13 @@ pub fn apply_batch_as(
     apply_batch_observed(index, batch, rows, mode, &|_| (), &Progress::default())
 }
 
-/// Lets the caller find the item that panicked, and run the entry again without it.
+/// Lets the caller find the command or transaction that panicked, and apply the entry again without
+/// it.
 #[derive(Debug, Default)]
 pub struct Progress {
-    /// The position of the item that is running.
+    /// The position in the entry of the command or transaction that is running.
     pub running: Cell<Option<usize>>,
-    /// The positions of the items to leave out.
+    /// The positions of the commands and transactions to skip because they panicked.
     pub skipped: Vec<usize>,
 }
 
@@ -211,7 +216,8 @@ pub fn apply_batch_observed(
         held_bytes: 0,
         shared: SharedBudget::new(undo_each_command),
     };
-    // A reply is larger than the smallest item, so a corrupt count must not decide the allocation.
+    // Cap the preallocation. A `Reply` takes more memory than the smallest encoded item, so a
+    // corrupt count could otherwise allocate far more than the entry's size.
     let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
     let mut snapshot_requested = false;
     let mut sets_cluster_record = false;
@@ -308,8 +314,8 @@ pub fn apply_batch_observed(
     })
 }
 
-/// The next items of an entry, which are decoded together so that the store can prefetch their
-/// rows.
+/// The next commands and transactions of an entry, which are decoded together so that the store can
+/// prefetch their rows.
 #[derive(Default)]
 struct Next {
     items: Vec<NextItem>,
@@ -376,12 +382,14 @@ struct Applying<'a> {
     keyspace: Keyspace<'a>,
     on_script: &'a dyn Fn(Option<LuaCall>),
     wanted: Replies,
-    /// The level of the running item.
+    /// The level (the version of the semantics) that the log records for the running command or
+    /// transaction.
     level: u8,
     /// The position of the running command in its transaction.
     part: usize,
     pending_counts: Vec<PendingCount>,
-    /// The bytes that the finished items held, including items that were rolled back.
+    /// The bytes of changes and replies that the finished commands and transactions held, including
+    /// those that were rolled back. It counts against the entry's budget.
     held_bytes: u64,
     /// Used below cluster version 2 only.
     shared: SharedBudget,

@@ -389,7 +389,8 @@ fn results_that_are_too_large_undo_their_transaction() {
     assert_eq!(crate::keyspace::Meta::read(&rows).unwrap().databases[0].keys, 1);
 }
 
-/// An item of a lower level was written by an older release, and must replay as it first ran.
+/// A transaction with a level below 3 was logged by an older release, and must replay as it first
+/// ran.
 #[test]
 fn a_malformed_assertion_rolls_back_only_from_level_3_on() {
     for (level, keys) in [(1, 1), (3, 0)] {
@@ -399,8 +400,8 @@ fn a_malformed_assertion_rolls_back_only_from_level_3_on() {
     }
 }
 
-/// A Lua state that holds much garbage stops a script early, and the script runs again in a new
-/// state.
+/// Garbage in a reused Lua state makes a script hit its memory limit early. The script then runs
+/// again in a new state.
 #[test]
 fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
     let script = "for i = 1, 50 do

@@ -23,8 +23,9 @@ use crate::planted::panic_if_planted;
 
 /// The limit on the results of one transaction, in bytes.
 const TRANSACTION_RESULTS_MAX: usize = 512 << 20;
-/// The limit on the results of an entry's items of level [`LEVEL_BOUNDED`] or higher, in bytes. An
-/// item that would exceed it is refused. All nodes must use the same value.
+/// The limit, in bytes, on the total results of an entry's commands and transactions of level
+/// [`LEVEL_BOUNDED`] or higher. One that would exceed the limit is refused. All nodes must use the
+/// same value.
 const RESULTS_MAX: usize = TRANSACTION_RESULTS_MAX + ENTRY_ESTIMATE_MAX;
 /// The limit on the replies to the reads of one transaction, in bytes.
 const TRANSACTION_REPLY_BYTES_MAX: u64 = 64 << 20;
@@ -42,15 +43,15 @@ const TRY_LATER: &str = "TRYAGAIN the results of the commands that were committe
      too large; nothing was changed";
 const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; nothing was changed";
 
-/// The budget that the items of one entry share.
+/// The budget that all commands and transactions of one entry share.
 pub(super) struct SharedBudget {
     /// Whether every command can be undone; see [`super::Mode::undo_each_command`].
     undo_each_command: bool,
     /// The remaining budget for the reads of all transactions. It is counted only on a node that
     /// needs the replies.
     read_budget: ReadQuota,
-    /// The total size of the results of the items of level [`LEVEL_BOUNDED`] or higher. It is the
-    /// same on every node.
+    /// The total size, in bytes, of the results of the commands of level [`LEVEL_BOUNDED`] or
+    /// higher. It is the same on every node.
     results: usize,
 }
 
@@ -117,8 +118,8 @@ impl Applying<'_> {
         for call in calls {
             self.part = replies.len();
             if bounded && !replies.is_empty() {
-                // Each command gets its own version. Otherwise, after SWAPDB, two keys with the
-                // same name in different databases could share one.
+                // Each command writes its own key version. Otherwise, after SWAPDB, two keys with
+                // the same name in different databases could have the same version.
                 self.keyspace.next_item();
             }
             match self.run_v1(call, &mut read_budget)? {
@@ -190,19 +191,19 @@ impl Applying<'_> {
                     let reply = apply(keyspace, &call.args);
                     (self.on_script)(None);
                     let reply = reply?;
-                    // A script's size is known only after it has run, so the limit affects the
-                    // commands that follow it.
+                    // The size of a script's result is known only after the script has run, so it
+                    // can only cause later commands to be refused.
                     self.shared.results +=
                         reply.memory_bytes() + keyspace.take_script_bytes() as usize;
-                    // A script may return an error after a change. The host checks each of its
-                    // commands instead.
+                    // A script may return an error after a change, so that is not checked here. The
+                    // script host checks each command that the script calls instead.
                     return Ok(CommandResult::Replied(reply));
                 }
                 let changes = keyspace.changes();
                 let reply = apply(keyspace, &call.args)?;
                 panic_if_planted(&call.args);
                 if let Some(removal) = keyspace.take_replies_later() {
-                    // The caller fills in the item.
+                    // `item` is a placeholder; the loop over the entry sets the real position.
                     self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
                 }
                 match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {

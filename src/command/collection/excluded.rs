@@ -35,7 +35,8 @@ impl<'v, 'a> Excluded<'v, 'a> {
             }
             loaded_bytes += bytes;
             let mut load = |member: Bytes| {
-                // The stored size of an input can be an underestimate.
+                // Count the real size against the budget, because the stored size of an input can
+                // be an underestimate.
                 input.view().answer(member.len())?;
                 excluded.loaded.insert(member);
                 Ok(true)

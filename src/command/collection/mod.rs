@@ -56,7 +56,8 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
 pub const V1_WRITE_BUDGET: ReadQuota = ReadQuota { steps: 500_000, reply_bytes: 64 << 20 };
 
 /// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster
-/// version 2 on, only the item's budget limits it.
+/// version 2 on, the view has no limit of its own; only the budget of the command or transaction
+/// applies.
 pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     let view = keyspace.view();
     if keyspace.is_at_least(V2) { view } else { view.with_quota(V1_WRITE_BUDGET) }

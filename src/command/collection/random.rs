@@ -18,7 +18,8 @@ pub enum Sample {
 }
 
 impl Sample {
-    /// Parses the count argument. `pairs` is true if each element takes two items of the reply.
+    /// Parses the count argument. `pairs` is true if each element is returned with its value or
+    /// score.
     pub fn parse(argument: &Bytes, pairs: bool) -> Result<Sample, Reply> {
         let count = integer_argument(argument)?;
         if count == i64::MIN {

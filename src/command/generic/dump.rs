@@ -103,8 +103,8 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     })
 }
 
-/// Returns the value in a dump, by the rules of the cluster's version. Version 0 knows strings
-/// only.
+/// Decodes a DUMP payload by the rules of the current cluster version. Version 0 supports only
+/// strings.
 fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply> {
     let upgraded = is_at_least(V1);
     let wrong = || Reply::error("ERR DUMP payload version or checksum are wrong");
@@ -140,8 +140,8 @@ fn decode_error_reply(error: DecodeError) -> Reply {
     Reply::error(format!("ERR Bad data format: {reason}"))
 }
 
-/// Returns an upper bound on the length of the string in a payload, or 0 if it is no longer than
-/// the payload.
+/// Returns an upper bound on the decompressed length of the string in a RESTORE payload, for the
+/// size estimate. Returns 0 if the string is no longer than the payload.
 fn bytes_of_dump(args: &[Bytes]) -> usize {
     rdb::string_bytes_max(&args[3])
 }

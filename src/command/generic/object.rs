@@ -178,7 +178,8 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     }
     let (mut short, mut numbers) = (true, kind == Type::Set);
     if elements.count() <= LISTPACK_ELEMENTS_MAX && elements.has_stale_entries() {
-        // A page of the member index could hold nothing but stale entries.
+        // Scan in score order, because a page of this sorted set's member index could hold only
+        // stale entries.
         elements.scan_scored(0, false, &mut |member, _| {
             short = member.len() <= LISTPACK_ELEMENT_BYTES_MAX;
             Ok(short)

@@ -133,8 +133,9 @@ fn move_value(
     Ok(true)
 }
 
-/// The largest collection that cluster version 1 copies. Later versions count the real bytes
-/// against the budget, because the stored size is an estimate after a bulk removal.
+/// The size in bytes of the largest collection that cluster version 1 copies. Later versions count
+/// the copied bytes against the budget instead, because a collection's stored size is only an
+/// estimate after many elements were deleted at once.
 const COPIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Returns an error if the value is too large to copy to this key.

@@ -89,8 +89,8 @@ struct Position {
     since: Option<Version>,
 }
 
-/// Every cursor stores its upper bound, so a longer key is rounded up to a bound of at most this
-/// length.
+/// The maximum length of a scan's upper bound, which is stored for every cursor. If the last key is
+/// longer, it is rounded up to a shorter bound.
 const END_BYTES_MAX: usize = 256;
 
 impl Position {

@@ -24,8 +24,9 @@ use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
-/// The number of Lua instructions that one step of a command counts as. That many of the slowest
-/// instructions take about as long.
+/// The number of Lua instructions that a script is charged for each budget step (one row or 8 KiB
+/// of data) of the commands that it calls. A step takes about as long as this many of the slowest
+/// instructions.
 pub(super) const STEP_COST: u64 = 25;
 /// The instructions that a scan costs for each row that the script has deleted, because the scan
 /// may have to skip it. Rows that earlier entries deleted are not counted, because their number
@@ -132,8 +133,8 @@ pub(super) struct FromLog<'k, 'a> {
     /// The number of commands that the script has called.
     commands: u64,
     limits: ScriptLimits,
-    /// The cost of commands that the interpreter has not counted yet; see
-    /// [`Host::take_instructions`].
+    /// The cost, in Lua instructions, of called commands that the interpreter has not counted yet;
+    /// see [`Host::take_instructions`].
     uncounted_instructions: u64,
     seed: u64,
     failure: Option<Failure>,
@@ -159,7 +160,8 @@ impl<'k, 'a> FromLog<'k, 'a> {
         }
     }
 
-    /// Records how much the script wrote. Call this if it ended without being stopped.
+    /// Records how many bytes the script wrote. Call this only if the script ended without being
+    /// stopped.
     pub(super) fn finish(self) {
         let written = self.limits.written_bytes - self.write_budget.bytes;
         self.keyspace.add_script_bytes(written.max(self.keyspace.held_bytes()));
@@ -192,7 +194,8 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 if let Err(reply) = check(args) {
                     return Ok(reply);
                 }
-                // Each write gets its own version, so that a key never has the same version twice.
+                // Each write gets its own key version, so that a key never has the same version
+                // twice.
                 self.keyspace.next_item();
                 Ok(apply(self.keyspace, args)?)
             }
@@ -358,7 +361,8 @@ impl<'v, 'a> OnView<'v, 'a> {
             }
             Action::Connection(command) => {
                 let Some(message) = call.message() else {
-                    // The last entry's time may be old, so use the view's current time.
+                    // The timestamp of the last applied entry may be old, so use the view's current
+                    // time.
                     let clock = LogClock { now_ms: self.view.now_ms(), ..self.view.clock() };
                     return Ok(session_reply(command, &args, clock));
                 };

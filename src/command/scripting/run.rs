@@ -11,8 +11,8 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Budget, Exceeded, Keyspace, ReadQuota, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
-/// The number of Lua instructions that count as one step of a view's budget. That many of the
-/// fastest instructions take about as long.
+/// The number of Lua instructions that count as one step (the work of reading one row) of a view's
+/// budget. A step takes about as long as this many of the fastest instructions.
 const INSTRUCTIONS_PER_STEP: u64 = 200;
 
 /// The error of EVAL_RO and FCALL_RO for a program that declares flags without `no-writes`.
@@ -24,7 +24,8 @@ thread_local! {
 }
 
 pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
-    // The engine is out of its cell while it runs, so a panic drops it.
+    // The engine is taken out of the thread-local while it runs, so that a panic drops it and it is
+    // not reused.
     let mut engine = ENGINE.take().unwrap_or_default();
     let result = run(&mut engine);
     ENGINE.set(Some(engine));
@@ -77,9 +78,9 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     }
 }
 
-/// Raises the item's limits so that a single script hits its own configurable limits first. Also
-/// counts the cost of compiling, whether or not this node has the script cached. Returns the steps
-/// that the budget has used so far.
+/// Raises the budget of the enclosing command or transaction, so that a single script hits its own
+/// configurable limits first. Also counts the cost of compiling, whether or not this node has the
+/// script cached. Returns the budget steps used so far.
 fn prepare_budget(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
     const TEXT_BYTES_PER_STEP: u64 = 256;
     let (Program::Script { text, .. } | Program::Function { library: text, .. }) = job.program;
@@ -89,12 +90,13 @@ fn prepare_budget(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
     budget.steps()
 }
 
-/// Counts a script's instructions against its item's budget, which bounds a transaction of many
-/// scripts. The instructions include the steps of the script's commands, which the budget has
-/// already counted.
+/// Counts a script's instructions against the budget of the enclosing command or transaction, which
+/// bounds a transaction of many scripts. `instructions` includes the work of the commands that the
+/// script called; the budget has already counted that part.
 ///
-/// `instructions` is `None` for a script that was stopped. Its count can differ between nodes, so
-/// it costs a constant that ends the entry, and its item is rolled back.
+/// `instructions` is `None` for a script that was stopped, because its count can differ between
+/// nodes. Such a script is charged the whole step budget of an entry, so the entry's remaining
+/// commands are deferred. Its own command or transaction is rolled back.
 fn count_instructions(budget: &Budget, first_step: u64, instructions: Option<u64>) {
     if instructions.is_none() {
         budget.note_stopped_script();

@@ -1,5 +1,5 @@
-//! Records the commands that scripts call on this thread, for MONITOR. Nothing that a script does
-//! depends on it.
+//! Records the commands that scripts call on this thread, for MONITOR. Recording never affects a
+//! script's behaviour.
 
 use std::cell::RefCell;
 

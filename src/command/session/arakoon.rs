@@ -58,8 +58,8 @@ pub static COMMANDS: &[Spec] = &[
         "Returns statistics about this node and its log, as name-value pairs.",
     )
     .in_categories(CONNECTION),
-    // The session raises the cluster version for any command that needs a higher one, so this
-    // command only has to declare that need.
+    // The session upgrades the cluster version whenever a command needs a higher one. AK.UPGRADE
+    // therefore only has to declare that it needs the newest version.
     Spec {
         more: More { min_version: |_| CLUSTER_VERSION, ..More::NONE },
         ..Spec::of_session(

@@ -92,7 +92,7 @@ impl Spec {
             Category::Fast => self.has(Flag::Fast),
             Category::Slow => !self.has(Flag::Fast),
             category if !self.more.categories.is_empty() => stated(category),
-            // A container belongs to no group's category; only its subcommands do.
+            // A command with subcommands is not in its group's category; only the subcommands are.
             category => self.more.subcommands.is_empty() && self.group.category() == Some(category),
         }
     }

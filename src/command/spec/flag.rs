@@ -10,7 +10,7 @@ named! {
         Write = "write",
         /// Implied by [`super::Kind::Read`]; only session commands list it.
         ReadOnly = "readonly",
-        /// The command may add data, so it is refused when space is short.
+        /// The command may add data, so it is refused when the disk is nearly full.
         DenyOom = "denyoom",
         /// The command is administrative, and MONITOR does not show it.
         Admin = "admin",
@@ -48,8 +48,8 @@ named! {
 pub enum Behaviour {
     /// The command may scan many keys in order, even when it runs from the log.
     Scans,
-    /// The first argument is a cursor, which the session replaces with the position that it stands
-    /// for.
+    /// The first argument is a numeric cursor, which the session replaces with the encoded scan
+    /// position.
     HasCursor,
     /// The reply may be known only after a later entry, so the session must wait for it.
     RepliesLater,

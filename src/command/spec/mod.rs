@@ -41,7 +41,7 @@ pub enum Kind {
 /// The description of a command or subcommand.
 #[derive(Clone, Copy)]
 pub struct Spec {
-    /// The name in lower case. A subcommand's name includes its container: `config|get`.
+    /// The name in lower case. A subcommand's name includes its parent command: `config|get`.
     pub name: &'static str,
     /// The number of arguments, including the name. A negative number is a minimum.
     pub arity: i32,
@@ -67,7 +67,8 @@ pub struct Spec {
     pub more: More,
 }
 
-/// Returns the spec to use for a call instead of its command's, or `None` to keep that one.
+/// Returns the spec to use for a call whose options change the command's kind, or `None` to use the
+/// command's own spec.
 pub type SelectVariant = fn(&[Bytes]) -> Option<&'static Spec>;
 
 /// Returns what a call blocks on, or `None` if it does not block.
@@ -77,27 +78,30 @@ pub type WaitsOf = fn(&[Bytes]) -> Option<Waits>;
 #[derive(Clone, Copy)]
 pub struct More {
     /// The subcommands, one of which the first argument selects. Each has its own kind, keys and
-    /// flags. Those of the container apply to a call without arguments.
+    /// flags. A call without arguments uses the kind, keys and flags of the parent command.
     pub subcommands: &'static [Spec],
     /// The ways in which the server treats the command specially.
     pub behaviours: &'static [Behaviour],
     /// The ACL categories that the flags do not imply. If empty, the command is in its group's
     /// category.
     pub categories: &'static [Category],
-    /// For a command whose options decide whether it writes, selects the spec of the other kind.
-    /// That spec has the same name, arity and keys, apart from the keys that are written.
+    /// Set for a command whose options decide whether it writes, such as SORT. It selects the
+    /// alternative spec for a call, which has the same name, arity and keys, apart from the keys
+    /// that are written.
     pub variant: Option<SelectVariant>,
     /// Hints for cluster clients.
     pub tips: &'static [Tip],
     /// Set if the command is deprecated.
     pub deprecated: Option<Deprecated>,
-    /// Returns the item level that a node must support to apply a call; see [`batch`]. It is above
-    /// 1 for calls that an earlier release would interpret differently.
+    /// Returns the level (the version of the command's semantics) that a node must support to apply
+    /// a call; see [`batch`]. It is above 1 for calls that an earlier release would interpret
+    /// differently.
     pub level: fn(&[Bytes]) -> u8,
     /// Returns the cluster version that introduced the command, or the newest option in the call.
     /// Given only the command name, it returns the command's version. See [`Spec::min_version`].
     pub min_version: fn(&[Bytes]) -> u16,
-    /// Marks an assertion, and validates its arguments before its transaction runs.
+    /// Set if the command is an assertion, whose failure rolls back its transaction. The function
+    /// validates the arguments before the transaction runs.
     pub assertion: Option<Check>,
     /// For a write that often changes nothing, tries it on a view so that it can skip the log.
     pub(super) dry_run: Option<DryRun>,
@@ -284,7 +288,8 @@ impl Spec {
         self.is_write() && self.cost.depends_on_values(args)
     }
 
-    /// Returns the item level that a node must support to apply this call; see [`batch`].
+    /// Returns the level (the version of the command's semantics) that a node must support to apply
+    /// this call; see [`batch`].
     pub fn level(&self, args: &[Bytes]) -> u8 {
         match self.is_bounded(args) || self.does(Behaviour::RepliesLater) || self.runs_lua() {
             true => batch::LEVEL_BOUNDED,
