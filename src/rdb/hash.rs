@@ -102,7 +102,8 @@ pub(super) fn packed_with_deadlines(rest: &mut Reader) -> Fields {
     Ok(fields)
 }
 
-/// Skips the minimum expiry time, which only servers that load lazily need.
+/// Decodes a listpack hash with field expiry times (type 25). The minimum expiry time that precedes
+/// it is skipped, because only servers that load values lazily need it.
 pub(super) fn packed_with_min_deadline(rest: &mut Reader) -> Fields {
     rest.array::<8>()?;
     packed_with_deadlines(rest)

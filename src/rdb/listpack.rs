@@ -137,8 +137,8 @@ impl Packer {
 
     /// Appends the element's length in 7-bit groups, most significant first. All groups but the
     /// first have their top bit set. The number of groups must match what Redis would write,
-    /// because Redis uses it to find the next element: from two groups on, the largest value that
-    /// fits gets one more group.
+    /// because Redis uses it to find the next element. Redis has a quirk here: a length that is the
+    /// largest to fit in two or more groups, such as 16383, is written with one extra group.
     fn end_element(&mut self, begin: usize) {
         let length = self.out.len() - begin;
         let highest = length + usize::from(length > 0x7f);

@@ -84,8 +84,8 @@ pub struct Field {
     pub deadline_ms: u64,
 }
 
-/// The reason why a dump cannot be restored. Scripts can see these texts, so they are replicated
-/// state.
+/// The reason why a dump cannot be restored. Lua scripts can see these error texts, so the texts
+/// must be the same on all nodes and whenever the log is replayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The dump is truncated or its checksum does not match.

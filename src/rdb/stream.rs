@@ -100,22 +100,24 @@ pub struct Pending {
 /// A revision of the stream encoding. Each one extends the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Form {
-    /// Type 15.
+    /// Type 15, the original encoding.
     Plain,
-    /// Type 19.
+    /// Type 19, which adds the counters of added and read entries.
     Counted,
-    /// Type 21.
+    /// Type 21, which adds the time of each consumer's last successful read.
     Active,
-    /// Type 26, which is decoded but never written.
+    /// Type 26, which adds the state for idempotent XADD. It is decoded but never written.
     Idempotent,
-    /// Type 27, which is decoded but never written.
+    /// Type 27, which adds pending entries without an owner, after XNACK. It is decoded but never
+    /// written.
     Released,
 }
 
 const DELETED: i64 = 1;
 const SAME_NAMES: i64 = 2;
 
-/// Redis' default size limits for a stream node, which it always processes as a whole.
+/// Redis' default size limits for a stream node. The encoder keeps to them, because Redis always
+/// processes a node as a whole.
 const NODE_ENTRIES_MAX: usize = 100;
 const NODE_BYTES_MAX: usize = 4096;
 
@@ -265,8 +267,8 @@ fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, Decode
     if pending.is_empty() { Ok(Group { name, last, read, consumers }) } else { Err(UNOWNED) }
 }
 
-/// Infers the number of entries up to `id` for a stream without counters. Returns a number only in
-/// the cases where Redis does.
+/// Infers how many entries a group has read from its last delivered `id`, for the old encoding that
+/// does not store this counter. Returns `None` in the cases where Redis does not infer it either.
 fn read_up_to(id: Id, stream: &Stream) -> Option<u64> {
     match stream.entries.first() {
         None => Some(0),

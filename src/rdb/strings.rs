@@ -54,7 +54,8 @@ pub(super) type Visit<'f> = dyn FnMut(Bytes) -> Result<(), DecodeError> + 'f;
 /// A decoder for a packed encoding, such as a listpack.
 pub(super) type Unpack = fn(Reader, &mut Visit) -> Result<(), DecodeError>;
 
-/// A packed encoding whose elements have been counted but not yet stored.
+/// A packed encoding, such as a listpack, whose elements have been counted against the element
+/// limit but not yet collected.
 pub(super) struct Packed {
     bytes: Bytes,
     unpack: Unpack,
@@ -62,7 +63,7 @@ pub(super) struct Packed {
 }
 
 impl Packed {
-    /// Returns a node that holds a single element.
+    /// Wraps one plain element, so that it can be handled like the packed nodes of a quicklist.
     pub fn single(element: Bytes) -> Packed {
         Packed { bytes: element, unpack: |only, visit| visit(only.rest), count: 1 }
     }
@@ -89,7 +90,8 @@ impl Reader {
         Reader { elements_max, ..self }
     }
 
-    /// Counts elements that are about to be stored.
+    /// Counts elements against the element limit before they are stored, and fails if the limit is
+    /// exceeded.
     pub fn count(&mut self, elements: u64) -> Result<(), DecodeError> {
         self.elements = self.elements.saturating_add(elements);
         if self.elements > self.elements_max { Err(TooMany(self.elements_max)) } else { Ok(()) }
@@ -137,14 +139,15 @@ impl Reader {
         })
     }
 
-    /// Reads a length and then that many items. No capacity is reserved, because the length is
-    /// untrusted.
+    /// Reads a count, and then decodes that many elements with `item`. No capacity is reserved,
+    /// because the count is untrusted.
     pub fn repeated<T>(
         &mut self,
         mut item: impl FnMut(&mut Reader) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
         let (mut items, length) = (Vec::new(), self.length()?);
-        // Each item takes at least a byte.
+        // Each element takes at least one byte, so a count above the number of remaining bytes is
+        // invalid.
         if length > self.rest.len() as u64 {
             return Err(Format);
         }

@@ -11,7 +11,7 @@
 
 use std::ops::Range;
 
-/// The step of the finest grid, which has 2^26 intervals on each axis.
+/// The precision of the finest grid, in bits for each axis: it has 2^26 intervals on each.
 const STEP_MAX: u32 = 26;
 const EARTH_RADIUS_M: f64 = 6_372_797.560856;
 /// About half the length of the equator in the EPSG:3857 projection, in metres.
@@ -32,8 +32,8 @@ const LATITUDES: Axis = Axis { min: -85.05112878, max: 85.05112878 };
 const STANDARD_LATITUDES: Axis = Axis { min: -90.0, max: 90.0 };
 
 impl Axis {
-    /// Returns the index of the interval that contains `degrees`. The maximum falls in an extra
-    /// interval of its own.
+    /// Returns the index of the interval that contains `degrees`, when the axis is divided into
+    /// 2^`step` intervals. The axis' maximum falls in an extra interval of its own.
     fn interval(self, degrees: f64, step: u32) -> u32 {
         ((degrees - self.min) / (self.max - self.min) * f64::from(1u32 << step)) as u32
     }
@@ -95,8 +95,8 @@ impl Point {
         defined(self.distance_or_nan(other))
     }
 
-    /// Like [`Point::distance`], but rounding can make the result NaN for opposite points, as in
-    /// cluster version 1.
+    /// Like [`Point::distance`], but rounding can make the result NaN for points on opposite sides
+    /// of the earth. Cluster version 1 uses this function.
     pub fn distance_or_nan(self, other: Point) -> f64 {
         let [longitude, other_longitude] = [self.longitude, other.longitude].map(radians);
         let [latitude, other_latitude] = [self.latitude, other.latitude].map(radians);
@@ -135,7 +135,7 @@ fn truncated(score: f64) -> u64 {
     }
 }
 
-/// A cell in the grid of a given step.
+/// A cell in the grid that has 2^`step` intervals on each axis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Cell {
     longitude: u32,
@@ -291,7 +291,8 @@ impl Area {
         cells.into_iter().map(Cell::scores).collect()
     }
 
-    /// Estimates the finest step at which the centre's cell and its neighbours cover the area.
+    /// Estimates the highest grid precision, in bits for each axis, at which the centre's cell and
+    /// its neighbours still cover the search area.
     fn step(&self) -> u32 {
         let mut reach = match self.shape {
             Shape::Circle { radius } => radius,
@@ -332,10 +333,11 @@ impl Area {
     }
 }
 
-/// Returns the distance between two points in metres.
+/// A function that returns the distance between two points in metres.
 pub type Measure = fn(Point, Point) -> f64;
 
-/// Replaces the NaN of [`Point::distance_or_nan`] by the distance between opposite points.
+/// Returns `metres`, or half the earth's circumference if it is NaN. [`Point::distance_or_nan`] can
+/// return NaN for points on opposite sides of the earth.
 pub fn defined(metres: f64) -> f64 {
     if metres.is_nan() { EARTH_RADIUS_M * std::f64::consts::PI } else { metres }
 }

@@ -476,8 +476,8 @@ fn geosearch(view: &View, args: &[Bytes]) -> Outcome {
 fn search_and_store(keyspace: &mut Keyspace, call: Search) -> Outcome {
     let destination = call.destination.expect("the parser sets this field");
     let found = call.run(&source_view(keyspace))?.into_iter();
-    // A NaN score crashed every node of cluster version 1, so replacing it there changes no stored
-    // result.
+    // Replace a NaN distance in every cluster version. This needs no version check: storing a NaN
+    // score crashed every node of cluster version 1, so no stored result changes.
     let distance = |it: &Match| super::geohash::defined(it.metres) / call.unit;
     let score = |it: &Match| if call.stores_distance { distance(it) } else { it.score };
     let members: Vec<(Bytes, f64)> = found.map(|it| (it.member.clone(), score(&it))).collect();

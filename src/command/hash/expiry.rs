@@ -12,7 +12,7 @@ use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
-/// The spec of HEXPIRE, on which those of the other writes are based.
+/// The spec of HEXPIRE. The other write commands in this module take their defaults from it.
 const HEXPIRE: Spec = Spec {
     name: "hexpire",
     arity: -6,
@@ -28,7 +28,7 @@ const HEXPIRE: Spec = Spec {
     more: More::NONE,
 };
 
-/// The spec of HTTL, on which those of the other reads are based.
+/// The spec of HTTL. The other read commands in this module take their defaults from it.
 const HTTL: Spec = Spec {
     name: "httl",
     arity: -5,
@@ -229,8 +229,8 @@ fn persist(keyspace: &mut Keyspace, (key, fields): (&Bytes, &[Bytes])) -> Outcom
     Ok(Reply::Array(replies))
 }
 
-/// Replies with `convert` applied to each field's expiry time, which is in milliseconds on the log
-/// clock.
+/// Builds the reply of HTTL and its variants. `convert` turns each field's expiry time, in
+/// milliseconds on the log clock, into the number to return.
 fn with_deadlines(view: &View, args: &[Bytes], convert: impl Fn(u64) -> u64) -> Outcome {
     let (key, fields) = key_and_fields(args)?;
     let Some(hash) = elements(view, key, Type::Hash)? else {

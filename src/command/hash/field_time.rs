@@ -1,5 +1,5 @@
-//! Parses the expiry times of hash fields. Unlike those of keys, they must not be negative, and
-//! their upper limit is lower.
+//! Parses the expiry times of hash fields. Unlike a key's expiry time, a field's must not be
+//! negative, and it has a smaller maximum.
 
 use bytes::Bytes;
 use resp::Reply;

@@ -20,7 +20,8 @@ pub fn random_fields(
         }
         return Ok(());
     }
-    // Expired fields stay stored until clock items delete them. Rejection sampling needs few tries
+    // Expired fields stay stored until the background expiry deletes them through the log, so a
+    // random position may hold one. Drawing again in that case (rejection sampling) needs few tries
     // for each field if at most half of the stored fields have expired and at most half of the live
     // ones are requested.
     let few = match wanted {

@@ -226,7 +226,8 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
     if count == 0 {
         return Ok(list.remove_equal(0..length, element)?);
     }
-    // `span` covers the matches, by their distance from the end where the search starts.
+    // Find the range to remove from. `span` runs from the first match to the last, in positions
+    // counted from the end of the list at which the search starts.
     let (mut span, mut distance, mut matches) = (0..0, 0, 0);
     list.scan(0, count < 0, &mut |found| {
         if found.name == element {
@@ -244,7 +245,8 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
     Ok(list.remove_equal(ranks, element)?)
 }
 
-/// Removes occurrences one at a time, under the limits of cluster version 1.
+/// Implements LREM for cluster version 1, which removes the occurrences one at a time and fails if
+/// they exceed its work limit.
 fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
     let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
     let (mut found, mut examined, mut work) = (Vec::new(), 0, WorkLimit::new());
@@ -259,7 +261,7 @@ fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Re
     })?;
     refused?;
     let (all, removed) = (list.count(), found.len() as u64);
-    // Remove the highest rank first, so that the other ranks stay valid.
+    // Remove the highest index first, so that the other indexes stay valid.
     match count < 0 {
         true => found.iter_mut().for_each(|from_end| *from_end = all - 1 - *from_end),
         false => found.reverse(),

@@ -28,18 +28,18 @@ impl End {
         }
     }
 
-    /// Returns the rank at which a push inserts into a list of `count` elements.
+    /// Returns the index at which a push at this end inserts into a list of `count` elements.
     fn insertion(self, count: u64) -> u64 {
         if self == End::Left { 0 } else { count }
     }
 
-    /// Returns the rank that a pop removes from a list of `count` elements, which must not be
-    /// empty.
+    /// Returns the index of the element that a pop at this end removes from a list of `count`
+    /// elements. The list must not be empty.
     fn removal(self, count: u64) -> u64 {
         if self == End::Left { 0 } else { count - 1 }
     }
 
-    /// Returns the ranks of the `count` elements at this end of a list.
+    /// Returns the indexes of the `count` elements at this end of a list of `length` elements.
     fn ranks(self, count: u64, length: u64) -> Range<u64> {
         if self == End::Left { 0..count } else { length - count..length }
     }

@@ -1,7 +1,8 @@
 //! List commands on several keys: moving an element between lists, popping from the first non-empty
 //! list, and their blocking forms.
 //!
-//! The handlers never block; see `collection/popping.rs`.
+//! The handlers here return at once if there is nothing to pop. The server does the waiting for the
+//! blocking forms; see `collection/popping.rs`.
 
 use bytes::Bytes;
 use resp::Reply;

@@ -221,8 +221,9 @@ impl Input<'_, '_> {
             Type::Set => self.elements.get(member)?.map(|_| 1.0),
             _ => self.elements.score(member)?,
         };
-        // Redis passes the NaN of infinity times zero on to the aggregate, except for the first
-        // input.
+        // An infinite score times a weight of zero is NaN. Redis replaces that NaN by 0 only for
+        // the first input, and aggregates it unchanged for the others. Cluster version 1 always
+        // replaces it.
         let keeps_nan = self.elements.view().is_at_least(V2);
         Ok(score.map(|score| if keeps_nan { score * self.weight } else { self.weigh(score) }))
     }
@@ -242,7 +243,8 @@ impl Input<'_, '_> {
     }
 }
 
-/// Opens the input keys. A WRONGTYPE error takes precedence over an invalid option.
+/// Opens the input keys. Call this before parsing the options, because a WRONGTYPE error takes
+/// precedence over an invalid option.
 fn inputs<'v, 'a>(
     view: &'v View<'a>,
     keys: &[Bytes],
@@ -323,7 +325,8 @@ fn combine(
         }
     }
     members.sort_by(|(one, score), (other, other_score)| {
-        // Adding zero makes -0 equal to 0.
+        // Adding 0.0 turns a score of -0 into 0, so that both sort as equal, as in Redis. Cluster
+        // version 1 adds -0.0, which changes nothing.
         let zero = if follows_redis { 0.0 } else { -0.0 };
         (score + zero).total_cmp(&(other_score + zero)).then_with(|| one.cmp(other))
     });

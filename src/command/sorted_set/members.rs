@@ -166,9 +166,9 @@ pub(in crate::command) struct Add<'a> {
     pub only_new: bool,
     /// XX: only update existing members.
     pub only_existing: bool,
-    /// GT: only raise scores.
+    /// GT: update a score only if the new one is higher.
     pub only_higher: bool,
-    /// LT: only lower scores.
+    /// LT: update a score only if the new one is lower.
     pub only_lower: bool,
     /// CH: the reply also counts members whose score changed.
     pub counts_changed: bool,

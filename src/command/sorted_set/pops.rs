@@ -1,6 +1,7 @@
 //! Commands that pop the members with the lowest or highest scores, and their blocking forms.
 //!
-//! The handlers never block; see `collection/popping.rs`.
+//! The handlers here return at once if there is nothing to pop. The server does the waiting for the
+//! blocking forms; see `collection/popping.rs`.
 
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! Commands on a range of a sorted set, given by rank, by score or lexicographically.
 //!
-//! Every range is first converted to ranks: the number of members before its start, and before its
-//! end.
+//! Every range is first converted to a range of ranks, by counting the members that sort before
+//! each of its two bounds.
 
 use std::ops::Range;
 
@@ -376,8 +376,8 @@ impl<'a> Query<'a> {
                 "ERR syntax error, WITHSCORES not supported in combination with BYLEX",
             ));
         }
-        // In reverse order, the higher score or name is given first. Ranks just count from the
-        // other end.
+        // In a reverse query by score or by name, the client gives the upper bound first. Rank
+        // bounds keep their order, and count from the highest score instead.
         let (low, high) = match backwards && found_by != By::Rank {
             true => (&args[1], &args[0]),
             false => (&args[0], &args[1]),

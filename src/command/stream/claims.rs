@@ -108,8 +108,9 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// Creates the consumer if needed, and sets its seen time. If `active` is true, this also sets its
-/// active time.
+/// Creates the consumer if needed, and records the time of its last attempt to read or claim (the
+/// seen time). If `active` is true, entries were claimed, so the time of its last success (the
+/// active time) is set too.
 fn mark_seen(
     stream: &mut Collection,
     group: StreamGroup,

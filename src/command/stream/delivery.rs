@@ -1,4 +1,4 @@
-//! The bound on what one XREADGROUP, XCLAIM or XAUTOCLAIM delivers.
+//! Limits the total size of the stream entries that one XREADGROUP, XCLAIM or XAUTOCLAIM returns.
 
 use resp::Reply;
 
@@ -9,20 +9,23 @@ use crate::keyspace::{ITEM_BYTES_MAX, Keyspace, Limit, V2};
 /// A command stops delivering after the entry that brings its total to this size. All nodes must
 /// use the same value.
 const DELIVERY_BYTES: usize = 64 << 20;
-/// Up to this size each further stream of an XREADGROUP still delivers one entry, so that a backlog
-/// in the first stream does not starve the others.
+/// Until an XREADGROUP has delivered this many bytes in total, each of its remaining streams still
+/// delivers one entry, so that a backlog in the first stream does not starve the others.
 const FIRST_ENTRIES_BYTES: usize = 2 * DELIVERY_BYTES;
 /// The estimated overhead of each part of a reply, in bytes.
 const PART_BYTES: usize = 64;
 
-/// The size of a command's delivery so far.
+/// Tracks how many bytes a command has delivered so far, and decides what happens at the size
+/// limit.
 pub(super) enum Delivery {
-    /// Cluster version 1 rejects a command that exceeds the bound.
+    /// In cluster version 1, a command that exceeds the size limit fails.
     Refusing(WorkLimit),
-    /// Later versions end the command early. The next command can read the remaining entries.
+    /// From cluster version 2 on, the command stops at the size limit and returns the entries it
+    /// has so far. The next command can read the remaining ones.
     Stopping { bytes: usize },
-    /// In a transaction or script, a later command may delete what this one was asked to return. It
-    /// therefore delivers everything, or fails at the item's budget and rolls the item back.
+    /// Inside a transaction or script, the command must not stop early, because a later command may
+    /// delete the entries that it left out. It delivers everything, or else exceeds the byte budget
+    /// of the transaction or script, which is then rolled back.
     Complete { bytes_left: u64 },
 }
 
@@ -37,7 +40,7 @@ impl Delivery {
         }
     }
 
-    /// Counts a part of the reply, or a pending entry, of this size.
+    /// Adds `size` bytes to the total, for a part of the reply or for a pending entry.
     pub fn add(&mut self, size: usize) -> Result<(), Reply> {
         match self {
             Delivery::Refusing(work) => return work.count(size),

@@ -51,9 +51,9 @@ fn counter(view: &View, count: u64) -> u64 {
     if view.is_at_least(V2) { count.min(COUNTER_MAX) } else { count }
 }
 
-/// Returns the size of a stream's records, each with 64 bytes of overhead. It can be far above the
-/// dump's, which has the field names once for many entries, and a consumer's name once for all its
-/// pending entries.
+/// Returns the size that a stream has once it is restored, with 64 bytes of overhead for each
+/// entry, group, consumer and pending entry. The dump can be far smaller, because it stores field
+/// names once for many entries, and a consumer's name once for all its pending entries.
 fn expanded_bytes(value: &rdb::Stream) -> usize {
     let consumers = value.groups.iter().flat_map(|group| &group.consumers);
     let names = consumers.flat_map(|it| std::iter::repeat_n(it.name.len(), 1 + it.pending.len()));
@@ -89,7 +89,8 @@ fn consumer_of(
 
 /// Stores a stream at a key, replacing any existing value.
 pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
-    // Cluster version 1 has a lower limit, which it checks record by record.
+    // Cluster version 1 has a lower size limit, which it checks as each entry, group, consumer or
+    // pending entry is added.
     let mut work = (!keyspace.is_at_least(V2)).then(WorkLimit::new);
     if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
         return Err(too_large_to_restore(EXPANDED_LIMIT).into());

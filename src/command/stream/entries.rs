@@ -91,9 +91,9 @@ pub static COMMANDS: &[Spec] = &[
 
 #[derive(Clone, Copy)]
 enum NewId {
-    /// `*`
+    /// `*`: the server generates the whole id.
     Next,
-    /// `ms-*`
+    /// `ms-*`: the client gives the milliseconds, and the server generates the sequence number.
     NextOf(u64),
     Given(StreamId),
 }

@@ -210,8 +210,8 @@ impl<'a> SetGroup<'a> {
         Ok(call)
     }
 
-    /// Returns ENTRIESREAD. From cluster version 2 on, a group cannot have read more entries than
-    /// were added.
+    /// Returns the value of the ENTRIESREAD option. From cluster version 2 on, it is capped at the
+    /// number of entries ever added to the stream.
     fn entries_read(&self, stream: &Collection, state: &StreamState) -> Option<u64> {
         self.read.map(|read| if stream.is_at_least(V2) { read.min(state.added) } else { read })
     }
@@ -312,8 +312,8 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(deleted as i64))
 }
 
-/// Deletes a consumer's pending entries by the rules of cluster version 1, and returns their
-/// number.
+/// Deletes a consumer's pending entries one at a time, under the work limit of cluster version 1,
+/// and returns their number.
 fn delete_pending_singly(
     stream: &mut Collection,
     group: StreamGroup,

@@ -108,8 +108,8 @@ fn help(view: &View, _: &[Bytes]) -> Outcome {
     Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::XINFO_HELP }))
 }
 
-/// The default number of entries in one node of Redis' radix tree. XINFO STREAM derives its node
-/// counts from it.
+/// The default number of entries in one node of Redis' radix tree. Our streams have no such tree,
+/// so XINFO STREAM computes `radix-tree-keys` and `radix-tree-nodes` from this number.
 const ENTRIES_PER_NODE: u64 = 100;
 
 fn found<'v, 'a>(view: &'v View<'a>, key: &[u8]) -> Result<Elements<'v, 'a>, Failure> {

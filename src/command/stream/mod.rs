@@ -1,4 +1,5 @@
-//! Commands on streams: append-only sequences of entries, with consumer groups that share them out.
+//! Commands on streams: append-only sequences of entries, with consumer groups that distribute the
+//! entries among their consumers.
 
 pub mod claims;
 pub mod deletion;
@@ -99,7 +100,7 @@ fn stream<'k, 'a>(
     Ok(exists.then_some(stream))
 }
 
-/// Returns the entry's time as Unix time in milliseconds.
+/// Returns the time of the log entry that is being applied, as Unix time in milliseconds.
 fn now_ms(keyspace: &Keyspace) -> u64 {
     keyspace.clock().real_ms(keyspace.clock_ms())
 }

@@ -59,14 +59,15 @@ const fn stream_keys(start: usize) -> KeySpec {
     KeySpec { flags: READ, flags_of_call: None, begin, find }
 }
 
-/// A poll that finds nothing updates its consumer's seen time through the log, but at most once in
-/// this interval.
+/// An XREADGROUP that finds no entries must still update the time at which its consumer was last
+/// seen. That takes a write to the log, so it is done at most once in this interval.
 const SEEN_EVERY_MS: u64 = 50;
-/// The same interval for a call with BLOCK, which idle consumers repeat indefinitely.
+/// Replaces `SEEN_EVERY_MS` for an XREADGROUP with BLOCK. It is longer, because idle consumers
+/// repeat that call indefinitely.
 const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
-/// A consumer's history is looked up in batches of this many entries, since few of them may fit the
-/// reply.
+/// When a consumer reads its pending entries again, they are looked up this many at a time, because
+/// the reply may reach its size limit after only a few.
 const HISTORY_BATCH: usize = 1024;
 
 /// The position from which a stream is read.
@@ -86,7 +87,7 @@ enum Start {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syntax {
     Read,
-    /// XREAD at cluster version 1, which does not know `+`.
+    /// XREAD at cluster version 1, which does not accept `+` as an id.
     ReadInV1,
     Group,
 }
@@ -268,8 +269,8 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
     Reply::error(format!("{text} in XREADGROUP with GROUP option"))
 }
 
-/// Returns the null reply if no stream has new entries and the consumer's seen time is recent. The
-/// call then need not enter the log.
+/// The dry run of XREADGROUP. Returns the null reply if no stream has new entries and the consumer
+/// was seen recently, in which case the call need not enter the log.
 fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("the parser requires GROUP");
@@ -333,8 +334,9 @@ struct Reader<'r, 'k, 'a, 'c> {
 }
 
 impl Reader<'_, '_, '_, '_> {
-    /// Creates the consumer if needed, and sets its seen time. If `active` is true, this also sets
-    /// its active time.
+    /// Creates the consumer if needed, and records the time of its last attempt to read (the seen
+    /// time). If `active` is true, it received entries, so the time of its last success (the active
+    /// time) is set too.
     fn mark_seen(&mut self, active: bool) -> Result<(), Failure> {
         let (_, name) = self.call.group.expect("the parser requires GROUP");
         let before = self.stream.consumer(self.group, name)?;
@@ -344,7 +346,7 @@ impl Reader<'_, '_, '_, '_> {
         Ok(self.stream.put_consumer(self.group, name, consumer)?)
     }
 
-    /// Delivers the consumer's pending entries after an id again.
+    /// Redelivers the consumer's pending entries whose ids are greater than `after`.
     fn history(&mut self, after: StreamId, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
         let (_, name) = self.call.group.expect("the parser requires GROUP");
         self.mark_seen(false)?;

@@ -31,11 +31,11 @@ pub static COMMANDS: &[Spec] = &[Spec {
 /// The default number of entries in one node of Redis' radix tree. Trimming with `~` deletes only
 /// whole nodes.
 const ENTRIES_PER_NODE: u64 = 100;
-/// The number of nodes that one call with `~` deletes at most, unless it has a LIMIT.
+/// The maximum number of radix tree nodes that one call with `~` deletes, unless it has a LIMIT.
 const NODES_MAX: u64 = 100;
 
-/// With ACKED, XADD and approximate trimming stop after this many entries that a group still needs,
-/// so that a stuck consumer does not slow down every call.
+/// With ACKED, trimming skips the entries that a group still needs. XADD and approximate trimming
+/// stop after skipping this many, so that a stuck consumer does not slow down every call.
 pub(super) const SKIPPED_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,8 @@ enum Threshold {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trimming {
     threshold: Threshold,
-    /// For `~`, the maximum number of entries to delete, in whole nodes. `None` trims exactly.
+    /// With `~`, the maximum number of entries to delete; the number is rounded down to whole radix
+    /// tree nodes. `None` means exact trimming.
     approximate: Option<u64>,
     references: References,
 }
@@ -82,7 +83,8 @@ impl Trimming {
         Ok(count)
     }
 
-    /// Returns how many of `count` entries Redis removes with `~`.
+    /// Returns how many entries Redis deletes with `~` when exact trimming would delete `count`.
+    /// Redis rounds down to whole nodes of its radix tree.
     fn in_nodes(
         self,
         stream: &Collection,
@@ -95,8 +97,8 @@ impl Trimming {
         }
         match self.references {
             References::Keep => stream.whole_nodes(count.min(limit), added),
-            // Redis examines each entry here, so it deletes part of a node if the whole node is
-            // within the limit.
+            // With DELREF or ACKED, Redis examines each entry, so it can delete part of a radix
+            // tree node, provided that the whole node is within the limit.
             _ if limit >= stream.entries().min(count + ENTRIES_PER_NODE) => Ok(count),
             _ => Ok(count.min(stream.whole_nodes(limit, added)?)),
         }
@@ -108,7 +110,8 @@ impl Trimming {
         if count == entries && count <= limit {
             return count;
         }
-        // The remaining entries of the first node count as a whole node.
+        // The first radix tree node may be partly trimmed already. Its remaining entries count as a
+        // whole node.
         let begin = added.saturating_sub(entries);
         let whole_nodes = |count: u64| {
             let end = (begin + count) / ENTRIES_PER_NODE * ENTRIES_PER_NODE;
@@ -116,8 +119,8 @@ impl Trimming {
         };
         match self.references {
             References::Keep => whole_nodes(count.min(limit)),
-            // Redis examines each entry here, so it deletes part of a node if the whole node is
-            // within the limit.
+            // With DELREF or ACKED, Redis examines each entry, so it can delete part of a radix
+            // tree node, provided that the whole node is within the limit.
             _ if limit >= entries => count,
             _ => count.min(whole_nodes(limit)),
         }

@@ -202,7 +202,8 @@ fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
         let before = field.get(&value);
         let (after, overflow) = match *operation {
             Operation::Get => return Reply::Integer(before),
-            // An unsigned field reinterprets a negative number as the large one with the same bits.
+            // For an unsigned field, the bits of a negative argument are read as a large unsigned
+            // number.
             Operation::Set(number, overflow) if !field.signed => {
                 (i128::from(number as u64), overflow)
             }

@@ -276,7 +276,8 @@ impl<'a> BitopCall<'a> {
 }
 
 fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
-    // One source is in memory at a time, and each costs only its own length.
+    // Sources are combined one by one, so only one is in memory at a time, and the work for each is
+    // proportional to its own length.
     let (mut result, mut shortest) = (Vec::new(), usize::MAX);
     for (position, key) in call.sources.iter().enumerate() {
         let stored = keyspace.find(key)?;

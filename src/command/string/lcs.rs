@@ -26,7 +26,8 @@ pub static COMMANDS: &[Spec] = &[Spec {
     more: More::NONE,
 }];
 
-/// Filling this many bytes of the table counts as one step of the budget.
+/// Filling this many bytes of the dynamic programming table counts as one step (unit of work)
+/// against the command's budget.
 const TABLE_BYTES_PER_STEP: u64 = 1024;
 
 #[derive(Default)]
@@ -105,8 +106,8 @@ struct Table {
 }
 
 impl Table {
-    /// Fills the table. The caller has already paid for the steps; the view is checked only so that
-    /// the read can be cancelled.
+    /// Fills the table. The caller has already charged this work to the command's budget; `view` is
+    /// used only to notice that the read was cancelled.
     fn new(a: &[u8], b: &[u8], view: &View) -> Result<Table, ReadError> {
         let width = b.len() + 1;
         let mut lengths = vec![0; (a.len() + 1) * width];
@@ -131,8 +132,8 @@ impl Table {
         self.lengths.last().copied().unwrap_or(0)
     }
 
-    /// Returns the common subsequence, and its runs from last to first. Ties between equally long
-    /// subsequences are broken as in Redis.
+    /// Returns the common subsequence, and its contiguous matches from last to first. Ties between
+    /// equally long subsequences are broken as in Redis.
     fn trace(&self, a: &[u8], b: &[u8]) -> (Vec<u8>, Vec<Run>) {
         let mut common = Vec::with_capacity(self.length() as usize);
         let mut runs: Vec<Run> = Vec::new();

@@ -150,7 +150,8 @@ fn decimal_exponent(text: &[u8]) -> Option<i64> {
     if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }
-    // The value saturates far above the largest exponent that matters.
+    // Cap the exponent so that it cannot overflow. The cap is far above the exponent of any
+    // representable number.
     let exponent = digits
         .iter()
         .fold(0i64, |exponent, digit| (exponent * 10 + i64::from(digit - b'0')).min(1_000_000));

@@ -100,8 +100,9 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// A comparison needs level 2. A node that knows only level 1 would reject it as a syntax error and
-/// diverge from the others.
+/// Returns the level (the version of the command set in the log) that a node must support to apply
+/// this call. IFEQ and the other comparisons need level 2: a node that knows only level 1 would
+/// reject them as a syntax error and diverge from the other nodes.
 fn level_of_set(args: &[Bytes]) -> u8 {
     let compares = args.iter().skip(3).any(|option| CompareKind::of_option(option).is_some());
     if compares { 2 } else { 1 }

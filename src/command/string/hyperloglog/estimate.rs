@@ -7,10 +7,11 @@ use super::registers::{REGISTERS, Registers};
 
 /// The number of low hash bits that select the register.
 const INDEX_BITS: u32 = REGISTERS.trailing_zeros();
-/// The number of remaining hash bits, which determine the rank.
+/// The number of hash bits that do not select the register. The position of their lowest set bit is
+/// the element's rank.
 const RANK_BITS: usize = 64 - INDEX_BITS as usize;
 const SEED: u64 = 0xadc8_3b19;
-/// 1 / (2 ln 2)
+/// The estimator's bias correction constant, 1 / (2 ln 2).
 const ALPHA: f64 = 0.721_347_520_444_481_7;
 
 /// Returns an element's register and rank. The rank is the position, counted from 1, of the lowest

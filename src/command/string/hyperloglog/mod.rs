@@ -100,7 +100,8 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// The number of budget steps for decoding the registers of one value.
+/// The work, in steps of the command's budget, that is charged for decoding the registers of one
+/// HyperLogLog.
 const STEPS_PER_VALUE: u64 = 10;
 
 fn sketch_of(stored: &Stored) -> Result<Sketch, Reply> {
@@ -176,7 +177,8 @@ fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) 
     Ok(Reply::OK)
 }
 
-/// `size_of::<Reply>()` in cluster version 1, whose limits depend on it.
+/// The value of `size_of::<Reply>()` in cluster version 1. That version's memory limits depend on
+/// it, so it must stay fixed even if `Reply` changes.
 const REPLY_BYTES: usize = 40;
 
 /// Estimates the memory of a reply that lists all registers.
@@ -199,8 +201,8 @@ fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
             return Err(Reply::error("ERR HLL encoding is not sparse").into());
         }
         () if is(what, "DECODE") => {
-            // Validating the value bounds the reply, because a corrupt value can have millions of
-            // runs.
+            // Validate the value first to keep the reply small: a corrupt value can have millions
+            // of runs.
             sketch.registers()?;
             return Ok(Reply::bulk(decoded(&sketch)));
         }
@@ -236,7 +238,8 @@ fn decoded(sketch: &Sketch) -> String {
     texts.join(" ")
 }
 
-/// The self-test takes about a fifth of a second.
+/// The work, in steps of the command's budget, that is charged for PFSELFTEST, which takes about a
+/// fifth of a second.
 const SELFTEST_STEPS: u64 = 200_000;
 
 fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
@@ -255,7 +258,7 @@ fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
     let (standard_error, seed) = (1.04 / (REGISTERS as f64).sqrt(), random.bits());
     let mut added = 0i64;
     for elements in [1i64, 10, 100, 1_000, 10_000, 100_000, 1_000_000] {
-        // This lets the read be cancelled.
+        // This charges no work. It only checks whether the read was cancelled.
         view.spend(0)?;
         while added < elements {
             added += 1;

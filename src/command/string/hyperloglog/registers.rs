@@ -18,7 +18,8 @@ pub fn zeros() -> Box<Registers> {
     Box::new([0; REGISTERS])
 }
 
-/// The runs of a sparse value are truncated or do not add up to [`REGISTERS`].
+/// The error for a sparse value whose run-length encoding is truncated, or does not describe
+/// exactly [`REGISTERS`] registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Corrupt;
 

@@ -15,7 +15,7 @@ const DENSE: u8 = 0;
 const SPARSE: u8 = 1;
 const COUNT: std::ops::Range<usize> = 8..16;
 
-/// A value with a valid header and, if it is dense, the right length.
+/// An encoded HyperLogLog whose header is valid and, if it is dense, whose length is correct.
 pub struct Sketch(Vec<u8>);
 
 impl Sketch {
@@ -85,13 +85,14 @@ impl Sketch {
         Ok(())
     }
 
-    /// Raises each given register to the given rank if it is lower, in order. Returns whether any
-    /// register changed.
+    /// For each pair of register and rank, in order, sets the register to that rank if it holds a
+    /// lower one. Returns whether any register changed.
     pub fn raise(&mut self, ranks: impl Iterator<Item = (usize, u8)>) -> Result<bool, Corrupt> {
         let (mut ranks, mut changed) = (ranks, false);
         if !self.is_dense() {
-            // Finding a register among the runs is thousands of times slower than an array lookup,
-            // so the ranks are decoded once.
+            // Finding a register in the run-length encoding is thousands of times slower than an
+            // array lookup, so all registers are decoded once, to skip the updates that change
+            // nothing.
             let mut known = zeros();
             // Corruption is reported only if an update reaches the corrupt part.
             let _ = sparse::read(&self.0, &mut known);

@@ -88,7 +88,7 @@ pub fn read(value: &[u8], registers: &mut Registers) -> Result<(), Corrupt> {
     if first == REGISTERS { Ok(()) } else { Err(Corrupt) }
 }
 
-/// Appends the run of an empty sketch.
+/// Appends the encoding of an empty HyperLogLog: one run of zeros that covers all registers.
 pub fn write_zeros(out: &mut Vec<u8>) {
     Run::write(0, REGISTERS, out);
 }
