@@ -100,8 +100,8 @@ fn damage_in_a_recycled_segment_is_found() {
         Err(LogError::Damaged { file, .. }) => file,
         other => panic!("byte {at} of segment {id}: {other:?}"),
     };
-    // Corrupt the checkpoint, and then a record whose loss only the next segment's checkpoint
-    // reveals.
+    // Corrupt the segment's opening record (its checkpoint). Separately, corrupt a later record,
+    // whose loss only the next segment's opening record reveals.
     assert_eq!(file_of(before, SEGMENT_HEADER_BYTES + 40), segment(before));
     assert_eq!(file_of(before, 10_000), segment(last));
     // No later record proves that the last records were synced.

@@ -44,7 +44,8 @@ struct Merge<'m> {
 }
 
 impl Merge<'_> {
-    /// Returns the nodes that replace this one. The first one's separator is not set.
+    /// Merges the new elements into this tree node and returns the nodes that replace it. The caller
+    /// sets the first one's separator, which is its lower bound in the parent.
     fn node(&mut self, level: u8, node: &[u8], new: &[Element]) -> Result<Vec<Part>, StoreError> {
         if level == 0 { self.leaf(node, new) } else { self.branch(level, node, new) }
     }

@@ -84,7 +84,8 @@ impl Ticket {
     /// slots than exist waits for all of them.
     pub fn reserve(&self, slots: usize, now_us: u64, in_progress: impl FnOnce() -> usize) -> bool {
         let mut state = self.state.lock();
-        state.now_us = state.now_us.max(now_us);
+        let now_us = state.now_us.max(now_us);
+        state.now_us = now_us;
         let entry = state.tickets.get_mut(&self.number).expect("a ticket has an entry");
         if now_us >= entry.attempted_us + TICKET_TIMEOUT_US {
             // Its slots may have gone to other sessions.
