@@ -18,23 +18,25 @@ use parking_lot::Mutex;
 use crate::keyspace::REMOVALS_MAX;
 use crate::server::clients::registry::Client;
 
-/// A ticket is ignored once its session has not tried to reserve slots for this long.
+/// A session's queue position and reserved slots are ignored once it has not tried to reserve for
+/// this long, so that a stalled client cannot hold up others.
 const TICKET_TIMEOUT_US: u64 = 2_000_000;
 
-/// The sessions of one node that hold slots or wait for them.
+/// A node's queue of sessions that are about to submit range deletions. Each deletion needs one of
+/// a fixed number of slots.
 #[derive(Default)]
 pub struct DeletionQueue(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     next_ticket: u64,
-    /// The time of the latest attempt of any session.
+    /// The latest time at which any session tried to reserve slots.
     now_us: u64,
     tickets: BTreeMap<u64, Entry>,
 }
 
 struct Entry {
-    /// A session without a connection is not woken, and polls.
+    /// The connection to wake; `None` for a session without a connection, which polls instead.
     client: Option<Arc<Client>>,
     /// The number of reserved slots; 0 while the session waits.
     slots: usize,
@@ -72,23 +74,24 @@ impl DeletionQueue {
     }
 }
 
-/// A position in the queue, and later the reserved slots. Dropping it releases both.
+/// A session's position in the queue for range deletions, and later its reserved slots. Dropping
+/// the ticket releases both.
 pub struct Ticket {
     state: Arc<Mutex<State>>,
     number: u64,
 }
 
 impl Ticket {
-    /// Reserves the slots if this ticket is first and enough are free, and returns whether it holds
-    /// them. `in_progress` counts the background range deletions in the store. A request for more
-    /// slots than exist waits for all of them.
+    /// Reserves `slots` slots for range deletions if this session is first in the queue and enough
+    /// are free. Returns whether the session now holds them. `in_progress` counts the background
+    /// range deletions in the store. A request for more slots than exist waits until all are free.
     pub fn reserve(&self, slots: usize, now_us: u64, in_progress: impl FnOnce() -> usize) -> bool {
         let mut state = self.state.lock();
         let now_us = state.now_us.max(now_us);
         state.now_us = now_us;
         let entry = state.tickets.get_mut(&self.number).expect("a ticket has an entry");
         if now_us >= entry.attempted_us + TICKET_TIMEOUT_US {
-            // Its slots may have gone to other sessions.
+            // The reservation has timed out, and its slots may have gone to other sessions.
             entry.slots = 0;
         }
         entry.attempted_us = now_us;
@@ -98,8 +101,9 @@ impl Ticket {
         if state.first_waiting().is_none_or(|(first, _)| *first != self.number) {
             return false;
         }
-        // Reservations are read before the store, so a slot that passes from one to the other is
-        // counted at least once. Only the first ticket adds reservations.
+        // Count the reservations before the deletions in the store, so that a reservation that
+        // turns into a running deletion meanwhile is counted at least once. Only the first session
+        // in the queue adds reservations.
         let reserved = state.reserved();
         drop(state);
         let slots = slots.min(REMOVALS_MAX);
@@ -108,7 +112,8 @@ impl Ticket {
         }
         let mut state = self.state.lock();
         if state.reserved() > reserved {
-            // An older ticket came back and reserved meanwhile.
+            // While the lock was released, an earlier session that had timed out resumed and
+            // reserved slots.
             return false;
         }
         state.tickets.get_mut(&self.number).expect("a ticket has an entry").slots = slots;

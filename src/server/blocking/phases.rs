@@ -2,12 +2,12 @@
 //!
 //! A blocked client's command is proposed only after the push has been applied, so a pop that is
 //! proposed in between would overtake it. Writes to keys with blocked clients therefore run in
-//! phases: submissions with the same [`Access`] share a phase, and the next phase starts when all
-//! of them have their outcome. A push gets its outcome only after the blocked clients have been
-//! served.
+//! phases: writes with the same [`Access`] (adding or removing elements) share a phase, and the
+//! next phase starts when all of them have their result. A push gets its result only after the
+//! blocked clients have been served.
 //!
-//! There is one sequence of phases for all keys. A phase admits every held submission of its kind,
-//! so writes are still batched and none starves. Writes to other keys never come here.
+//! There is one sequence of phases for all keys. A phase admits every waiting write of its kind, so
+//! writes are still batched and none starves. Writes to other keys bypass this module.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -26,14 +26,15 @@ pub enum Access {
     /// The write may remove elements.
     Removes,
     /// The write may both add and remove elements. The number is a hash of its commands or scripts,
-    /// so that calls of the same script share a phase. Otherwise a job queue would need one log
-    /// entry for each script call.
+    /// so that calls of the same script may be in flight together. Otherwise a job queue would need
+    /// one log entry for each script call.
     Mixed(u64),
 }
 
 impl Access {
-    /// Returns the access of a command or transaction, given as calls with their databases. `None`:
-    /// it touches no key for which `is_awaited` holds.
+    /// Classifies a command or transaction by whether it adds or removes elements of keys that
+    /// clients are blocked on (`is_awaited`). Returns `None` if it does neither. Each call comes
+    /// with its database.
     pub(super) fn of<'a>(
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
         is_awaited: impl Fn(u8, &Bytes) -> bool,
@@ -50,7 +51,7 @@ impl Access {
                 if keys.positions(args).any(|position| is_awaited(db, &args[position])) {
                     let has = |flags: &[KeyFlag]| flags.iter().any(|it| keys.flags.contains(it));
                     adds |= has(&[Insert, Update]);
-                    // Trimming returns no element to a client, so it belongs to no phase. A
+                    // Trimming returns no element to a client, so it does not count as removing. A
                     // pipeline that alternates pushes and trims then still needs only one log
                     // entry.
                     removes |= has(&[Reads, Remove, Overwrite]);
@@ -73,28 +74,30 @@ impl Access {
 /// Submits a write to the log. It must not block.
 type Start = Box<dyn FnOnce(Permit) + Send>;
 
-/// The phases of one node.
+/// Schedules writes to keys that clients are blocked on in phases, so that only writes with the
+/// same `Access` are in flight together.
 #[derive(Default)]
 pub struct Phases(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// The access of the running phase, or of the last one.
+    /// The kind of write that is in flight, or that was in flight last.
     access: Option<Access>,
-    /// The number of permits that have not been dropped.
+    /// The number of submitted batches in flight, each of which holds a `Permit`.
     running: usize,
     held: VecDeque<(Access, Start)>,
-    /// Whether a thread is starting held submissions. That thread also starts the next phase, so
-    /// that dropping a permit meanwhile does not cause recursion.
+    /// Whether a thread is submitting writes that were held back. That thread also submits the next
+    /// group of writes, so that dropping a permit meanwhile does not cause recursion.
     is_starting: bool,
 }
 
-/// Keeps a phase running. It is dropped when its submission has an outcome.
+/// Held while a batch of writes is in flight. Writes with a different `Access` wait until all
+/// permits are dropped.
 pub struct Permit(Arc<Phases>);
 
 impl Phases {
-    /// Calls `start` when a phase with this access runs: at once, or on the thread that ends the
-    /// phase before it.
+    /// Calls `start` once writes with this `access` may be submitted: immediately, or later on the
+    /// thread that completes the last conflicting write.
     pub fn enter(self: &Arc<Self>, access: Access, start: impl FnOnce(Permit) + Send + 'static) {
         let mut state = self.0.lock();
         if !state.held.is_empty() || state.running > 0 && state.access != Some(access) {
@@ -106,7 +109,7 @@ impl Phases {
         start(Permit(self.clone()));
     }
 
-    /// Returns whether a write to an awaited key is in flight.
+    /// Returns whether a write is in flight to a key that clients are blocked on.
     pub(super) fn is_running(&self) -> bool {
         self.0.lock().running > 0
     }

@@ -35,26 +35,28 @@ use crate::planted::{Bug, plants};
 use crate::server::clients::registry::Client;
 use crate::server::{ClientRefusal, ClientSubmission};
 
-/// Called exactly once with the outcome of a submission.
+/// Called exactly once with the result of a batch of commands that was submitted to the log.
 pub type Respond = Box<dyn FnOnce(Result<SubmissionReplies, ClientRefusal>) + Send>;
-/// Passes a submission to the driver, which proposes them in call order. It must not block.
+/// Passes a batch of commands to the consensus driver, which proposes batches in call order. It
+/// must not block.
 pub type Propose = dyn Fn(ClientSubmission, Respond) + Send + Sync;
 
 /// A key of a logical database.
 type Key = (u8, Bytes);
-/// A waiter whose command is proposed, and the key whose element is meant for it, if any.
+/// The id of a blocked client whose command is proposed, and the key whose new element it is
+/// expected to pop, if any.
 type Served = (u64, Option<Key>);
 
 /// The status of a blocked command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Found {
-    /// It has found nothing so far.
+    /// The command has found no element so far.
     Nothing,
-    /// It has been proposed and has no outcome yet.
+    /// The command has been proposed to the log and has no result yet.
     Proposed,
-    /// It has been applied, with this reply.
+    /// The command has been applied, with this reply.
     Answer(Reply),
-    /// It could not be proposed, or its outcome is unknown.
+    /// The command could not be proposed, or its outcome is unknown.
     Refused(ClientRefusal),
 }
 
@@ -66,15 +68,16 @@ struct Waiter {
     call: OwnedCall,
     keys: Vec<Bytes>,
     sharing: Sharing,
-    /// The type of key that it waits for.
+    /// The type of key that the command waits for.
     kind: Type,
     found: Found,
-    /// Its command has been applied and found nothing.
+    /// Whether the command has been applied and found no element.
     found_nothing: bool,
-    /// Its timeout passed while its command was in flight, so it is not proposed again.
+    /// Whether the timeout passed while the command was in flight. The command is then not proposed
+    /// again.
     is_expired: bool,
-    /// One of its keys got elements while its command was in flight. They may come after the
-    /// command in the log, so the command is proposed again if it finds nothing.
+    /// Whether one of the keys got elements while the command was in flight. The push may come
+    /// after the command in the log, so the command is proposed again if it finds nothing.
     passed_over: bool,
 }
 
@@ -127,8 +130,8 @@ impl Blocked {
         self.count.load(Ordering::SeqCst)
     }
 
-    /// Returns the number of awaited keys, and how many of them have a consumer group waiting,
-    /// which is also woken by a deletion.
+    /// Returns the number of keys that clients are blocked on, and how many of those keys have a
+    /// blocked XREADGROUP, which is also woken if the key is deleted.
     pub fn keys(&self) -> (usize, usize) {
         let queues = self.queues.lock();
         let has_group = |of_key: &&BTreeMap<Sharing, _>| {
@@ -137,8 +140,8 @@ impl Blocked {
         (queues.by_key.len(), queues.by_key.values().filter(has_group).count())
     }
 
-    /// Returns what a command or transaction may do to keys that clients wait to take elements
-    /// from.
+    /// Returns whether a command or transaction may add or remove elements of keys that clients are
+    /// blocked on. Blocked readers, such as XREAD, are ignored.
     pub(in crate::server) fn access<'a>(
         &self,
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
@@ -214,8 +217,8 @@ impl Blocked {
         Some(waiter.found)
     }
 
-    /// Removes a waiter and returns its status, unless its command is in flight. Then it must wait
-    /// for the outcome.
+    /// Removes a waiter and returns its status. If its command is in flight, the waiter stays
+    /// queued and the caller must wait for the result.
     pub(in crate::server) fn give_up(&self, number: u64) -> Found {
         // The check and the removal share one lock, because the apply thread may serve the waiter
         // at any moment.
@@ -246,14 +249,15 @@ impl Blocked {
         }
     }
 
-    /// Proposes a command for the keys of a newly blocked client whose own command would change
-    /// data, and wakes the client once the proposed command is applied. `rounds` is the number of
-    /// earlier calls for this client. `is_over` means that its timeout has passed.
+    /// Serves the keys of a newly blocked client whose command would change data: proposes that
+    /// command or an older waiter's, and wakes the client once it is applied. `rounds` is the
+    /// number of earlier calls for this client. `is_over` means that the client's timeout has
+    /// passed.
     ///
     /// For a list or sorted set, an element is available, and it goes to the client that has waited
     /// longest. A stream consumer may need the log only to be registered in its group, which no
-    /// other client's command does for it. So it lets an older consumer go first at most once, and
-    /// only while a write to an awaited key is in progress.
+    /// other client's command does for it. So a consumer lets an older one go first at most once,
+    /// and only while a write to a key with blocked clients is in flight.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
@@ -278,7 +282,8 @@ impl Blocked {
         queues.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
     }
 
-    /// Rechecks all awaited keys, after databases were swapped, flushed or replaced.
+    /// Rechecks all keys that clients are blocked on, after databases were swapped, flushed or
+    /// replaced.
     pub fn swapped(self: &Arc<Self>) {
         let queues = self.queues.lock();
         let all = |(db, key): &Key| ReadyKey {
@@ -377,8 +382,8 @@ impl Blocked {
             Ok(answers) => answers.replies.clone().into_iter(),
             Err(_) => Vec::new().into_iter(),
         };
-        // Keys whose new element may not have been popped; they are offered to the next blocked
-        // client.
+        // Keys whose new element may not have been popped. The next blocked client gets to try
+        // them.
         let mut left: Vec<ReadyKey> = Vec::new();
         let mut again = Vec::new();
         let mut queues = self.queues.lock();
@@ -402,8 +407,8 @@ impl Blocked {
             }
             // The client may have disconnected.
             let Some(waiter) = waiter else { continue };
-            // The replies of other clients used up the submission's memory budget, so this command
-            // was not run and must be proposed again.
+            // The replies to other clients used up the batch's memory budget, so this command was
+            // not run and must be proposed again.
             let was_left_out =
                 matches!(&reply, Some(it @ Reply::Error(_)) if *it == held_replies_too_large());
             waiter.passed_over |= was_left_out;
@@ -455,7 +460,7 @@ mod tests {
         );
     }
 
-    /// Completes the oldest submission. `taken` has the key from which each command took an
+    /// Completes the oldest proposed batch. `taken` has the key from which each command popped an
     /// element.
     fn answer(proposed: &Proposed, taken: &[Option<&'static str>]) {
         let (count, respond) = proposed.lock().remove(0);
@@ -468,7 +473,7 @@ mod tests {
         respond(Ok(SubmissionReplies { replies, ..SubmissionReplies::default() }));
     }
 
-    /// Completes the oldest submission, which has one command, with WRONGTYPE.
+    /// Completes the oldest proposed batch, which has one command, with WRONGTYPE.
     fn refuse(proposed: &Proposed) {
         let (_, respond) = proposed.lock().remove(0);
         respond(Ok(SubmissionReplies {
@@ -541,7 +546,7 @@ mod tests {
         let (blocked, proposed) = blocked();
         let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
         fill(&blocked, "b", 1);
-        // Meanwhile its first key has received an element.
+        // Meanwhile the waiter's first key, `a`, has received an element.
         answer(&proposed, &[Some("a")]);
         assert!(matches!(blocked.status(both), Found::Answer(_)));
         assert_eq!(blocked.status(one), Found::Proposed);
@@ -555,8 +560,8 @@ mod tests {
             let (blocked, proposed) = blocked();
             let one = enter(&blocked, "a b");
             fill(&blocked, "a", 1);
-            // One entry has another client's pop, this client's pop, and a push. Pushes are
-            // reported before replies.
+            // Simulates one log entry with another client's pop, this client's pop, and then a
+            // push. The queues learn of the push before they get the replies.
             fill(&blocked, key, 1);
             answer(&proposed, &[None]);
             assert_eq!(blocked.status(one), Found::Proposed);

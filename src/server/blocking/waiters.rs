@@ -37,7 +37,7 @@ pub(in crate::server) struct Waiters {
 
 #[derive(Debug, Default)]
 struct Waiting {
-    /// The number of clients. It makes an event nearly free while no client waits for it.
+    /// The number of waiting clients. It lets an event skip the lock while no client waits.
     count: AtomicUsize,
     /// A call of [`Waiters::wake`] is queued.
     is_scheduled: AtomicBool,
@@ -70,8 +70,8 @@ impl Waiters {
         self.awaited.iter().map(|waiting| waiting.clients.lock().len()).sum()
     }
 
-    /// Returns whether the caller has to queue a call of [`Waiters::wake`]: clients wait, and none
-    /// is queued yet.
+    /// Returns whether the caller must schedule a call of [`Waiters::wake`]. That is the case if
+    /// clients are waiting and no call is scheduled yet.
     pub fn schedule(&self, awaited: Awaited) -> bool {
         let waiting = &self.awaited[awaited.number()];
         waiting.count.load(Ordering::SeqCst) > 0

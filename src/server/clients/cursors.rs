@@ -18,14 +18,16 @@ const TAG_MAX: u64 = (1 << 21) - 1;
 
 /// The most cursors that are kept.
 const CURSORS_MAX: usize = 65_536;
-/// The most bytes of positions that are kept. The newest cursor is kept even if it alone is larger.
+/// The maximum total size of the stored scan positions, in bytes. The newest cursor is kept even if
+/// it alone is larger.
 const POSITION_BYTES_MAX: usize = 16 << 20;
 
 /// The cursor table that the sessions of a node share.
 #[derive(Debug)]
 pub struct Cursors {
     tag: u64,
-    /// The positions of the cursors, from number `first` on.
+    /// The scan position of each cursor, oldest first. The front element belongs to cursor number
+    /// `first`.
     positions: VecDeque<Bytes>,
     first: u64,
     position_bytes: usize,

@@ -24,7 +24,7 @@ pub struct ConnectionLimits {
     pub input_bytes_max: usize,
     /// How long a client with unsent replies may neither read nor send before it is disconnected.
     pub flush_timeout: Duration,
-    /// How long a pending reply is awaited after the client's end of input. The client may have
+    /// How long the server waits for a pending reply after EOF from the client, which may have
     /// closed only its sending half.
     pub half_closed_timeout: Duration,
 }

@@ -35,12 +35,13 @@ impl Kind {
 pub(in crate::server) struct Mailbox {
     /// The client's connection, if it has one.
     connection: OnceLock<Arc<Client>>,
-    /// Limits the pending bytes, though a single message may be larger. Without a connection the
-    /// default applies.
+    /// The limits on the bytes of pending messages, which a single message may exceed. If unset,
+    /// because there is no connection, the default limits apply.
     limits: OnceLock<Arc<SharedOutputLimits>>,
-    /// The subscribed names, by kind. They change only under the lock of the subscription index.
+    /// The subscribed channels and patterns, by kind. They change only while the node's
+    /// subscription index is locked.
     names: Mutex<[BTreeSet<Bytes>; Kind::COUNT]>,
-    /// The number of names, which is read without a lock before every command.
+    /// The number of subscriptions. It is read without a lock before every command.
     count: AtomicUsize,
     waiting: Mutex<Waiting>,
 }
@@ -50,7 +51,7 @@ struct Waiting {
     pushes: VecDeque<Arc<Reply>>,
     bytes: usize,
     watch: OutputWatch,
-    /// The limit was exceeded, and the client receives no more messages.
+    /// Whether the client has exceeded its output buffer limit. It then receives no more messages.
     lost: bool,
 }
 

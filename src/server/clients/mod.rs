@@ -23,7 +23,7 @@ use self::state::{ClientFlag, ClientState};
 /// All clients that have a session, by id.
 #[derive(Default)]
 pub struct Clients {
-    /// The driver's thread takes this lock, so it is held only for a lookup or a copy.
+    /// The consensus driver's thread also takes this lock, so hold it only for a lookup or a copy.
     by_id: Mutex<BTreeMap<u64, Arc<ClientState>>>,
     registry: OnceLock<Arc<ClientRegistry>>,
 }

@@ -16,7 +16,7 @@ pub(in crate::server) enum Paused {
 pub(in crate::server) struct Pause {
     /// A copy of the mode in `state`, or 0. Commands need no lock while nothing is paused.
     hint: AtomicU8,
-    /// The mode, and the end of the pause by the log clock.
+    /// The mode, and when the pause ends, in milliseconds by the clock that timestamps log entries.
     state: Mutex<Option<(Paused, u64)>>,
 }
 

@@ -29,7 +29,8 @@ pub struct Client {
     /// When the last request arrived, by [`coarse_ms`].
     last_used_ms: AtomicU64,
 
-    /// [`STAY`], [`FINISH`] or [`KILL`]. It never decreases.
+    /// Whether the connection stays open ([`STAY`]), closes gracefully ([`FINISH`]) or closes at
+    /// once ([`KILL`]). The value never decreases.
     leaving: AtomicU8,
     /// Another thread has woken the connection, for a message or an event.
     called: AtomicBool,

@@ -17,7 +17,7 @@ use crate::command::table;
 /// A setting of a connection that is on or off. RESET turns all of them off.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server) enum ClientFlag {
-    /// HELLO 3.
+    /// The client has switched to RESP3 with HELLO 3.
     Resp3,
     /// READONLY: reads may use this node's state even if it is stale.
     ReadOnly,
@@ -40,7 +40,7 @@ pub(in crate::server) enum Unblock {
 const NOT_BLOCKED: u8 = 0;
 const BLOCKED: u8 = 1;
 
-/// The texts from CLIENT SETNAME and CLIENT SETINFO. An empty one is not set.
+/// The values set by CLIENT SETNAME and CLIENT SETINFO. An empty string means unset.
 #[derive(Clone, Debug, Default)]
 pub(in crate::server) struct Labels {
     pub name: String,
@@ -61,7 +61,8 @@ pub(in crate::server) struct ClientState {
     db: AtomicU8,
     /// The lowest log index that reads may see (AK.ATLEAST).
     min_index: AtomicU64,
-    /// Set by CLIENT KILL. The session closes at its next turn, and a long read stops.
+    /// Set by CLIENT KILL. The session closes the next time it runs, and a long-running read is
+    /// aborted.
     killed: AtomicBool,
     /// [`NOT_BLOCKED`], [`BLOCKED`] or an [`Unblock`].
     blocked: AtomicU8,
@@ -151,8 +152,8 @@ impl ClientState {
         self.mailbox.has_subscriptions()
     }
 
-    /// Returns whether the client is limited to the commands of subscribers. In RESP2 it could not
-    /// distinguish other replies from messages.
+    /// Returns whether the client is a RESP2 subscriber. Such a client may only use pub/sub
+    /// commands, because it could not distinguish other replies from messages.
     pub fn is_resp2_subscriber(&self) -> bool {
         self.is_subscribed() && !self.has(ClientFlag::Resp3)
     }
@@ -171,8 +172,8 @@ impl ClientState {
         &self.killed
     }
 
-    /// Closes the client on behalf of the client `by`. A client that kills itself still gets the
-    /// reply. Returns false if it had been killed before.
+    /// Kills this client at the request of the client with id `by`. A client that kills itself
+    /// still gets the reply. Returns false if this client was already killed.
     pub fn kill(&self, by: u64) -> bool {
         let was_killed = self.killed.swap(true, Ordering::SeqCst);
         match self.connection() {

@@ -29,8 +29,8 @@ use crate::server::pubsub::subscriptions::Subscriptions;
 
 /// How long a publisher waits for acknowledgements, in microseconds.
 const REPLY_TIMEOUT_US: u64 = 1_000_000;
-/// The timeout grows by one microsecond for this many bytes in the window, which assumes links of
-/// at least 4 MB/s.
+/// The acknowledgement timeout grows by one microsecond for this many unacknowledged bytes, which
+/// assumes links of at least 4 MB/s.
 const BYTES_PER_US: u64 = 4;
 /// No message is sent while this many bytes are unacknowledged. The window plus one message of the
 /// largest size fits into a peer's send queue.
@@ -116,7 +116,7 @@ pub(in crate::server) enum Received {
     By(u64),
     /// More acknowledgements may arrive.
     Pending,
-    /// It did not reach a majority of the nodes in time. This many deliveries are known.
+    /// The message did not reach a majority of the nodes in time. This many deliveries are known.
     Unconfirmed(u64),
 }
 
@@ -173,8 +173,8 @@ impl Broker {
                     self.send_to_others(None, message);
                     self.subscriptions.deliver(message);
                 }
-                // Most nodes have no subscribers, so the notification's messages are not even
-                // built.
+                // Most nodes have no subscribers. In that case, skip building the keyspace
+                // notification's messages.
                 Published::Event(_) if self.subscriptions.is_empty() => (),
                 Published::Event(event) => event.messages().for_each(|message| {
                     self.subscriptions.deliver(&message);
@@ -187,8 +187,8 @@ impl Broker {
     /// when the count is complete.
     ///
     /// # Errors
-    /// The window is full, and nothing was published. `publisher` is woken when there is space, and
-    /// should retry at the returned time at the latest.
+    /// Too many bytes are unacknowledged, and nothing was published. `publisher` is woken when
+    /// there is space, and should retry at the returned time at the latest.
     pub(in crate::server) fn publish(
         &self,
         message: &ChannelMessage,
@@ -284,8 +284,8 @@ impl Broker {
 mod tests {
     use super::*;
 
-    /// Returns the broker of one of three nodes that reaches only these others, and the messages
-    /// that it sends.
+    /// Returns a broker in a three-node cluster that can reach only the nodes in `reached`, and a
+    /// record of the messages that it sends.
     fn broker(reached: &'static [u8]) -> (Broker, Arc<Mutex<Vec<NodeMessage>>>) {
         let (broker, frames) = (Broker::new(7), Arc::<Mutex<Vec<_>>>::default());
         let log = frames.clone();

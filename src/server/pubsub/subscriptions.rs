@@ -124,12 +124,12 @@ impl Subscriptions {
         (by_name + by_pattern) as u64
     }
 
-    /// Returns the number of subscribers to one name.
+    /// Returns the number of subscribers to one channel or pattern.
     pub fn subscribers(&self, kind: Kind, name: &[u8]) -> usize {
         self.index.lock()[kind as usize].get(name).map_or(0, BTreeMap::len)
     }
 
-    /// Returns the number of names that have subscribers.
+    /// Returns the number of channels or patterns of this kind that have subscribers.
     pub fn count(&self, kind: Kind) -> usize {
         self.index.lock()[kind as usize].len()
     }

@@ -26,10 +26,10 @@ use crate::server::clients::state::{ClientFlag, ClientState};
 
 /// The most keys that are tracked. Beyond that, other keys are evicted by invalidating them.
 pub(in crate::server) const KEYS_MAX: usize = 1_000_000;
-/// The most pairs of a key and a client that are tracked.
+/// The maximum number of tracked (key, client) pairs.
 const ITEMS_MAX: usize = 5_000_000;
-/// The number of keys that are evicted together, because finding the first key of the table takes a
-/// scan.
+/// The number of keys that are evicted together. Eviction is batched because finding the first key
+/// of the hash table takes a scan.
 const EVICTED_AT_ONCE: usize = 100;
 /// When a client stops tracking, the lock is released after each group of this many keys is
 /// removed, so that writes can proceed.
@@ -51,16 +51,17 @@ struct Tracker {
 struct Table {
     by_client: BTreeMap<u64, Tracker>,
     by_key: HashMap<Bytes, BTreeSet<u64>>,
-    /// The pairs of `by_key`, by client. Every tracking client has an entry.
+    /// The reverse index of `by_key`: the tracked keys of each client. Every tracking client has an
+    /// entry.
     keys_of: HashMap<u64, HashSet<Bytes>>,
-    /// The number of pairs in `by_key`.
+    /// The number of (key, client) pairs in `by_key`.
     items: usize,
 }
 
 /// The size of the tracking table, for INFO.
 pub(in crate::server) struct Totals {
     pub keys: usize,
-    /// The number of pairs of a key and a client.
+    /// The number of tracked (key, client) pairs.
     pub items: usize,
     pub prefixes: usize,
 }
@@ -126,14 +127,14 @@ impl Tracking {
         }
     }
 
-    /// Registers a client for keys that it is about to read.
+    /// Registers a client for invalidations of keys that it is about to read.
     pub fn note<'k>(&self, client: u64, keys: impl Iterator<Item = &'k Bytes>) {
         let mut table = self.table.lock();
         keys.for_each(|key| table.note(client, key));
     }
 
-    /// Invalidates keys for one client, which has read them on an old view and may have missed
-    /// changes. `None` means all keys. It must be called before the client gets its reply.
+    /// Invalidates keys for one client, which has read them from an older state and may have missed
+    /// changes. `None` means all keys. Call this before the client gets its reply.
     pub fn invalidate_for(&self, client: u64, keys: Option<&[Bytes]>) {
         let table = self.table.lock();
         if let Some(tracker) = table.by_client.get(&client) {
@@ -158,7 +159,7 @@ impl Tracking {
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
         }
-        // Each changed key, with the client that must not be notified of it.
+        // Each changed key, with the NOLOOP client that wrote it and must not be notified, if any.
         let mut changes = Vec::with_capacity(changed.keys.len());
         let signalled = if plants(Bug::OnlyFirstKeyInvalidated) { 1 } else { usize::MAX };
         for KeyAccess { key, item, read } in changed.keys.iter().take(signalled) {

@@ -1,7 +1,8 @@
 //! The scripts that are running on this node, for BUSY, SCRIPT KILL and FUNCTION STATS.
 //!
 //! There are at most two, because the log applies one script at a time and long reads run one at a
-//! time. Scripts on a brief view end within milliseconds and are not registered.
+//! time. A read-only script's first attempt is limited to a few milliseconds, and is not
+//! registered.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,8 +21,8 @@ const UNKILLABLE: &str = "UNKILLABLE Sorry the script already executed write com
 struct Run {
     call: LuaCall,
     began_us: u64,
-    /// `None` for a script in the log, which cannot be killed because all nodes must get the same
-    /// result.
+    /// The flag that kills the script. `None` for a script that is applied from the log, which
+    /// cannot be killed because all nodes must get the same result.
     killed: Option<Arc<AtomicBool>>,
 }
 
@@ -35,7 +36,7 @@ impl Run {
 #[derive(Default)]
 pub struct Slot {
     run: Mutex<Option<Run>>,
-    /// Lets writes check the slot without taking the lock.
+    /// Whether a script is running. Writes check this flag without taking the lock.
     is_taken: AtomicBool,
 }
 
@@ -67,9 +68,9 @@ impl Drop for RunningGuard<'_> {
 
 #[derive(Default)]
 pub struct Running {
-    /// The script that is being applied. Writes wait for it.
+    /// The script that is being applied from the log. Writes wait for it.
     pub in_log: Slot,
-    /// The script that runs as a long read. Other long reads wait for it.
+    /// The long-running script that only reads, outside the log. Other long reads wait for it.
     pub on_view: Slot,
 }
 
@@ -86,13 +87,13 @@ impl Running {
         RunningGuard(&self.on_view)
     }
 
-    /// Returns the first reply that `answer` gives for a running script, trying the killable one
-    /// first.
+    /// Calls `answer` for each running script, the killable one first, and returns the first reply.
     fn find(&self, answer: impl Fn(&Run) -> Option<Reply>) -> Option<Reply> {
         [&self.on_view, &self.in_log].iter().find_map(|slot| answer(slot.run.lock().as_ref()?))
     }
 
-    /// Implements FUNCTION KILL and SCRIPT KILL. Each kills only its own kind.
+    /// Implements FUNCTION KILL, which kills only functions, and SCRIPT KILL, which kills only EVAL
+    /// scripts.
     pub fn kill(&self, is_function: bool) -> Reply {
         let reply = self.find(|run| {
             Some(match &run.killed {

@@ -1,5 +1,5 @@
-//! The scripts that have written recently. They will probably write again, so they are not tried on
-//! a view first.
+//! The scripts that have written recently. They will probably write again, so they go straight to
+//! the log without a read-only dry run.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hasher};

@@ -21,7 +21,8 @@ use crate::server::clients::state::ClientState;
 use crate::server::statistics::counters::Counters;
 use crate::server::{ClientSubmission, Shared};
 
-/// A fast command with more arguments than this is timed on its own.
+/// A command with Redis' `fast` flag is still timed individually if it has more arguments than
+/// this.
 const ARGUMENTS_MAX: usize = 16;
 /// With a SLOWLOG threshold below this, every command is timed on its own.
 const EXACT_BELOW_US: i64 = 1000;
@@ -29,40 +30,44 @@ const EXACT_BELOW_US: i64 = 1000;
 /// How the current request is counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Status {
-    /// It is not counted for any command.
+    /// The request is not counted in any command's statistics.
     #[default]
     Unknown,
-    /// It ran without an error.
+    /// The command ran without an error.
     Ran,
-    /// It ran and returned an error.
+    /// The command ran and returned an error.
     Failed,
-    /// It was refused before it ran.
+    /// The command was refused before it ran.
     Rejected,
-    /// It was queued in a transaction, and is counted with EXEC.
+    /// The command was queued in a transaction, and is counted when EXEC runs.
     Queued,
-    /// It goes through the log, and is counted when its outcome arrives.
+    /// The command was added to a batch for the replicated log, and is counted when its result
+    /// arrives.
     Batched,
 }
 
-/// The counts that have not yet been added to the shared counters. An index identifies a command,
-/// see [`Resolved::stats_index`].
+/// A session's command statistics that have not yet been added to the node-wide counters. Commands
+/// are identified by [`Resolved::stats_index`].
 #[derive(Default)]
 pub struct Accounting {
     status: Status,
-    /// The command of the current request.
+    /// The statistics index of the current request's command.
     index: usize,
-    /// The current request is not part of a longer run.
+    /// Whether the current request is timed individually, not together with consecutive calls of
+    /// the same command.
     is_timed_alone: bool,
-    /// The command of the current run, and the number of its calls.
+    /// The command whose consecutive calls are being timed together, and the number of calls so
+    /// far.
     run_index: usize,
     run_count: u64,
-    /// When the run began; 0 if the clock has not been read since the connection last called the
-    /// session.
+    /// When the calls that are being timed began; 0 if the clock has not been read since the
+    /// connection last called the session.
     since_us: u64,
     /// Whether `since_us` is also the start of the current request, which saves reading the clock
     /// again.
     is_fresh: bool,
-    /// When the first write was added to the current submission; 0 if it has none.
+    /// When the first write was added to the current batch for the log; 0 if the batch has no
+    /// write.
     submission_us: u64,
 }
 
@@ -88,7 +93,7 @@ impl Accounting {
         self.status = Status::Unknown;
     }
 
-    /// Starts to time a command, or adds it to the current run.
+    /// Starts to time a command. Consecutive calls of the same fast command share one measurement.
     pub fn begin_command(&mut self, cx: Context, call: Resolved) {
         let (index, has_few_arguments) = (call.stats_index(), call.args().len() <= ARGUMENTS_MAX);
         (self.index, self.status, self.is_fresh) = (index, Status::Ran, false);
@@ -112,7 +117,8 @@ impl Accounting {
         }
     }
 
-    /// Sets the start of a request that began in an earlier turn.
+    /// Sets the start time of a request that began earlier and has been waiting, such as DEBUG
+    /// SLEEP.
     pub fn set_start(&mut self, us: u64) {
         self.since_us = us;
     }
@@ -141,7 +147,7 @@ impl Accounting {
         }
     }
 
-    /// Counts a request that has ended. `is_last`: no other request is queued.
+    /// Counts a finished request. `is_last` means that no other request is queued.
     pub fn end_command(&mut self, cx: Context, args: &[Bytes], is_last: bool) {
         let counters = cx.shared.stats.counters();
         match self.status {
@@ -159,7 +165,8 @@ impl Accounting {
         }
     }
 
-    /// Adds the current run to the shared counters. `args` are those of its last command.
+    /// Adds the consecutive calls that were timed together to the node-wide counters. `args` are
+    /// the arguments of the last call.
     fn end_run(&mut self, cx: Context, args: Option<&[Bytes]>) {
         if self.run_count == 0 {
             return;
@@ -174,8 +181,8 @@ impl Accounting {
         (self.since_us, self.run_count) = (now_us, 0);
     }
 
-    /// Updates the statistics for the commands and transactions of a submission, given their
-    /// replies or the error that refused all of them.
+    /// Updates the statistics for a batch of commands and transactions that was submitted to the
+    /// log. `outcome` is their replies, or the error that refused the whole batch.
     pub fn count_outcome(
         &mut self,
         shared: &Shared,
@@ -248,7 +255,8 @@ fn record_if_slow(shared: &Shared, client: &ClientState, us: u64, index: usize, 
     }
 }
 
-/// Records every command of a slow submission, because they all waited for the same entry.
+/// If a batch of writes was slow, records each of its commands as slow, because they all waited for
+/// the same log entry.
 fn record_submission_if_slow(
     shared: &Shared,
     client: &ClientState,

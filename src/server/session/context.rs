@@ -1,4 +1,4 @@
-//! What a command handler gets, and what it returns.
+//! The context that is passed to command handlers, and the types that they return.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -18,19 +18,20 @@ use crate::server::{Backend, ClientRefusal, Shared};
 /// The result of a handler. After `Err` the request stays first in the queue and is handled again.
 pub type Handled = Result<Response, Wait>;
 
-/// How a request has ended.
+/// What the session must do after a request has been handled.
 pub enum Response {
     Reply(Reply),
     /// The request has no reply.
     None,
-    /// Send this reply, then the client's pending messages.
+    /// Send this reply, then the client's pending pub/sub messages.
     ReplyThenMessages(Reply),
-    /// Send the pending messages first. No message may follow the reply that ends its subscription.
+    /// Send the pending pub/sub messages before these replies, because a message must not arrive
+    /// after the reply to its UNSUBSCRIBE.
     MessagesThenReplies(Vec<Reply>),
     /// The command was added to the open transaction.
     Queued,
-    /// The command was added to the next submission. If `is_last` is set, no further command may be
-    /// added to that submission.
+    /// The command was added to the next batch of writes for the log. If `is_last` is set, no
+    /// further command may join that batch.
     Batched {
         is_last: bool,
     },
@@ -46,9 +47,10 @@ impl From<Reply> for Response {
 
 /// What has to happen before a request can go on.
 pub enum Wait {
-    /// The writes in the pipeline must be submitted and completed.
+    /// The session's batched writes must first be submitted to the log and get their replies.
     Submission,
-    /// The log clock must advance, because a read has met an expired key.
+    /// A read has found an expired key, so a log entry must first advance the replicated clock that
+    /// decides expiry.
     LogClock,
     /// The session sleeps until its connection is woken, for example by the given event, or until
     /// the given timeout passes.
@@ -93,7 +95,8 @@ impl Context<'_> {
         if self.is_read_only() { self.backend.follows() } else { self.check_master() }
     }
 
-    /// Fails if a view at this index is older than AK.ATLEAST allows.
+    /// Fails if a read of the state at this log index would be older than the minimum that the
+    /// client set with AK.ATLEAST.
     pub fn check_min_index(&self, index: u64) -> Result<(), ClientRefusal> {
         let required = self.client.min_index();
         if index >= required {
@@ -104,7 +107,8 @@ impl Context<'_> {
         Err(ClientRefusal::TryAgain(reason.into()))
     }
 
-    /// Fails unless the client may see a view at this index. READONLY mode needs no lease.
+    /// Fails unless the client may read the state at this log index. That requires the master's
+    /// lease, except in READONLY mode.
     pub fn check_view(&self, index: u64) -> Result<(), ClientRefusal> {
         if !self.is_read_only() {
             self.backend.lease(index)?;
@@ -173,8 +177,8 @@ pub fn refusal_reply(
     }
 }
 
-/// The queue of requests, for a handler that runs later requests together with the current one. It
-/// gives access to admitted calls only.
+/// A read-only view of the request queue, for handlers that process later requests together with
+/// the current one. It exposes only requests that pass the admission checks.
 #[derive(Clone, Copy)]
 pub struct Lookahead<'a> {
     requests: &'a VecDeque<Request>,
@@ -191,8 +195,9 @@ impl<'a> Lookahead<'a> {
         self.requests.len() > 1
     }
 
-    /// Returns the calls from the current one on, up to the first that is not admitted. The caller
-    /// must stop at a command that can change the client's mode.
+    /// Returns the queued commands, starting with the current one and stopping before the first
+    /// that fails the admission checks. The caller must stop at a command that can change the
+    /// client's mode.
     pub fn calls(self) -> impl Iterator<Item = Admitted<'a>> {
         self.requests.iter().map_while(move |request| match &request.arguments[..] {
             [] => None,

@@ -1,7 +1,8 @@
-//! Admits the first request of the queue and calls its handler.
+//! Validates the first request of the queue and calls its handler.
 //!
 //! If several errors apply, the client gets the first of these: unknown command, wrong arity, not
-//! allowed for a subscriber, (the wait for CLIENT PAUSE,) forbidden, BUSY, cluster version too low.
+//! allowed for a subscriber, forbidden, BUSY, cluster version too low. A command waits for CLIENT
+//! PAUSE to end before it gets one of the last three.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -90,8 +91,8 @@ fn run(cx: Context, state: &mut SessionState, call: Admitted, lookahead: Lookahe
         Action::Write { check, .. } if spec.runs_lua() => write::run_script(data, call, check),
         Action::Write { check, .. } => write::run(data, call, check),
         Action::Read(function) => {
-            // A command that is timed on its own must not read ahead, or its time would include
-            // later commands.
+            // A command that is timed individually must not also execute the reads queued behind
+            // it, or its duration would include theirs.
             let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
             read::run(data, call, function, lookahead)
         }
@@ -109,7 +110,8 @@ fn run_session_command(
     lookahead: Lookahead,
 ) -> Handled {
     use Connection::{Discard, Echo, Multi, Ping, Select, Unwatch};
-    // These neither read data nor change how replies are encoded, so they need not wait for writes.
+    // These commands neither read data nor change how replies are encoded, so they need not wait
+    // for the session's earlier writes.
     if !matches!(command, Ping | Echo | Select | Multi | Discard | Unwatch) {
         state.pipeline.require_empty()?;
     }
@@ -218,7 +220,8 @@ fn raise_version(
     )))
 }
 
-/// Makes a command wait while CLIENT PAUSE applies to it. A command that has begun continues.
+/// Makes a command wait while CLIENT PAUSE applies to it. A command that has already started is not
+/// paused.
 fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Result<(), Wait> {
     if state.parking.is_parked() || state.reader.is_retrying() {
         return Ok(());
@@ -233,8 +236,8 @@ fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Result<(
     Err(Wait::Park(Some(Awaited::Unpaused), Some(Duration::from_millis(left_ms))))
 }
 
-/// Returns BUSY if the command certainly needs the log and a long script is being applied. A script
-/// is not refused here, because it may turn out to be a read.
+/// Returns a BUSY error if the command is certain to write and a long-running script is holding up
+/// the log. Scripts are not refused here, because they may turn out to be read-only.
 fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> Option<Reply> {
     let writes = |spec: &Spec| spec.is_write() && !spec.runs_lua();
     let needs_log = match spec.kind {
@@ -244,11 +247,11 @@ fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> Optio
         _ => writes(spec),
     };
     let busy = needs_log.then(|| cx.check_busy(&cx.shared.scripts.running.in_log))?.err()?;
-    // A replica applies the script too, but redirects the client instead.
+    // A replica runs the long script too, but must reply with a redirect instead of BUSY.
     cx.backend.may_write().is_ok().then(|| busy.reply(None))
 }
 
-/// Returns what a call may do to keys that other clients are blocked on.
+/// Returns whether a command may add or remove elements of keys that other clients are blocked on.
 fn access_to_awaited_keys(
     cx: Context,
     transaction: &TransactionState,

@@ -31,7 +31,7 @@ pub struct SessionHandler {
 }
 
 impl SessionHandler {
-    /// Creates the handler for a new connection on that I/O thread.
+    /// Creates the handler for a new connection that runs on the I/O thread `thread`.
     pub fn new(
         shared: Arc<Shared>,
         client: Arc<Client>,
@@ -80,11 +80,12 @@ impl SessionHandler {
 
 /// What a session waits for.
 pub enum Ticket {
-    /// The outcome of its submission.
+    /// The result of the writes that the session submitted to the log.
     Outcome(oneshot::Receiver<Outcome>),
     /// A wake-up of the connection, or this timeout.
     Call(Arc<Client>, Option<Pin<Box<Sleep>>>),
-    /// The outcome of a blocking command that was proposed. A graceful close waits for it.
+    /// The result of a blocking command, such as BLPOP, that has been proposed to the log. A
+    /// graceful close waits for this result.
     Pop(Arc<Client>),
 }
 
@@ -95,7 +96,8 @@ impl Future for Ticket {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Outcome>> {
         match &mut *self {
             Ticket::Outcome(outcome) => {
-                // The sender is dropped if the driver has stopped, and the outcome is then unknown.
+                // The sender is dropped if the consensus driver has stopped. It is then unknown
+                // whether the writes were applied.
                 let uncertain = |_| Err(node::Refusal::Uncertain);
                 Pin::new(outcome).poll(context).map(|it| Some(it.unwrap_or_else(uncertain)))
             }
@@ -159,7 +161,8 @@ impl ConnectionHandler for SessionHandler {
 
     fn output_limit(&self) -> OutputLimit {
         match self.session.is_listener() {
-            // The output of subscribers and monitors is limited before it reaches the connection.
+            // Subscribers and monitors need no limit here, because their own message buffers are
+            // already limited.
             true => OutputLimit::default(),
             false => self.shared.parameters.output_limits.get().normal,
         }

@@ -1,20 +1,21 @@
-//! The session of one client: a state machine that turns requests into replies and submissions.
+//! The session of one client: a state machine that turns requests into replies and into writes for
+//! the replicated log.
 //!
-//! Requests are handled in order. Consecutive writes are batched into one submission for the log. A
-//! request that depends on them stays in the caller's queue until their outcome has arrived. So
-//! replies are strictly in order, and a client reads its own writes.
+//! Requests are handled in order. Consecutive writes are submitted to the log as one batch, called
+//! a submission. A request that depends on those writes stays in the caller's queue until their
+//! results have arrived. So replies are strictly in order, and a client reads its own writes.
 //!
 //! One request passes through these modules:
 //!
 //! 1. `turn` loops over the queue.
-//! 2. `dispatch` admits the request ([`crate::command::admission`]) and calls its handler.
+//! 2. `dispatch` validates the request ([`crate::command::admission`]) and calls its handler.
 //! 3. The handler is in `data` (reads and writes), `transaction`, `parked` (commands that wait) or
 //!    `commands` (all others). It gets a `Context` and the parts of `SessionState` that it needs,
 //!    and returns a response or a reason to wait.
 //! 4. `respond` encodes the reply, at once or when the submission before it has completed.
 //!
 //! Invariants: no request is handled while a submission is in flight. A reply is encoded at once
-//! only if the pipeline is empty; otherwise it is queued behind the earlier writes.
+//! only if no earlier write is pending; otherwise it is queued behind those writes.
 //!
 //! A session has no socket, thread or timer. [`handler`] connects it to a real connection.
 
@@ -95,19 +96,21 @@ impl Session {
         self.state.parking.is_blocked()
     }
 
-    /// Returns whether the client is blocked on keys and its command is not in the log. Such a
-    /// client is disconnected as soon as it closes its half of the connection.
+    /// Returns whether the client is blocked on keys and its command has not been proposed to the
+    /// log. Such a client is disconnected as soon as it closes its half of the connection.
     pub fn is_blocked_and_unserved(&self) -> bool {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Nothing)
     }
 
-    /// Returns whether the client's blocking command is in the log and has no outcome yet.
+    /// Returns whether the client's blocking command has been proposed to the log and has no result
+    /// yet.
     pub fn has_pop_in_flight(&self) -> bool {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Proposed)
     }
 
-    /// Returns what the submission in flight may do to keys that other clients are blocked on. If
-    /// it is `Some`, the submission must go through [`crate::server::blocking::phases`].
+    /// Returns whether the writes in flight may add or remove elements of keys that other clients
+    /// are blocked on. If the result is `Some`, the writes must be scheduled by
+    /// [`crate::server::blocking::phases`].
     pub fn access(&self) -> Option<Access> {
         self.state.pipeline.access()
     }
@@ -123,7 +126,8 @@ impl Session {
         self.run_turn(requests, out, backend, false)
     }
 
-    /// Like [`Session::handle`], after [`Step::Long`]. The thread may be blocked for a long time.
+    /// Like [`Session::handle`], but may block the thread for a long time. Call it after
+    /// [`Step::Long`].
     pub fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,
@@ -145,8 +149,8 @@ impl Session {
         turn::run(cx, Responder { shared, client, state: &mut self.state, out }, requests)
     }
 
-    /// Encodes the replies to the submission in flight. `outcome` has one reply for each command,
-    /// transaction or log clock update in the submission.
+    /// Encodes the replies to the batch that was submitted to the log. `outcome` has one reply for
+    /// each command, transaction or clock update in the batch.
     pub fn complete(
         &mut self,
         outcome: Result<SubmissionReplies, ClientRefusal>,
@@ -155,7 +159,8 @@ impl Session {
         self.responder(out).complete(outcome);
     }
 
-    /// Encodes pending messages and MONITOR lines. No submission may be in flight.
+    /// Encodes pending pub/sub messages and MONITOR lines. The session must have no writes in
+    /// flight.
     pub fn deliver(&mut self, out: &mut BytesMut) {
         self.responder(out).deliver();
     }

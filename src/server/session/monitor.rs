@@ -21,7 +21,8 @@ use crate::server::statistics::monitors;
 /// A command with the database in which it runs.
 type Shown = (u8, Vec<Bytes>);
 
-/// Returns the commands to show if this request runs: for EXEC, also those of the transaction.
+/// Returns the commands that MONITOR shows if this request runs. For EXEC, they include the queued
+/// commands of the transaction.
 pub fn commands_to_show(mut db: u8, transaction: &TransactionState, args: &[Bytes]) -> Vec<Shown> {
     let mut shown = Vec::new();
     let Some(spec) = args.first().and_then(|name| table::find(name)) else { return shown };
@@ -43,7 +44,7 @@ pub fn commands_to_show(mut db: u8, transaction: &TransactionState, args: &[Byte
     shown
 }
 
-/// Sends the commands of a request, and the calls of its scripts, to all monitors.
+/// Sends a request's commands, and the commands that its scripts called, to all MONITOR clients.
 pub fn show(cx: Context, commands: Vec<Shown>, mut script_calls: trace::Calls) {
     let (stats, wall_us) = (&cx.shared.stats, || cx.shared.clock.wall_us());
     let (at_us, count) = (wall_us(), commands.len());

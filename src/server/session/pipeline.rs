@@ -13,51 +13,53 @@ use crate::node::{TrackingClient, TrackingClients};
 use crate::server::ClientSubmission;
 use crate::server::blocking::phases::Access;
 
-/// A submission ends when it has this many bytes. Its last command may make it larger.
+/// A batch of writes is submitted to the log once it has this many bytes. Its last command may take
+/// it over the limit.
 const SUBMISSION_BYTES_MAX: usize = 1 << 20;
-/// The most replies that may wait for one submission.
+/// The maximum number of replies that may wait for one batch of writes.
 const PENDING_MAX: usize = 16_384;
-/// The most expired keys that are deleted when a read advances the log clock. The read needs only
-/// the new time, but DBSIZE should no longer count the expired key that it found. The number is
-/// small because many clients may read when many keys expire; the master's own clock updates delete
-/// the rest.
+/// The maximum number of expired keys to delete in a log entry that a read proposes to advance the
+/// replicated clock. The read needs only the new time, but DBSIZE should no longer count the
+/// expired key that the read found. The limit is small because many clients may read while many
+/// keys expire; the master's own clock updates delete the rest.
 const EXPIRED_PER_READ_MAX: u16 = 16;
 
-/// A reply that is sent when the submission has completed. The numbers are the commands' indexes in
-/// the statistics.
+/// A reply that is sent once the current batch of writes has been applied or refused. Each `usize`
+/// is the command's index in the statistics.
 pub enum Pending {
-    /// The reply is known, but must follow those of earlier writes.
+    /// A reply that is already computed, but must follow the replies to earlier writes.
     Known(Reply),
-    /// The submission's next reply, which belongs to a single command.
+    /// A placeholder for the reply to a single command in the batch.
     Command(usize),
-    /// The submission's next reply, which belongs to a transaction. The index is that of EXEC.
+    /// A placeholder for the reply to a transaction in the batch. The number is the statistics
+    /// index of EXEC.
     Transaction(Layout, usize),
-    /// The submission's next reply, which belongs to a log clock update for a waiting read. It is
-    /// not sent to the client.
+    /// A placeholder for the result of a clock update, which a read added to the batch after
+    /// finding an expired key. It is not sent to the client.
     Clock,
 }
 
 /// The fields that are logged with a transaction, other than its commands.
 pub struct TransactionItem<'a> {
     pub level: u8,
-    /// The seed for its scripts, if it has any.
+    /// The random seed for the transaction's scripts, if it has any.
     pub seed: Option<u64>,
     pub watches: &'a [Watch],
-    /// The estimated size of its results, in bytes.
+    /// The estimated size of the transaction's results, in bytes.
     pub estimate: usize,
 }
 
 #[derive(Default)]
 pub struct Pipeline {
-    /// The encoded items of the next submission: commands, transactions and log clock updates.
+    /// The encoded commands, transactions and clock updates of the next batch for the log.
     items: BytesMut,
     count: u32,
-    /// The estimated size of the items' results, in bytes.
+    /// The estimated total size of the batch's results, in bytes.
     estimate: usize,
-    /// The size of the largest command or estimated result among the items, in bytes.
+    /// The size of the largest command or estimated result in the batch, in bytes.
     largest: usize,
     pending: Vec<Pending>,
-    /// What the items may do to keys that other clients are blocked on.
+    /// Whether the batch may add or remove elements of keys that other clients are blocked on.
     access: Option<Access>,
     in_flight: Option<ClientSubmission>,
 }
@@ -73,12 +75,12 @@ impl Pipeline {
         if self.is_empty() { Ok(()) } else { Err(Wait::Submission) }
     }
 
-    /// Returns whether there are items that have not been submitted.
+    /// Returns whether the batch holds anything that has not been submitted to the log.
     pub fn has_items(&self) -> bool {
         self.count > 0
     }
 
-    /// Returns whether the items must be submitted before another request is handled.
+    /// Returns whether the batch is full and must be submitted before another request is handled.
     pub fn is_full(&self) -> bool {
         self.items.len() >= SUBMISSION_BYTES_MAX
             || self.estimate >= ENTRY_ESTIMATE_MAX
@@ -97,8 +99,9 @@ impl Pipeline {
         self.access
     }
 
-    /// Records what the next request may do to keys that other clients are blocked on. Fails if the
-    /// writes collected so far have a different access, because they must then be submitted first.
+    /// Records whether the next request adds or removes elements of keys that other clients are
+    /// blocked on. Fails if the writes batched so far affect such keys differently, because they
+    /// must then be submitted first.
     pub fn join_phase(&mut self, access: Option<Access>) -> Result<(), Wait> {
         if !self.has_items() {
             self.access = None;
@@ -119,7 +122,8 @@ impl Pipeline {
         self.pending.push(Pending::Clock);
     }
 
-    /// Adds a write. `seed` is for a script, and `estimate` is the size of its result in bytes.
+    /// Adds a write to the batch. `seed` is the random seed if it is a script, and `estimate` is
+    /// the estimated size of its result in bytes.
     pub fn push_command(&mut self, db: u8, call: Admitted, seed: Option<u64>, estimate: usize) {
         self.begin_item(call.spec().level(call.args()), seed, estimate);
         batch::encode_command(&mut self.items, db, call.args());
@@ -127,7 +131,8 @@ impl Pipeline {
         self.pending.push(Pending::Command(call.stats_index()));
     }
 
-    /// Adds the transaction that `exec` ends. Each call comes with its database.
+    /// Adds a transaction to the batch. `exec` is its EXEC command, and `calls` are its commands,
+    /// each with its database.
     pub fn push_transaction<'a>(
         &mut self,
         exec: Admitted,
@@ -149,7 +154,8 @@ impl Pipeline {
         self.estimate += estimate;
     }
 
-    /// Turns the items into a submission, which is in flight until [`Pipeline::complete`].
+    /// Returns the batch, ready to be proposed to the log. It counts as in flight until
+    /// [`Pipeline::complete`].
     pub fn submit(&mut self, tracking_client: Option<TrackingClient>) -> ClientSubmission {
         assert!(self.has_items(), "an empty pipeline cannot be submitted");
         let (count, charge) = (std::mem::take(&mut self.count), std::mem::take(&mut self.estimate));
@@ -162,7 +168,7 @@ impl Pipeline {
         self.in_flight.insert(ClientSubmission { items, count, charge, tracking_clients }).clone()
     }
 
-    /// Returns the submission in flight and the replies that waited for it.
+    /// Marks the in-flight batch as finished, and returns it with the replies that waited for it.
     pub fn complete(&mut self) -> (ClientSubmission, Vec<Pending>) {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
         (submission, std::mem::take(&mut self.pending))

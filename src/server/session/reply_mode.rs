@@ -1,5 +1,5 @@
-//! CLIENT REPLY. The mode changes only while the pipeline is empty, so the replies that wait for
-//! one submission are either all sent or all suppressed.
+//! CLIENT REPLY. The mode changes only while no write is pending, so the replies to one batch of
+//! writes are either all sent or all suppressed.
 
 use resp::Reply;
 
@@ -15,7 +15,8 @@ pub enum ReplyMode {
     SkipNext,
     /// The reply to the current request is suppressed.
     Skip,
-    /// The skipped request has been handled, but its submission may still be in flight.
+    /// The request whose reply is skipped has been handled, but if it is a write, it may still be
+    /// in flight.
     Skipped,
 }
 
@@ -40,7 +41,7 @@ impl ReplyMode {
         None
     }
 
-    /// Advances the mode before each attempt at a request.
+    /// Updates the CLIENT REPLY SKIP state. It is called before each attempt to handle a request.
     pub fn begin_request(&mut self) {
         match self {
             ReplyMode::SkipNext => *self = ReplyMode::Skip,
@@ -49,7 +50,8 @@ impl ReplyMode {
         }
     }
 
-    /// Advances the mode after a request. Returns whether that request's reply is skipped.
+    /// Updates the CLIENT REPLY SKIP state after a request. Returns whether that request's reply is
+    /// skipped.
     pub fn end_request(&mut self) -> bool {
         let is_skipped = *self == ReplyMode::Skip;
         if is_skipped {

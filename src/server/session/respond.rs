@@ -1,5 +1,5 @@
-//! Everything that a session writes to its client: replies in request order, the results of
-//! submissions, and pushed messages.
+//! Encodes everything that a session sends to its client: replies in request order, including those
+//! from the log, and pushed messages.
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
@@ -28,7 +28,8 @@ pub struct Responder<'a> {
 }
 
 impl Responder<'_> {
-    /// Carries out a handler's response.
+    /// Sends the replies and messages that a handler's response calls for, and updates the
+    /// statistics.
     pub fn respond(&mut self, response: Response) {
         match response {
             Response::Reply(reply) | Response::Close(Some(reply)) => self.reply(reply),
@@ -65,7 +66,7 @@ impl Responder<'_> {
         }
     }
 
-    /// Encodes pending messages and MONITOR lines. The pipeline must be empty.
+    /// Encodes pending pub/sub messages and MONITOR lines. No reply may be waiting for a write.
     pub fn deliver(&mut self) {
         let SessionState { publisher, parking, .. } = &*self.state;
         if publisher.is_idle() && !parking.owes_reply(&self.shared.blocked) {
@@ -78,7 +79,8 @@ impl Responder<'_> {
         }
     }
 
-    /// Ends any wait of the finished request, and sends the messages that were held back for it.
+    /// Clears the wait state of a finished request, and sends the pushed messages that were held
+    /// back until its reply.
     pub fn unpark(&mut self) {
         let was_blocked = self.state.parking.is_blocked();
         self.state.parking.unpark(self.shared, self.client);
@@ -107,7 +109,8 @@ impl Responder<'_> {
         self.send(&reply);
     }
 
-    /// Encodes the replies that waited for the submission in flight.
+    /// Encodes the replies that waited for the in-flight batch of writes, given that batch's
+    /// result.
     pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
         let (submission, pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
@@ -170,7 +173,8 @@ impl Responder<'_> {
         let changes_subscriptions = layout.changes_subscriptions();
         let reply = layout.finish(self.shared, self.client, reply);
         if changes_subscriptions {
-            // No message may follow the reply that ends its subscription.
+            // Deliver pending messages first, because a message must not arrive after the reply to
+            // its UNSUBSCRIBE.
             self.deliver();
         }
         self.send(&reply);
@@ -209,8 +213,8 @@ impl Responder<'_> {
         }
     }
 
-    /// Sends the reply that was waiting for the key counts of range deletions, if there is one and
-    /// the counts are now known.
+    /// Sends a reply that was waiting for background range deletions to count their deleted keys,
+    /// if there is such a reply and the counts are now known.
     pub fn resume_counting(&mut self, cx: Context) -> Handled {
         let Some(incomplete) = self.state.parking.take_incomplete() else {
             return Ok(Response::None);

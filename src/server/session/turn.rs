@@ -1,4 +1,5 @@
-//! One turn of a session: the loop that handles queued requests until the connection has to act.
+//! The session's request loop. One call, a "turn", handles queued requests until the connection has
+//! to send output, submit writes or wait.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,18 +14,21 @@ use super::state::SessionState;
 use crate::server::ClientSubmission;
 use crate::server::clients::limits::OUTPUT_TURN_BYTES;
 
-/// How long a pipeline runs before the other connections of its thread get their turn.
+/// How long a session handles pipelined requests before it yields to the other connections of its
+/// thread.
 const TIME_SLICE_US: u64 = 2_000;
-/// The time slice while writes are being batched. A turn that ends early costs an extra log entry.
+/// How long a session may run before it yields while it is batching writes. Yielding early would
+/// split the batch and cost an extra log entry.
 const BATCHING_TIME_SLICE_US: u64 = 20_000;
 
-/// What the connection must do after a turn.
+/// What the connection must do next when the session stops handling requests.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
     /// Send the output and read more. Requests are left in the queue if the output is large or the
     /// time slice has ended; handle them after other connections have had their turn.
     Idle,
-    /// Propose this, pass the outcome to [`super::Session::complete`], then handle requests again.
+    /// Propose this batch of writes, pass the result to [`super::Session::complete`], then handle
+    /// requests again.
     Submit(ClientSubmission),
     /// Send the output, and handle requests again when the connection is woken or after this much
     /// time. Doing so earlier is harmless.
@@ -116,8 +120,8 @@ fn handle_requests(
         requests.pop_front();
 
         let state = &mut *responder.state;
-        // CLIENT REPLY SKIP applies to a whole submission, so the skipped write must be alone in
-        // it.
+        // Replies are suppressed for a whole batch at a time, so a write that follows CLIENT REPLY
+        // SKIP must be alone in its batch.
         let skips_write = state.reply_mode.end_request() && state.pipeline.has_items();
         if ends_submission || skips_write || state.pipeline.is_full() {
             return submit(cx, state);
@@ -151,8 +155,8 @@ fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step>
     })
 }
 
-/// Returns whether the turn's time is used up. It does not read the clock while replies that were
-/// read ahead are left.
+/// Returns whether the session has used up its time slice. While precomputed replies to later reads
+/// remain, it returns false without reading the clock.
 fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64) -> bool {
     let slice_us = if state.pipeline.has_items() { BATCHING_TIME_SLICE_US } else { TIME_SLICE_US };
     !state.reader.has_replies_ahead() && cx.now_us().saturating_sub(began_us) >= slice_us

@@ -1,5 +1,5 @@
-//! CONFIG, SLOWLOG, LATENCY, BGSAVE, SHUTDOWN and LOLWUT. Admission has checked the subcommands and
-//! their arity.
+//! CONFIG, SLOWLOG, LATENCY, BGSAVE, SHUTDOWN and LOLWUT. Subcommand names and arities have already
+//! been validated.
 
 use bytes::Bytes;
 use resp::Reply;

@@ -16,7 +16,8 @@ pub fn txid(cx: Context) -> Result<Reply, Reply> {
     }
 }
 
-/// Implements AK.ATLEAST. The minimum stays in force even if this node has not reached it yet.
+/// Implements AK.ATLEAST, which sets the lowest log index that this client's reads may see. The
+/// minimum stays in force even if this node has not reached it yet.
 pub fn at_least(cx: Context, index: &[u8]) -> Result<Reply, Reply> {
     let index = u64::try_from(integer_argument(index)?);
     let index = index.map_err(|_| Reply::error("ERR value is out of range, must be positive"))?;

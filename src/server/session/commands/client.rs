@@ -13,7 +13,7 @@ use crate::server::session::context::Context;
 use crate::server::session::data::ClientTracking;
 use crate::server::session::parked::wait::timeout;
 
-/// Runs a subcommand. Admission has checked that it exists, and its arity.
+/// Runs a CLIENT subcommand. Its name and arity have already been validated.
 pub fn run(cx: Context, tracking: &mut ClientTracking, args: &[Bytes]) -> Result<Reply, Reply> {
     let (clients, own, rest) = (&cx.shared.clients, cx.client, &args[2..]);
     match String::from_utf8_lossy(&args[1]).to_ascii_lowercase().as_str() {

@@ -18,7 +18,7 @@ use crate::server::session::data::reader::LONG;
 use crate::server::{Backend, ClientRefusal, FailoverRefused, FailoverRequest, Target};
 use crate::store::{Rows, StoreError};
 
-/// Implements CLUSTER. Admission has checked the subcommand and its arity.
+/// Implements CLUSTER. The subcommand's name and arity have already been validated.
 pub fn cluster(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     if !cx.shared.parameters.cluster_enabled() {
         return Err(Reply::error("ERR This instance has cluster support disabled"));
@@ -58,8 +58,9 @@ fn keys_in_slot(cx: Context, rest: &[Bytes]) -> Result<Reply, Reply> {
     Ok(Reply::Array(read_slot(cx, slot, count, true)?.1))
 }
 
-/// Counts up to `count_max` keys of a slot on one view, and returns them if `with_keys` is set.
-/// Expired keys count until the log clock has passed them, as in DBSIZE.
+/// Counts up to `count_max` keys of a hash slot in one consistent read, and returns them if
+/// `with_keys` is set. As in DBSIZE, an expired key counts until the replicated clock passes its
+/// expiry time.
 fn read_slot(
     cx: Context,
     slot: u16,
@@ -99,7 +100,7 @@ fn read_slot(
     })
 }
 
-/// Implements SENTINEL. Admission has checked the subcommand and its arity.
+/// Implements SENTINEL. The subcommand's name and arity have already been validated.
 pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
     let rest = &args[2..];
     let subcommand = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();

@@ -44,7 +44,8 @@ pub fn run(
         ("reload", _) | ("loadaof", []) => Reply::OK,
         // This server has no quicklists and no cron job to pause.
         ("quicklist-packed-threshold" | "pause-cron", [_]) => Reply::OK,
-        // The deletion of expired keys follows the log clock and cannot be turned off.
+        // Expired keys are deleted as the replicated log advances its clock. That cannot be turned
+        // off.
         ("set-active-expire", [on]) => match integer(on) {
             Some(0) => Reply::error("ERR DEBUG SET-ACTIVE-EXPIRE 0 is not supported"),
             _ => Reply::OK,

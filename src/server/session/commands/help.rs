@@ -5,7 +5,8 @@ use resp::Reply;
 pub use crate::command::outcome::help_reply as help;
 use crate::command::parse::shown;
 
-/// Returns Redis' error for a subcommand that checks its own number of arguments.
+/// Returns Redis' error for an unknown subcommand or a wrong number of arguments, for subcommands
+/// that check their own arity.
 pub fn subcommand_syntax(container: &str, subcommand: &[u8]) -> Reply {
     let subcommand = shown(subcommand);
     Reply::error(format!(

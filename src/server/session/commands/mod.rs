@@ -28,8 +28,9 @@ use crate::server::status::hello;
 use crate::server::status::info::{self, Databases};
 use crate::server::{ClientRefusal, NodeInfo};
 
-/// Runs a session command that has one reply and does not wait. EXEC also calls it, so a command
-/// that normally waits or replies several times behaves here as it does inside a transaction.
+/// Runs a command that needs no log entry, and returns its single reply without waiting. EXEC also
+/// calls this function, so a command that normally waits or replies several times behaves here as
+/// it does inside a transaction.
 pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Reply {
     let Action::Connection(command) = call.action() else {
         unreachable!("{} is not a session command", call.spec().name)
@@ -64,7 +65,8 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Repl
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
         Connection::Master => Ok(arakoon::master(&backend.info())),
-        // The request has already waited for the cluster version upgrade during admission.
+        // The cluster version has already been upgraded, because dispatch made this request wait
+        // for that.
         Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),
         Connection::Progress => Ok(Reply::Integer(cx.check_master().is_ok().into())),
         Connection::Stats => Ok(arakoon::stats(&backend.info_with_process())),
@@ -114,7 +116,8 @@ fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply,
         Server::Module => Ok(help::help(help::MODULE)),
         Server::Shutdown => admin::shutdown(cx.backend, args),
         Server::Slowlog => admin::slowlog(cx.shared.stats.slowlog(), args),
-        // Outside of a transaction these have their own handlers.
+        // These commands get here only inside a transaction. Otherwise they have their own
+        // handlers.
         Server::Debug => Err(Reply::error("ERR DEBUG is not allowed in transactions")),
         Server::Save => Err(Reply::error("ERR Command not allowed inside a transaction")),
         Server::Monitor => Err(Reply::error("ERR MONITOR isn't allowed for DENY BLOCKING client")),

@@ -13,7 +13,8 @@ use crate::server::clients::state::ClientState;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::subscriptions::Subscriptions;
 
-/// Subscribes or unsubscribes. Returns one reply for each name, or a single one if there is none.
+/// Subscribes or unsubscribes. Returns one reply for each channel or pattern, or a single reply if
+/// there are none.
 pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Reply> {
     let (kind, subscribes) = match call.action() {
         Action::Connection(Connection::Subscribe) => (Kind::Channel, true),
@@ -50,7 +51,8 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
     replies
 }
 
-/// Like [`change`] inside a transaction, where the command has exactly one name.
+/// Like [`change`], but inside a transaction, where the command must name exactly one channel or
+/// pattern.
 pub fn change_in_transaction(broker: &Broker, client: &ClientState, call: Admitted) -> Reply {
     if matches!(call.action(), Action::Connection(Connection::SSubscribe)) {
         return Reply::error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");

@@ -1,9 +1,9 @@
-//! Read-ahead: consecutive reads of a pipeline share one view and one lease check.
+//! Read-ahead: consecutive pipelined reads share one view of the store and one lease check.
 //!
-//! The first read also runs the admitted reads that follow it, and their replies are kept here
+//! The first read also executes the valid reads queued behind it, and their replies are kept here
 //! until their requests are handled. This is linearizable because all these requests had arrived
-//! when the view was taken, and the pipeline has no write between them. A stored reply is dropped
-//! if its request turns out to have to wait.
+//! when the view was taken, and the client sent no write between them. A stored reply is dropped if
+//! its request turns out to have to wait.
 
 use std::collections::VecDeque;
 
@@ -18,14 +18,15 @@ use crate::keyspace::View;
 use crate::server::session::context::Lookahead;
 use crate::store::{Rows, StoreError};
 
-/// The most reads that share a view. It is limited because the next entry cannot be applied while
-/// the view is held.
+/// The maximum number of pipelined reads that share one view of the store. It is limited because
+/// the next log entry cannot be applied while the view is held.
 const READS_MAX: usize = 32;
 /// Reading ahead stops once the replies have this many bytes.
 const BYTES_MAX: usize = 64 << 10;
-/// The most arguments that a short read may have, including its name.
+/// The maximum number of arguments, including the command name, of a read that may be executed
+/// ahead of time.
 const ARGUMENTS_MAX: usize = 4;
-/// The most bytes that the arguments of a short read may have.
+/// The maximum total size of the arguments of a read that may be executed ahead of time.
 const ARGUMENT_BYTES_MAX: usize = 1 << 10;
 
 /// The result of one read.
@@ -35,15 +36,15 @@ pub struct Prefetched {
     pub lookups: (u64, u64),
 }
 
-/// The results that were read ahead.
+/// The results of pipelined reads that were executed ahead of time, together with an earlier read.
 #[derive(Default)]
 pub struct ReadAhead {
     /// The result for the current request.
     current: Option<Prefetched>,
     /// The results for the requests after it, in order.
     later: VecDeque<Prefetched>,
-    /// The number of requests that must be read one by one, because reading ahead stopped at a row
-    /// that was not available without waiting.
+    /// The number of upcoming requests that must be executed one by one, because reading ahead
+    /// stopped at a row that could not be read without waiting.
     alone: usize,
 }
 
@@ -76,8 +77,8 @@ impl ReadAhead {
         self.alone == 0
     }
 
-    /// Runs the remaining reads of `run` on `view`, which has just served the first. Stops at a
-    /// read that needs the disk, finds an expired key or exceeds the budget.
+    /// Executes all reads of `run` except the first, which the caller has just executed on `view`.
+    /// Stops at a read that needs the disk, finds an expired key or exceeds the work budget.
     pub fn read(&mut self, run: &Run, view: &View, rows: &dyn Rows) -> Result<(), StoreError> {
         let mut bytes = 0;
         let mut before = view.hits_and_misses();
@@ -86,7 +87,8 @@ impl ReadAhead {
             let reply = match read(view, call.args()) {
                 Ok(reply) => reply,
                 Err(StoreError::NotInMemory | StoreError::WouldWait) => {
-                    // The other rows are probably on disk too, and have been prefetched already.
+                    // The rows of the remaining reads are probably on disk too, and have already
+                    // been prefetched, so those reads run one by one.
                     self.alone = run.0.len() - 1 - self.later.len();
                     break;
                 }
@@ -112,7 +114,8 @@ impl ReadAhead {
 pub struct Run<'a>(Vec<(Read, Admitted<'a>)>);
 
 impl<'a> Run<'a> {
-    /// Returns the run that the queue begins with, if there is one.
+    /// Returns the consecutive short reads at the front of the request queue, if there are at least
+    /// two.
     pub fn of(lookahead: Lookahead<'a>) -> Option<Run<'a>> {
         let reads = lookahead.calls().take(READS_MAX).map_while(|call| match call.action() {
             Action::Read(read) if is_short(call) => Some((read, call)),
@@ -127,9 +130,9 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Returns whether a read is cheap enough to be run ahead: it has few, small arguments and Redis'
-/// `fast` flag. The flag of a subcommand does not count, because the session may have to add to its
-/// reply.
+/// Returns whether a read is cheap enough to be executed ahead of time: it has few, small arguments
+/// and Redis' `fast` flag. A subcommand's flag does not count, because the session may have to add
+/// node-local data to the reply.
 fn is_short(call: Admitted) -> bool {
     let args = call.args();
     args.len() <= ARGUMENTS_MAX

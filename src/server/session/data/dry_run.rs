@@ -1,5 +1,5 @@
-//! Runs writes that often change nothing on a view first. A write that changes nothing there needs
-//! no log entry.
+//! Dry-runs writes that are often no-ops against a read-only view of the store. A write that would
+//! change nothing needs no log entry.
 
 use resp::Reply;
 
@@ -11,7 +11,8 @@ use crate::keyspace::View;
 use crate::server::session::context::Handled;
 use crate::store::StoreError;
 
-/// Returns the reply of a write that changes nothing on this view; `None` if it needs the log.
+/// Dry-runs a write on a read-only view. Returns its reply if it would change nothing, and `None`
+/// if it must go through the log.
 pub fn on_view(call: Admitted, view: &View) -> Result<Option<Reply>, StoreError> {
     let (before, is_script) = (view.left(), call.spec().runs_lua());
     if !is_script {
@@ -19,9 +20,9 @@ pub fn on_view(call: Admitted, view: &View) -> Result<Option<Reply>, StoreError>
     }
     match call.dry_run().map_or(Ok(None), |dry_run| dry_run(view, call.args())) {
         Ok(reply) => reply.map(|reply| within_quota(reply, view, before)).transpose(),
-        // The command is tried again with a larger budget, or else goes to the log. A script that
-        // exceeds every budget gets the error instead, because running it from the log would delay
-        // all writes.
+        // A command that exceeds its work budget is retried with a larger one, or else goes to the
+        // log. A script that exceeds every budget gets an error instead, because running it from
+        // the log would delay all writes.
         Err(Failure::Exceeded(_)) if !is_script => Ok(None),
         Err(failure) => settle(Err(failure)).map(Some),
     }
@@ -38,7 +39,7 @@ pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
     })
 }
 
-/// Takes a view and tries a write on it, see [`on_view`].
+/// Opens a read-only view of the store and dry-runs a write on it, see [`on_view`].
 pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, NoResult> {
     if call.dry_run().is_none() {
         return Ok(None);
@@ -53,9 +54,11 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
         published = view.take_published();
         Ok((reply, Observed::of(&view)))
     })?;
-    // A script that has no reply yet runs again from the log, and its messages are published then.
+    // If the dry run produced no reply, the script runs again from the log, and its messages are
+    // published then.
     if reply.is_some() && !published.is_empty() {
-        // In READONLY mode the view may be a replica's, but only the master publishes.
+        // A READONLY client may be running the script on a replica, but only the master may
+        // publish.
         cx.check_master().map_err(NoResult::Refused)?;
         cx.shared.pubsub.publish_all(&published);
     }

@@ -1,8 +1,7 @@
 //! Commands that read or write the keyspace.
 //!
-//! A read runs on a view of the applied state ([`read`], `reader`). A write is added to the
-//! pipeline for the log ([`mod@write`]), unless a trial on a view shows that it changes nothing
-//! ([`dry_run`]).
+//! A read runs on a view of the applied state ([`read`], `reader`). A write is batched for the log
+//! ([`mod@write`]), unless a dry run shows that it changes nothing ([`dry_run`]).
 
 mod ahead;
 pub mod dry_run;

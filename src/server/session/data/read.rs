@@ -10,7 +10,8 @@ use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::session::context::{Handled, Lookahead};
 
-/// Runs a read. With `lookahead`, the short reads that follow it may share its view.
+/// Runs a read command. If `lookahead` is given, short reads queued behind it may be executed on
+/// the same view of the store.
 pub fn run(
     data: &mut DataContext,
     call: Admitted,
@@ -64,8 +65,8 @@ pub fn run(
         }
         Ok((reply, observed))
     });
-    // Without a result the lease was not confirmed, so the replies that were read ahead are
-    // dropped.
+    // If the read failed, the lease was not confirmed, so the replies that were computed for later
+    // reads are dropped too.
     let reply = match result {
         Ok(reply) => reply,
         Err(no_result) => return no_result.handle(cx, call.first_key()),

@@ -1,13 +1,13 @@
-//! Linearizable reads: take a view, read it, then check the lease.
+//! Linearizable reads: take a view of the store, read it, then check the lease.
 //!
-//! A read starts on a brief view, which holds the store's lock and so delays the next entry. A read
-//! that examines more than [`BRIEF`] allows is restarted on a frozen view, which delays nothing,
-//! and off the shared I/O thread.
+//! A read first runs under the store's lock, which delays applying the next log entry. A read that
+//! examines more rows than [`BRIEF`] allows is restarted off the shared I/O thread, on a
+//! point-in-time ("frozen") view that does not block writes.
 //!
-//! If a read finds a key that has expired by the current time but not by the log clock, the session
-//! advances the log clock with a log entry and reads again. When that is impossible (READONLY mode,
-//! a full disk, a long script, a leadership transfer), the log clock decides expiry. The key then
-//! still exists, as it does for every other client.
+//! Expiry follows the log clock, the replicated time that log entries carry. If a read finds a key
+//! that has expired by the current time but not by the log clock, the session advances the log
+//! clock with a log entry and reads again. When that is impossible (READONLY mode, a full disk, a
+//! long script, a leadership transfer), the key still exists, as it does for every other client.
 
 use std::borrow::Cow;
 
@@ -22,14 +22,16 @@ use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::server::statistics::counters::Counters;
 use crate::store::{Rows, StoreError};
 
-/// How many times a read tries to advance the log clock before it accepts that clock's time for
-/// expiry. Once is enough, unless a new master's timestamps are behind the old master's.
+/// How many times a read that finds an expired key tries to advance the replicated clock, before it
+/// treats the key as still present. Once is enough, unless a new master's timestamps are behind the
+/// old master's.
 const ATTEMPTS_MAX: u32 = 3;
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
-/// The budget of a read that delays the next entry: a few milliseconds of work.
+/// The budget of a read that holds the store's lock, and so delays the next log entry: a few
+/// milliseconds of work.
 pub const BRIEF: ReadQuota = ReadQuota { steps: 5000, reply_bytes: REPLY_BYTES_MAX };
-/// The budget of a read on a frozen view: minutes of work.
+/// The budget of a read on a point-in-time view, which does not block writes: minutes of work.
 pub const LONG: ReadQuota = ReadQuota { steps: 200_000_000, reply_bytes: REPLY_BYTES_MAX };
 
 /// The reply to a command that panicked before it reached the log.
@@ -40,16 +42,18 @@ pub const PANICKED: Reply = Reply::Error(Cow::Borrowed(
 /// A function that reads rows, given the time in milliseconds since the epoch and a budget.
 type ReadAt<'a, T> = dyn FnMut(&dyn Rows, u64, ReadQuota) -> Result<(T, Observed), StoreError> + 'a;
 
-/// What a read encountered on its view. It decides whether the result may be used or the read must
+/// Conditions that a read encountered, which decide whether its result may be used or the read must
 /// be repeated.
 #[derive(Default)]
 pub struct Observed {
-    /// A key has expired by the reader's clock, but not by the log clock.
+    /// A key has expired by the current time, but the replicated clock has not reached its expiry
+    /// time yet.
     pub expired_key: bool,
-    /// The budget ran out. The result is invalid, unless it is the error about that limit.
+    /// The limit that the read exceeded, if any. The result is then invalid, unless it is the error
+    /// that reports this limit.
     pub exceeded: Option<Exceeded>,
-    /// A trial run showed that a write changes nothing. That result is valid only on the master's
-    /// current state.
+    /// A write was dry-run to see whether it changes anything. Its result is valid only on the
+    /// master's current state.
     pub write: bool,
 }
 
@@ -62,7 +66,8 @@ impl Observed {
         }
     }
 
-    /// Adds the conditions of another read, and clears the view's exceeded limit.
+    /// Merges in the conditions that another read encountered on `view`, and resets the view's
+    /// record of an exceeded limit.
     pub fn add(&mut self, view: &View) {
         self.expired_key |= view.saw_due_key();
         self.write |= view.saw_write();
@@ -74,24 +79,26 @@ impl Observed {
 
 /// Why a read has no result.
 pub enum NoResult {
-    /// It must be repeated after this wait.
+    /// The read must be repeated after this wait.
     Retry(Wait),
     Refused(ClientRefusal),
     Failed(StoreError),
-    /// CLIENT KILL has stopped it.
+    /// CLIENT KILL has stopped the read.
     Killed,
     Panicked,
 }
 
 impl NoResult {
-    /// Returns the handler's result for a command whose first key is `key`.
+    /// Converts this failure into a handler result. `key` is the command's first key, which is
+    /// needed for redirects.
     pub fn handle(self, cx: Context, key: Option<&[u8]>) -> Handled {
         Ok(match self {
             NoResult::Retry(wait) => return Err(wait),
             NoResult::Refused(refusal) => cx.refuse_read(refusal, key).into(),
             // A snapshot is replacing the store.
             NoResult::Failed(StoreError::Replaced) => ClientRefusal::Loading.reply(key).into(),
-            // The node stops. The client gets nothing that it could mistake for a result.
+            // A storage error stops the node. The connection is closed without a reply, so that the
+            // client cannot mistake anything for a result.
             NoResult::Failed(error) => {
                 cx.backend.store_failed(error);
                 Response::Close(None)
@@ -102,12 +109,13 @@ impl NoResult {
     }
 }
 
-/// A read that waits for the log clock to advance.
+/// A read that found an expired key, and is repeated once a log entry has advanced the replicated
+/// clock.
 struct Retry {
-    /// The time at which it reads, in milliseconds since the epoch.
+    /// The time against which the read checks expiry, in milliseconds since the epoch.
     now_ms: u64,
     attempts: u32,
-    /// Why its request to advance the log clock was refused, if it was.
+    /// Why the log entry to advance the clock was refused, if it was.
     refusal: Option<ClientRefusal>,
 }
 
@@ -116,11 +124,12 @@ pub struct Reader {
     retry: Option<Retry>,
     pub(super) ahead: ReadAhead,
     random: fastrand::Rng,
-    /// See [`Reader::seed`].
+    /// The random seed of the current request, see [`Reader::seed`].
     seed: Option<u64>,
-    /// What the current request's scripts have called on a view. Recorded only for monitors.
+    /// The commands that the current request's scripts called while running outside the log.
+    /// Recorded only for MONITOR.
     script_calls: trace::Calls,
-    /// The keyspace hits and misses of this turn.
+    /// The keyspace hits and misses that have not yet been added to the node-wide counters.
     lookups: (u64, u64),
 }
 
@@ -160,7 +169,7 @@ impl Reader {
         self.retry.is_some()
     }
 
-    /// Records that the log clock update for the current read was refused.
+    /// Records that the current read's request to advance the replicated clock was refused.
     pub fn clock_refused(&mut self, refusal: ClientRefusal) {
         if let Some(retry) = &mut self.retry {
             retry.refusal = Some(refusal);
@@ -180,10 +189,10 @@ impl Reader {
         self.lookups = (self.lookups.0 + hits, self.lookups.1 + misses);
     }
 
-    /// Calls `read` on a view, and checks the lease afterwards. If `read` exceeds the brief budget,
-    /// it is called again with the long one.
+    /// Calls `read` on a view of the store, and checks the lease afterwards. If `read` exceeds the
+    /// small `BRIEF` budget, it is called again with the `LONG` budget.
     pub fn view<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
-        // A read changes nothing, so a panic in it costs only its reply.
+        // A read changes nothing, so a panic can safely be caught. Only this command fails.
         contain(|| self.view_traced(cx, read)).unwrap_or(Err(NoResult::Panicked))
     }
 
@@ -247,7 +256,8 @@ fn only_stops_writes(refusal: &ClientRefusal) -> bool {
     )
 }
 
-/// Reads on a brief view, or on a frozen one if that is not enough. Also returns the view's index.
+/// Runs `read` under the store's lock. If it needs too much work for that, reruns it on a
+/// point-in-time view. Also returns the log index of the state that was read.
 fn read_on_suitable_view<T>(
     cx: Context,
     now_ms: u64,
@@ -282,7 +292,8 @@ fn read_on_suitable_view<T>(
     Ok((value, observed, view_index))
 }
 
-/// Waits until no other long read is running, then runs this one. Returns the view's index.
+/// Runs a long read on a point-in-time view, after waiting for any other long read to finish.
+/// Returns the view's log index.
 fn read_on_frozen_view(cx: Context, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, NoResult> {
     loop {
         cx.check_busy(&cx.shared.scripts.running.on_view).map_err(NoResult::Refused)?;

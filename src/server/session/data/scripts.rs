@@ -1,4 +1,5 @@
-//! How a session uses its node's local knowledge of scripts and functions.
+//! Session helpers that use this node's unreplicated state about scripts and functions, such as the
+//! script cache.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -15,8 +16,8 @@ use crate::server::session::context::Context;
 /// A script of up to this size compiles within milliseconds, whatever it contains.
 const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
-/// Registers a script that is about to run with the long budget, so that it can be killed. It does
-/// nothing for other commands and for brief views.
+/// Registers a script that is about to run as a long read, so that SCRIPT KILL can stop it. Does
+/// nothing for other commands, or with the small budget of a first attempt.
 pub fn register_running<'a>(
     cx: Context<'a>,
     call: Admitted,
@@ -30,7 +31,8 @@ pub fn register_running<'a>(
     Some(cx.shared.scripts.running.begin_on_view(script, view, cx.now_us()))
 }
 
-/// Returns whether a script that may write should be tried on a view first.
+/// Returns whether a script that may write should first be dry-run, in case it turns out to be
+/// read-only and needs no log entry.
 pub fn should_try_on_view(cx: Context, call: Admitted) -> bool {
     match cx.check_writable() {
         Ok(()) => !cx.shared.scripts.writers.contains(&call.args()[1], cx.now_us()),
@@ -85,7 +87,7 @@ pub fn evalsha_as_eval(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
     let script = cx.shared.scripts.cache.find(&args[1])?;
     let name = args[1].to_ascii_lowercase();
     let mut is_replicated = false;
-    // An error is ignored here, because the call itself will get the same one.
+    // A store error is ignored here, because running the command will hit the same error.
     let _ = cx.backend.with_rows(&mut |rows| {
         let found = View::open(rows, 0, 0, 0).map(|view| view.script(&name));
         is_replicated = matches!(found, Ok(Ok(Some(_))));

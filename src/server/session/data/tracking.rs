@@ -1,5 +1,5 @@
-//! CLIENT TRACKING and CLIENT CACHING: the session's side of client-side caching.
-//! `server/pubsub/tracking.rs` has the node's.
+//! CLIENT TRACKING and CLIENT CACHING: the per-session part of client-side caching. The node-wide
+//! part is in `server/pubsub/tracking.rs`.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -15,13 +15,13 @@ use crate::server::session::context::Context;
 /// Which keys are tracked for a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Tracked {
-    /// All keys that it reads.
+    /// All keys that the client reads.
     Read,
     /// The keys of a command that follows CLIENT CACHING YES.
     OptIn,
-    /// All keys that it reads, except in a command that follows CLIENT CACHING NO.
+    /// All keys that the client reads, except in a command that follows CLIENT CACHING NO.
     OptOut,
-    /// All keys with certain prefixes, whether it has read them or not.
+    /// All keys with certain prefixes, whether the client has read them or not.
     Broadcast,
 }
 
@@ -34,7 +34,8 @@ struct TrackingMode {
     no_loop: bool,
     /// The argument of CLIENT CACHING, which applies to the next command.
     caching: Option<bool>,
-    /// Whether to track the keys that the current submission reads when its entry is applied.
+    /// Whether to track the keys that the current batch of writes reads when its log entry is
+    /// applied.
     reads_in_log: bool,
 }
 
@@ -106,18 +107,19 @@ fn check_prefixes(before: &[Bytes], new: &[Bytes]) -> Result<(), Reply> {
     Ok(())
 }
 
-/// Tracks the keys that scripts read on a view.
+/// Registers the keys that a script reads outside the log for client-side caching invalidations.
 pub struct ScriptReads<'a> {
     tracking: &'a Tracking,
     client: u64,
 }
 
 impl ScriptReads<'_> {
-    /// Tracks the keys that a script has read. After a long read, which may have missed changes, it
-    /// invalidates them instead. It must be called before the view is released.
+    /// Tracks the keys that a script has read. A long-running script may have missed concurrent
+    /// writes, so its keys are invalidated instead. Call this before the view is released.
     pub fn track(&self, view: &View, quota: ReadQuota) {
         match view.take_read_by_script() {
-            // A brief view delays the next entry, so no change can have been missed.
+            // With the `BRIEF` budget the script holds the store's lock, so it cannot have missed a
+            // write.
             Some(keys) if quota == BRIEF => self.tracking.note(self.client, keys.iter()),
             keys => self.tracking.invalidate_for(self.client, keys.as_deref()),
         }
@@ -209,7 +211,8 @@ impl ClientTracking {
         }
     }
 
-    /// Registers the client for these keys. It must be called before every attempt to read them.
+    /// Registers the client for invalidations of these keys, if tracking applies. Call this before
+    /// every attempt to read them.
     pub fn track<'c>(&self, cx: Context, keys: impl Iterator<Item = &'c Bytes>) {
         if self.tracks_reads() {
             cx.shared.tracking.note(cx.client.id(), keys);
@@ -243,8 +246,7 @@ impl ClientTracking {
             .then(|| ScriptReads { tracking: &cx.shared.tracking, client: cx.client.id() })
     }
 
-    /// Returns the tracking settings that are attached to this client's submissions; `None` if
-    /// tracking is off.
+    /// Returns the tracking settings to attach to this client's writes; `None` if tracking is off.
     pub fn tracking_client(&self, client: &ClientState) -> Option<TrackingClient> {
         let mode = self.0.as_ref()?;
         Some(TrackingClient {
@@ -254,7 +256,8 @@ impl ClientTracking {
         })
     }
 
-    /// Returns the settings for a submission that ends now, and resets them for the next one.
+    /// Returns the tracking settings for the batch of writes that is being submitted, and resets
+    /// them for the next batch.
     pub fn take_tracking_client(&mut self, client: &ClientState) -> Option<TrackingClient> {
         let tracking_client = self.tracking_client(client);
         if let Some(mode) = &mut self.0 {

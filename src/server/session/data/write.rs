@@ -1,4 +1,5 @@
-//! The handlers of write commands: they check a write and add it to the pipeline.
+//! The handlers of write commands. They validate a write and add it to the session's batch for the
+//! log.
 
 use super::reader::{BRIEF, PANICKED};
 use super::{DataContext, dry_run, scripts, sort_rows};
@@ -13,8 +14,8 @@ use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response};
 
-/// Lets commands that only delete pass while the disk is nearly full. The driver still refuses them
-/// if the log is full too.
+/// Allows commands that only delete data even while the disk is nearly full. The consensus driver
+/// still refuses them if there is no space for the log either.
 pub fn unless_deleting(
     permitted: Result<(), ClientRefusal>,
     only_deletes: impl FnOnce() -> bool,
@@ -48,7 +49,8 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     if let Err(error) = check_command(command_bytes(args)).and_then(check) {
         return Ok(error.into());
     }
-    // `run_script` has already tried a script, if that was worthwhile.
+    // Scripts are skipped here, because `run_script` has already dry-run those that might be
+    // read-only.
     if data.pipeline.is_empty()
         && !spec.runs_lua()
         && let Some(handled) = dry_run::handle(data, call)
@@ -73,14 +75,14 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
 }
 
 /// Estimates the size of a command's result in bytes. Earlier commands that have not been applied
-/// may have made its values larger than the view shows, up to `largest`.
+/// yet may make the stored values larger than they are now, up to `largest` bytes.
 pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
     let (spec, args) = (call.spec(), call.args());
     if !size_estimate::depends_on_values(spec, args) {
         return size_estimate::of_arguments(spec, args);
     }
     let mut found = None;
-    // An error is ignored here, because the write itself will get the same one.
+    // A store error is ignored here, because the write itself will hit the same error.
     let _ = cx.backend.with_rows(&mut |rows| {
         let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.with_quota(BRIEF));
         found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());

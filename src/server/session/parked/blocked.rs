@@ -1,7 +1,8 @@
-//! The session's side of commands that block on keys; `server/blocking/queues.rs` has the node's.
+//! The per-session part of commands that block on keys. The node-wide wait queues are in
+//! `server/blocking/queues.rs`.
 //!
-//! A blocked write, such as BLPOP, is proposed by the queues when there is an element for it. A
-//! blocked read, such as XREAD, is woken and reads again.
+//! The wait queues propose a blocked write, such as BLPOP, to the log when an element is available
+//! for it. A blocked read, such as XREAD, is woken and reads again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,22 +26,23 @@ use crate::server::session::data::write::unless_deleting;
 use crate::server::session::data::{DataContext, dry_run};
 use crate::store::StoreError;
 
-/// A command that is in the queues of its keys.
+/// A blocked command, such as BLPOP, that is registered in the wait queues of its keys.
 pub(super) struct BlockedCall {
-    /// Identifies it in the queues.
+    /// The command's id in the wait queues.
     pub(super) id: u64,
-    /// When it times out, by the monotonic clock; `None` if it never does.
+    /// When the command times out, by the monotonic clock; `None` if it never does.
     until_us: Option<u64>,
-    /// A view has shown that the keys have no elements for it.
+    /// Whether a dry run has shown that the keys have no elements for the command.
     found_empty: bool,
-    /// How many times it has asked the queues to propose a command for its keys.
+    /// How many times the session has asked the wait queues to propose a blocked command for these
+    /// keys.
     rounds: u32,
     /// The arguments with which a blocked read is repeated. `$` is replaced by the stream's last id
     /// at the time the command arrived.
     repeated_args: Option<Arc<Vec<Bytes>>>,
 }
 
-/// Starts or continues a command that blocks while it finds nothing.
+/// Starts or resumes a blocking command, such as BLPOP or XREAD BLOCK.
 pub fn run(data: &mut DataContext, parking: &mut Parking, call: Admitted) -> Handled {
     data.pipeline.require_empty()?;
     if !parking.is_blocked() {
@@ -130,8 +132,8 @@ impl BlockedCall {
         self.keep_waiting(cx, call)
     }
 
-    /// Returns the result of the proposed command, or waits for it. Returns `None` if the command
-    /// is not in the log and has taken nothing.
+    /// If the blocked command has been proposed to the log, returns its result or waits for it.
+    /// Returns `None` if the command is not in flight and has popped nothing.
     fn if_served(&self, cx: Context, found: Found, key: Option<&[u8]>) -> Option<Handled> {
         Some(match found {
             Found::Nothing => return None,
@@ -145,8 +147,8 @@ impl BlockedCall {
         })
     }
 
-    /// Leaves the queues with a reply that means "nothing was taken", unless the command has just
-    /// been served.
+    /// Leaves the wait queues and returns `reply`, which implies that nothing was popped. If the
+    /// command has just been proposed or applied, its real result is used instead.
     fn give_up(&self, cx: Context, reply: Reply, key: Option<&[u8]>) -> Handled {
         let found = cx.shared.blocked.give_up(self.id);
         self.if_served(cx, found, key).unwrap_or_else(|| Ok(reply.into()))
@@ -157,7 +159,8 @@ impl BlockedCall {
         Some(Duration::from_micros(self.until_us?.saturating_sub(cx.now_us())))
     }
 
-    /// Parks a command that has found nothing, unless it has timed out or was unblocked.
+    /// Keeps a command that has found no element blocked, unless it has timed out or CLIENT UNBLOCK
+    /// has ended it.
     fn keep_waiting(&self, cx: Context, call: Admitted) -> Handled {
         let is_forgotten = self.rounds > 0 && plants(Bug::WaiterTimeoutLost);
         let time_left = self.time_left(cx).filter(|_| !is_forgotten);

@@ -1,9 +1,9 @@
-//! Replies that are completed after their entry is applied: the number of keys in a large deleted
-//! range.
+//! Delayed replies to large range deletions, which return the number of deleted keys.
 //!
-//! The keys disappear when the entry is applied, but their rows are removed in the background, a
-//! few with each later log clock update. Their number is known only when that has finished. A
-//! command with such a reply is the last of its submission, so no other reply waits behind it.
+//! The keys disappear when the log entry is applied, but their rows are removed in the background,
+//! a few with each later entry that advances the replicated clock. The count is known only when all
+//! rows are gone. Such a command is the last in its batch of writes, so no other reply waits behind
+//! it.
 
 use std::time::Duration;
 
@@ -15,17 +15,18 @@ use crate::server::session::transaction::layout::Layout;
 use crate::server::{Backend, ClientRefusal};
 use crate::store::{Rows, StoreError};
 
-/// After this long without progress, the client gets an error instead of the count. The background
-/// removal of rows stops when the log clock does, for example while the store's disk is full.
+/// If a background range deletion makes no progress for this long, the client gets an error instead
+/// of the key count. Progress requires new log entries, so it stops while the store's disk is full,
+/// for example.
 pub(super) const STALLED_MS: u64 = 5_000;
 
 /// A reply that still lacks the key counts of its range deletions.
 pub struct IncompleteReply {
     reply: Reply,
-    /// The layout, if the reply is that of a transaction.
+    /// How to assemble EXEC's reply; `None` unless this is the reply to a transaction.
     layout: Option<Layout>,
     missing: Vec<PendingCount>,
-    /// When the wait began, by the log clock.
+    /// When the wait began, by the clock that timestamps log entries.
     since_ms: Option<u64>,
 }
 
@@ -44,7 +45,8 @@ impl IncompleteReply {
         IncompleteReply { reply, layout, missing, since_ms: None }
     }
 
-    /// Fills in the counts that are known by now.
+    /// Fills in the key counts of the range deletions that have finished, and returns whether the
+    /// reply must wait longer.
     pub fn poll(mut self, backend: &dyn Backend) -> Result<CountProgress, StoreError> {
         let mut filled = Ok(0);
         let viewed = backend.with_rows(&mut |rows| filled = self.fill(rows));
@@ -73,8 +75,8 @@ impl IncompleteReply {
         }
     }
 
-    /// Copies the counts of finished range deletions from the store into the reply. Returns when a
-    /// background range deletion last made progress.
+    /// Copies the counts of finished range deletions from the store into the reply. Returns the
+    /// time at which a background range deletion last made progress.
     fn fill(&mut self, rows: &dyn Rows) -> Result<u64, StoreError> {
         for missing in std::mem::take(&mut self.missing) {
             *self.part(missing.part) = match Removal::finished(rows, missing.removal)? {

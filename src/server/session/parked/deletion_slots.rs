@@ -1,5 +1,5 @@
-//! Makes a request wait until there are free slots for its range deletions, see
-//! `server/blocking/deletion_queue.rs`.
+//! Makes a request wait while too many range deletions are running in the background. Each deletion
+//! needs one of a fixed number of slots, see `server/blocking/deletion_queue.rs`.
 
 use std::time::Duration;
 
@@ -14,15 +14,18 @@ use crate::server::session::context::{Context, Wait};
 use crate::server::session::pipeline::Pipeline;
 use crate::server::session::transaction::TransactionState;
 
-/// How soon a session that waits for slots notices a stall or a lost leadership.
+/// How often a session that waits to start a range deletion checks whether the running deletions
+/// have stalled or the node has lost its leadership.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The current request's position in the deletion queue, or its reserved slots.
+/// The current request's position in the queue for starting range deletions, or the concurrency
+/// slots that it has reserved.
 #[derive(Default)]
 pub struct DeletionSlots(Option<Ticket>);
 
 impl DeletionSlots {
-    /// Reserves slots for the range deletions that a command submits. Fails if they are not free.
+    /// Reserves a concurrency slot for each range deletion that a command submits. Makes the
+    /// request wait if too few are free.
     pub fn reserve(
         &mut self,
         cx: Context,
@@ -58,7 +61,7 @@ impl DeletionSlots {
         Err(Wait::Park(Some(Awaited::RemovalEnded), Some(RECHECK_INTERVAL)))
     }
 
-    /// Leaves the queue and releases the slots.
+    /// Leaves the queue for range deletions and releases any reserved slots.
     pub fn release(&mut self) {
         self.0 = None;
     }

@@ -1,8 +1,9 @@
-//! Commands that wait for something other than their own submission.
+//! Commands that wait for something other than the result of their own writes, such as BLPOP, WAIT
+//! and SAVE.
 //!
-//! Such a command checks its condition. If it does not hold, the session is parked: the connection
-//! sleeps until it is woken (`server/blocking`) or a timeout passes, and the command checks again.
-//! A session waits for one thing at a time.
+//! Such a command checks its condition. If the condition does not hold, the session is parked: the
+//! connection sleeps until it is woken (`server/blocking`) or a timeout passes, and the command
+//! checks again. A session waits for one thing at a time.
 
 pub mod blocked;
 pub mod counted;
@@ -29,18 +30,18 @@ use crate::server::clients::state::ClientState;
 const UNBLOCKED: Reply =
     Reply::Error(Cow::Borrowed("UNBLOCKED client unblocked via CLIENT UNBLOCK"));
 
-/// The progress of the command that waits.
+/// The saved state of a waiting command.
 enum Parked {
     /// BLPOP or a similar command waits for elements.
     Blocked(BlockedCall),
-    /// WAIT or WAITAOF waits for the disks of other nodes.
+    /// WAIT or WAITAOF waits until enough nodes have the writes on disk.
     Wait(WaitTarget),
     /// SAVE waits for a snapshot.
     Save(Saving),
-    /// The last reply of the previous submission waits for the key counts of range deletions. It is
-    /// the next to be sent.
+    /// The last reply to the previous batch of writes waits for background range deletions to count
+    /// their deleted keys. It is the next reply to be sent.
     Counts(IncompleteReply),
-    /// DEBUG SLEEP waits for the monotonic clock.
+    /// DEBUG SLEEP waits until the monotonic clock reaches `until_us`.
     Sleep { since_us: u64, until_us: u64 },
 }
 
@@ -126,7 +127,8 @@ impl Parking {
         }
     }
 
-    /// Waits for DEBUG SLEEP. When the time is over, returns when the sleep began.
+    /// Makes the request wait for DEBUG SLEEP. Once the duration has elapsed, returns the time at
+    /// which the sleep began.
     pub fn sleep(&mut self, now_us: u64, duration_us: u64) -> Result<u64, Wait> {
         let new =
             || Parked::Sleep { since_us: now_us, until_us: now_us.saturating_add(duration_us) };

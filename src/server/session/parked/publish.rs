@@ -16,11 +16,12 @@ use crate::server::ClientRefusal;
 use crate::server::pubsub::broker::{Broker, InFlight, Received};
 use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
 
-/// The most messages of one client that are sent together.
+/// The maximum number of pipelined PUBLISH messages of one client that are sent to the other nodes
+/// together.
 const RUN_MAX: usize = 1000;
 
-/// The messages that a session has published and whose PUBLISH has no reply yet. They belong to the
-/// first requests of its queue, in order.
+/// The messages that a session has published and whose PUBLISH has no reply yet. They correspond,
+/// in order, to the first requests in the session's queue.
 #[derive(Default)]
 pub struct Publisher {
     in_flight: VecDeque<InFlight>,
@@ -33,8 +34,8 @@ impl Publisher {
         self.in_flight.is_empty()
     }
 
-    /// Handles PUBLISH or SPUBLISH. The pipeline must be empty, so that a subscriber can read the
-    /// writes that preceded the message.
+    /// Handles PUBLISH or SPUBLISH. The client's earlier writes must have completed, so that a
+    /// subscriber that receives the message can read them.
     pub fn publish(&mut self, cx: Context, call: Admitted, lookahead: Lookahead) -> Handled {
         let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
         let park = |until_us: u64| {
@@ -69,7 +70,8 @@ impl Publisher {
         })
     }
 
-    /// Stops waiting for all messages, when the session ends.
+    /// Stops waiting for acknowledgements of the published messages. It is called when the session
+    /// ends.
     pub fn forget_all(&mut self, broker: &Broker) {
         for message in std::mem::take(&mut self.in_flight) {
             broker.forget(message.number);
@@ -82,7 +84,8 @@ fn check(cx: Context, call: Admitted) -> Result<(), Reply> {
     cx.check_master().map_err(|refusal| cx.refuse_read(refusal, call.first_key()))
 }
 
-/// Returns the message of a call, unless it is another command or too large.
+/// Returns the message that a command publishes; `None` if the command does not publish or is too
+/// large.
 fn valid_message(call: Admitted) -> Option<ChannelMessage> {
     check_command(command_bytes(call.args())).ok()?;
     call.message()

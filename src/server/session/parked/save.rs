@@ -9,9 +9,9 @@ use crate::server::NodeInfo;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
 
-/// SAVE repeats its request after this long without a snapshot in progress. The node may have
-/// briefly lost the leadership or lacked disk space. It is also ample time for a finished snapshot
-/// to be reported.
+/// SAVE requests a snapshot again if none has been in progress for this long. The earlier request
+/// may have been dropped because the node briefly lost its leadership or lacked disk space. The
+/// interval also leaves ample time for a finished snapshot to be reported.
 const SAVE_ASKS_EVERY_US: u64 = 5_000_000;
 /// SAVE fails after this long without a new snapshot, unless one is in progress.
 const SAVE_PATIENCE_US: u64 = 60_000_000;
@@ -57,10 +57,10 @@ pub(super) struct Saving {
     newest: u64,
     /// When the SAVE began, or when a newer snapshot last appeared.
     since_us: u64,
-    /// When it last requested a snapshot or saw one in progress.
+    /// When the SAVE last requested a snapshot or saw one in progress.
     quiet_since_us: u64,
     in_progress: bool,
-    /// The number of snapshots that had failed before it began.
+    /// The number of snapshots that had failed before the SAVE began.
     failures_before: u64,
 }
 

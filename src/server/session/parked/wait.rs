@@ -21,7 +21,7 @@ use crate::server::session::context::{Context, Wait};
 pub(super) struct WaitTarget {
     /// The index that must be on the other nodes' disks.
     index: u64,
-    /// The timeout by the log clock; `None` if there is none.
+    /// The deadline, by the clock that timestamps log entries; `None` if there is no timeout.
     until_ms: Option<u64>,
 }
 

@@ -1,4 +1,5 @@
-//! EXEC: decides whether a transaction needs the log, and adds it to the pipeline if it does.
+//! EXEC: decides whether a transaction must go through the log, and if so adds it to the session's
+//! batch of writes.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -103,14 +104,16 @@ fn run_queued(
 /// Returns the version of the entry format (the batch level) that a node must support to apply the
 /// transaction.
 fn level(transaction: &Transaction) -> u8 {
-    // After a command that changes databases, the same key may be written in two of them.
+    // Assertions need the newer entry format. So do commands that change databases, because the
+    // transaction may then write the same key in two databases.
     if transaction.any(|spec| spec.is_assertion() || spec.does(Behaviour::ChangesDatabase)) {
         return batch::LEVEL_BOUNDED;
     }
     transaction.calls().map(|call| call.spec().level(call.args())).max().unwrap_or(1)
 }
 
-/// Compares the watched versions on a view. Only [`Bug::WatchComparedEarly`] does this.
+/// Returns whether the watched keys are unchanged now, before the transaction is logged. Only the
+/// fault injected for tests, [`Bug::WatchComparedEarly`], uses this.
 fn are_unchanged(watches: &[Watch], backend: &dyn Backend) -> bool {
     let mut same = true;
     let viewed = backend.with_rows(&mut |rows| {

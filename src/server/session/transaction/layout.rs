@@ -20,30 +20,33 @@ use crate::server::session::context::Context;
 use crate::server::session::data::{ClientTracking, scan};
 use crate::server::statistics::counters::Counters;
 
-/// A call for the log, with its database.
+/// The database and arguments of a command that is written to the log.
 type LoggedCall<'a> = (u8, Cow<'a, [Bytes]>);
 
 /// Where each part of EXEC's reply comes from.
 pub struct Layout {
-    /// One for each command, in order. It is empty if all replies come from the log.
+    /// The source of each command's reply, in order. Empty if all replies come from the log.
     sources: Vec<Source>,
     /// The database that was selected before the transaction.
     db_before: u8,
     /// The statistics indexes of the commands that the log runs, in order.
     logged: Vec<usize>,
-    /// The time of the entry, in milliseconds since the epoch; 0 until it is applied.
+    /// The timestamp of the transaction's log entry, in milliseconds since the epoch; 0 until it is
+    /// applied.
     time_ms: u64,
 }
 
 enum Source {
     Log,
-    /// A SCAN from the log, whose position still has to become a cursor.
+    /// A SCAN that runs from the log. The position in its reply still has to be converted to a
+    /// numeric cursor.
     LogScan,
     /// A PUBLISH from the log. Its reply is the number of this node's subscribers to that channel.
     Publish(ChannelMessage),
     /// A change of subscriptions, which takes effect only if the transaction is applied.
     Subscription(OwnedCall),
-    /// TIME returns the entry's time, so that it agrees with stream ids and scripts around it.
+    /// TIME returns the log entry's timestamp, so that it agrees with the stream ids and scripts in
+    /// the same transaction.
     Time,
     Known(Reply),
 }
@@ -61,8 +64,8 @@ impl Layout {
         Layout { sources: Vec::new(), db_before: db, logged, time_ms: 0 }
     }
 
-    /// Runs the commands that the session handles itself, and returns the calls for the log. Fails
-    /// if the session's replies are too large.
+    /// Runs the transaction's connection-level commands, such as PING and SELECT, and returns the
+    /// other commands for the log. Fails if the replies computed here are too large.
     pub(super) fn split<'a>(
         cx: Context,
         tracking: &mut ClientTracking,
@@ -134,9 +137,9 @@ impl Layout {
         }
     }
 
-    /// Undoes the SELECT commands of a transaction that did not run. It does nothing for a
-    /// transaction of only writes: that contains no SELECT, and a SELECT sent after its EXEC may
-    /// have taken effect already.
+    /// Undoes the SELECT commands of a transaction that did not run. Does nothing if the
+    /// transaction has only writes: it then contains no SELECT, and a SELECT sent after its EXEC
+    /// may already have taken effect.
     pub fn restore_db(&self, client: &ClientState) {
         if !self.sources.is_empty() {
             client.select(self.db_before);
@@ -178,7 +181,7 @@ impl Layout {
     }
 }
 
-/// Counts a command of a transaction. Its time is counted for EXEC.
+/// Updates the statistics for one command of a transaction. Its duration is attributed to EXEC.
 pub(super) fn count_call(counters: &Counters, index: usize, reply: &Reply) {
     counters.ran(index, 1, 0, false);
     if let Reply::Error(text) = reply {

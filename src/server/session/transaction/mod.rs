@@ -61,7 +61,7 @@ impl Transaction {
     }
 }
 
-/// Returns the database after a call that begins in `db`.
+/// Returns the database that is selected after `call`, given that `db` was selected before it.
 fn db_after(db: u8, call: Admitted) -> u8 {
     match call.spec().kind {
         Kind::Connection(Connection::Select) => parse_db(&call.args()[1]).unwrap_or(db),

@@ -25,28 +25,30 @@ use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, scan, scripts};
 use crate::store::{Rows, StoreError};
 
-/// If the scripts publish more than this, the transaction goes to the log, which bounds its memory.
+/// If a transaction's scripts publish more bytes than this in a dry run, the transaction goes
+/// through the log instead, where its memory use is bounded.
 const PUBLISHED_BYTES_MAX: usize = 16 << 20;
 
-/// The result of one command on the view.
+/// The result of one command of a transaction that runs on a read-only view.
 #[derive(Default)]
 struct Part {
-    /// `None` for a command that the session handles itself.
+    /// `None` for a connection-level command, such as PING, which the session runs afterwards.
     reply: Option<Reply>,
     published: Vec<ChannelMessage>,
 }
 
-/// The result of a transaction on the view.
+/// The result of running a transaction on a read-only view of the store.
 enum Viewed<'a> {
     Parts(Vec<Part>),
     /// No command runs, and this is EXEC's reply.
     Aborted(Reply),
-    /// This script cannot finish on a view, usually because it writes, so the transaction needs the
-    /// log.
+    /// This script cannot finish on a read-only view, usually because it writes, so the transaction
+    /// must go through the log.
     Writes(Admitted<'a>),
 }
 
-/// Runs a transaction on one view. Returns `None` if it needs the log.
+/// Runs a transaction on one read-only view of the store. Returns `None` if it must go through the
+/// log instead.
 pub(super) fn run(
     data: &mut DataContext,
     transaction: &Transaction,
@@ -84,7 +86,8 @@ pub(super) fn run(
     }
 }
 
-/// In READONLY mode the view may be a replica's, but only the master publishes.
+/// Fails if the transaction published messages and this node is not the master, which can happen in
+/// READONLY mode.
 fn check_may_publish<'a>(cx: Context, viewed: Viewed<'a>) -> Result<Viewed<'a>, NoResult> {
     if matches!(&viewed, Viewed::Parts(parts) if parts.iter().any(|it| !it.published.is_empty())) {
         cx.check_master().map_err(NoResult::Refused)?;
@@ -92,7 +95,8 @@ fn check_may_publish<'a>(cx: Context, viewed: Viewed<'a>) -> Result<Viewed<'a>, 
     Ok(viewed)
 }
 
-/// Runs the commands that the session handles itself, and builds EXEC's reply.
+/// Runs the transaction's connection-level commands, such as PING, and merges their replies with
+/// `parts` into EXEC's reply.
 fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) -> Response {
     let cx = data.cx;
     data.tracking.end_command();
@@ -182,8 +186,8 @@ impl<'a> Job<'a> {
                 return Ok(Viewed::Writes(call));
             }
             parts.push(part);
-            // The transaction will be run again as a long read, so going on would only delay the
-            // next entry.
+            // The transaction has exceeded its small budget and will be rerun with a larger one.
+            // Continuing would only hold the store's lock for longer.
             if budget == BRIEF && views.observed.exceeded == Some(Exceeded::Steps) {
                 break;
             }

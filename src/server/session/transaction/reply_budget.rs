@@ -8,7 +8,8 @@ use std::borrow::Cow;
 
 use resp::Reply;
 
-/// The memory that these replies may take in one EXEC.
+/// The maximum memory for the replies that a session computes itself in one EXEC, such as those of
+/// INFO.
 const BYTES_MAX: usize = 64 << 20;
 
 pub(super) const TOO_LARGE: Reply = Reply::Error(Cow::Borrowed(

@@ -9,14 +9,14 @@ use resp::Reply;
 use crate::command::parse::PAIR_BYTES_LIMIT;
 use crate::keyspace::Version;
 
-/// The most keys that a connection may watch. EXEC reads all of them, and this many keys of the
-/// largest size still fit the budget of a long read.
+/// The maximum number of keys that a connection may watch. EXEC reads all of them, and this many
+/// keys of the largest size still fit within the work limit of a read.
 const WATCHED_MAX: usize = 65_536;
 /// The size limit for all watched keys together, because they are written to the log with the
 /// transaction.
 const WATCHED_BYTES_MAX: usize = PAIR_BYTES_LIMIT;
 
-/// The error when reading the versions of the watched keys exceeds the budget of a long read.
+/// The error when reading the versions of the watched keys exceeds the work limit of a read.
 pub(super) const TOO_LARGE: Reply =
     Reply::Error(Cow::Borrowed("ERR the watched keys are too many or too large; watch fewer keys"));
 
