@@ -170,7 +170,7 @@ impl DiskFile for RealFile {
 mod tests {
     use super::*;
 
-    /// This must hold whether or not the test's file system supports direct I/O.
+    /// Reads must see block writes whether or not the test's file system supports direct I/O.
     #[test]
     fn reads_see_block_writes() {
         let directory = tempfile::tempdir().expect("a directory");

@@ -62,8 +62,8 @@ struct Content {
 struct Unsynced {
     /// The sector's last synced contents, or `None` for zeros.
     durable: Option<Box<Sector>>,
-    /// Whether a failed sync dropped the write. Later syncs skip the sector unless it is written
-    /// again.
+    /// Whether a failed sync dropped the write to this sector. Later syncs skip the sector unless
+    /// it is written again.
     dropped: bool,
 }
 
@@ -134,9 +134,10 @@ impl SimulatedDisk {
         self.state.lock().changes
     }
 
-    /// Makes every change from number `changes` on fail with EIO, until [`SimulatedDisk::crash`].
-    /// Changes are counted as in [`SimulatedDisk::changes`]. Tests use this to stop a program at
-    /// each of its steps.
+    /// Makes every write, sync and directory change fail with EIO, from operation number `changes`
+    /// on and until [`SimulatedDisk::crash`]. Operations are counted as in
+    /// [`SimulatedDisk::changes`]. Tests use this to crash a program at each of its disk
+    /// operations.
     pub fn fail_from_change(&self, changes: u64) {
         self.state.lock().fail_from_change = Some(changes);
     }

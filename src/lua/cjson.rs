@@ -11,8 +11,8 @@ use mlua::{Function, Lua, MultiValue, Result, Table, Value};
 use super::arguments::{Arguments, VALUES_MAX};
 use super::interpreter::{VALUE_COST, function, pay};
 
-/// The nesting limit that scripts cannot raise. In lua-cjson, each level may hold a table and a key
-/// on the stack.
+/// The hard nesting limit, which scripts cannot raise. It is half of Lua's stack limit, because in
+/// lua-cjson each level may hold a table and a key on the stack.
 const DEPTH_MAX: usize = VALUES_MAX / 2;
 
 /// The settings that a script can change.

@@ -103,8 +103,8 @@ fn write_integer(output: &mut Output, number: i64) -> Result<()> {
 }
 
 /// Writes the header of a string, array or map. A length up to `short_max` is stored in the low
-/// bits of the type byte `short`. A larger one follows one of the type bytes in `markers`, the last
-/// of which is for a 32-bit length.
+/// bits of the type byte `short`. A larger length is written after one of the type bytes in
+/// `markers`, which are ordered by length width and end with the 32-bit form.
 fn write_length(
     output: &mut Output,
     length: usize,
@@ -231,7 +231,8 @@ impl<'a> Reader<'a> {
             };
             let table = self.lua.create_table()?;
             if left > 0 {
-                // In lua-cmsgpack, each level may hold a table and a key on the stack.
+                // Fail at the depth where lua-cmsgpack would overflow the Lua stack: there, each
+                // level may hold a table and a key.
                 if held + self.open.len() * 2 >= VALUES_MAX {
                     let text = "stack overflow (in function mp_decode_to_lua_array)";
                     return Err(error(self.lua, text));

@@ -15,8 +15,8 @@ const DEPTH_MAX: usize = 100;
 const ELEMENT_BYTES: usize = 64;
 
 /// Creates an array with the capacity that it would have in Redis, which appends the elements one
-/// by one. Scripts can observe this, because the length of a table with nil elements depends on its
-/// capacity.
+/// by one. Scripts can observe the capacity, because it affects the length of a table with nil
+/// elements.
 pub fn new_array(lua: &Lua, length: usize) -> Result<Table> {
     lua.create_table_with_capacity(if length == 0 { 0 } else { length.next_power_of_two() }, 0)
 }

@@ -22,7 +22,8 @@ pub(super) const COMPILED_MAX: usize = 1000;
 /// instruction limit also bounds the memory.
 const COMPILING: Limits = Limits::new(200_000_000, usize::MAX);
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
-/// The prelude that [`Bug::ScriptUsesLocalOrder`] prepends to a script.
+/// Lua code that the injected test bug [`Bug::ScriptUsesLocalOrder`] prepends to a script. It makes
+/// `pairs` iterate in reverse order.
 const PAIRS_BACKWARDS: &[u8] = b"local function pairs(t) \
     local keys = {} for key in next, t do keys[#keys + 1] = key end \
     return function() local key = table.remove(keys) return key, t[key] end end ";
@@ -58,8 +59,8 @@ pub struct Engine {
     globals: Table,
     settings: Settings,
     loader: Loader,
-    /// The compiled chunks of each [`Source`], keyed by source text because SHA-1 digests can
-    /// collide.
+    /// The compiled chunks, with one map per kind of [`Source`]. They are keyed by source text
+    /// because SHA-1 digests can collide.
     compiled: [foldhash::HashMap<Box<[u8]>, Function>; 2],
     text_bytes: usize,
     instructions_used: u64,
@@ -143,7 +144,7 @@ impl Engine {
             .map(drop)
     }
 
-    /// Returns the number of instructions that the last run counted against its limit.
+    /// Returns the number of instructions that the last script execution counted against its limit.
     pub fn instructions_used(&self) -> u64 {
         self.instructions_used
     }

@@ -19,7 +19,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Restores the defaults before a run.
+    /// Restores the default settings before a script runs.
     pub fn reset(&self, seed: u64) {
         self.random.begin(seed);
         self.resp3.set(false);
@@ -27,7 +27,7 @@ impl Settings {
     }
 }
 
-/// Sets up the globals of a new state to match those of Redis.
+/// Sets up the globals of a new Lua state to match the globals in Redis.
 pub fn prepare(lua: &Lua, settings: &Settings) -> Result<Table> {
     let globals = lua.globals();
     mathematics::replace(lua, &globals.get("math")?, &settings.random)?;

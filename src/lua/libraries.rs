@@ -33,7 +33,7 @@ pub struct Registered {
 /// The functions of one library.
 #[derive(Default)]
 pub struct Loaded {
-    /// In registration order.
+    /// The functions in the order in which they were registered.
     pub functions: Vec<Registered>,
     pub callbacks: Vec<Function>,
     /// The index of each function, by lower-case name.
@@ -154,8 +154,8 @@ fn bits_of(lua: &Lua, flags: &Value) -> Result<u8> {
     })
 }
 
-/// Converts a string or number to bytes. Each byte costs an instruction, which also bounds the
-/// memory of these copies.
+/// Converts a string or number to bytes. Each byte is charged as one instruction, so the
+/// instruction limit also bounds the memory of these copies.
 fn bytes(lua: &Lua, value: &Value, otherwise: &str) -> Result<Vec<u8>> {
     let bytes = lua.coerce_string(value.clone())?.ok_or_else(|| refuse(otherwise))?.as_bytes();
     pay(lua, VALUE_COST + bytes.len())?;

@@ -3,15 +3,15 @@
 /// The reason why a script was aborted without a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// The host aborted it.
+    /// The host, which executes the script's commands, aborted the script.
     Host,
-    /// It exceeded the instruction limit.
+    /// The script exceeded the instruction limit.
     Instructions,
-    /// It exceeded the memory limit.
+    /// The script exceeded the memory limit.
     Memory,
 }
 
-/// The instruction and memory limits of one run.
+/// The instruction and memory limits of one script execution.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub(super) instructions: u64,
@@ -27,8 +27,9 @@ impl Limits {
         Limits { instructions, memory_bytes, is_conservative: false, is_trial: false }
     }
 
-    /// Returns conservative limits for a reused state. The script either ends exactly as it would
-    /// in a new state, or stops with [`Stop::Memory`] and must be run again in a new state.
+    /// Returns stricter limits for a Lua state that has already run other scripts. The script
+    /// either ends exactly as it would in a new state, or stops with [`Stop::Memory`] and must be
+    /// run again in a new state.
     pub const fn conservative(self) -> Limits {
         Limits { is_conservative: true, ..self }
     }
@@ -41,12 +42,13 @@ impl Limits {
 
     /// Returns the number of bytes that the script may allocate.
     ///
-    /// A conservative run, in a reused Lua state, must succeed only if it would also fit the limit
-    /// in a new state. It therefore gets no credit for freed memory, and only a quarter of the
-    /// limit, less `used_bytes`. In a new state, the script would hold at most what it allocates in
-    /// the reused one plus what already exists there (strings, stack, buffers). That amount can
-    /// double where buffers grow from a different initial size, and double again because space for
-    /// a string of up to that size is reserved in advance.
+    /// In a reused Lua state (conservative limits), a script must succeed only if it would also fit
+    /// the limit in a new state. It therefore gets no credit for freed memory, and only a quarter
+    /// of the limit, less `used_bytes`. The quarter is derived as follows. In a new state, the
+    /// script would hold at most what it allocates in the reused state plus what already exists
+    /// there (strings, stack, buffers). That amount can double where buffers grow from a different
+    /// initial size, and double again because space for a string of up to that size is reserved in
+    /// advance.
     pub(super) fn allocated_bytes_max(self, used_bytes: usize) -> usize {
         match self.is_conservative {
             true => (self.memory_bytes / 4).saturating_sub(used_bytes),

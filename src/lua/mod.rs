@@ -55,8 +55,8 @@ pub trait Host {
     fn seed(&self) -> u64;
 
     /// Returns the flag for `SCRIPT KILL`, which aborts the script with an error once it is set. A
-    /// script that runs from the log must not have one, because the nodes would stop at different
-    /// points.
+    /// script that is applied from the replicated log must have no such flag, because the nodes
+    /// would stop it at different points.
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
         None
     }

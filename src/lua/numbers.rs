@@ -22,7 +22,8 @@ pub fn to_u64(number: f64) -> u64 {
     }
 }
 
-/// Replaces any NaN with the one that x86-64 produces. Other CPUs produce a different sign.
+/// Replaces any NaN with the NaN bit pattern that x86-64 produces, because other CPUs produce a
+/// different sign.
 pub fn canonical_nan(number: f64) -> f64 {
     if number.is_nan() { f64::from_bits(0xfff8_0000_0000_0000) } else { number }
 }

@@ -10,8 +10,9 @@ use super::interpreter::Interpreter;
 /// The fixed cost of one write, in instructions.
 const WRITE_COST: usize = 4;
 
-/// A buffer bounded by the script's memory limit, whose writes also cost instructions. Both are
-/// needed because a small table with repeated references can serialize to any length.
+/// A buffer that is bounded by the script's memory limit, and whose writes count against the
+/// instruction limit. Both limits are needed because a small table with repeated references can
+/// serialize to any length.
 pub struct Output<'a> {
     lua: &'a Lua,
     bytes: Vec<u8>,

@@ -14,7 +14,7 @@ use super::{Host, Stop, Stopped, name_of, print_number};
 
 /// The fixed cost of a command or a log line, in instructions. It approximates their running time.
 const COMMAND_COST: usize = 200;
-/// The number of bytes of data that cost one instruction.
+/// Processing this many bytes of data is charged as one instruction.
 const BYTES_PER_INSTRUCTION: usize = 8;
 const LOG_LEVELS: [&str; 4] = ["LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"];
 const LOG_WARNING: i32 = 3;
@@ -26,7 +26,8 @@ const CALL: i64 = 0;
 const PCALL: i64 = 1;
 const ACL_CHECK_CMD: i64 = 2;
 
-/// Creates the part of the library that is also available while a function library is loading.
+/// Creates the part of the `redis` table that is also available while a function library is
+/// loading.
 pub fn common_table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table_from(LOG_LEVELS.into_iter().zip(0..))?;
     table.set("log", function(lua, log)?)?;
@@ -68,12 +69,13 @@ pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
     Ok(table)
 }
 
-/// Returns an `ERR` error reply for a function of this library.
+/// Returns an `ERR` error for a `redis.*` function to raise.
 pub fn refuse(text: &str) -> Error {
     Error::external(ErrorReply(format!("ERR {text}")))
 }
 
-/// Implements `call`, `pcall` and `acl_check_cmd`. The last value selects which one.
+/// Implements `redis.call`, `redis.pcall` and `redis.acl_check_cmd`. The last element of `values`
+/// says which of them the script called.
 pub fn command(
     lua: &Lua,
     host: &mut dyn Host,

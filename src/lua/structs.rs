@@ -85,7 +85,7 @@ impl<'a> Format<'a> {
         size.wrapping_sub(position & (size - 1)) & (size - 1)
     }
 
-    /// Applies an option that does not describe an element.
+    /// Applies a format option that sets the byte order or alignment instead of describing a value.
     fn control(&mut self, arguments: &Arguments, option: u8) -> Result<()> {
         match option {
             b' ' => {}

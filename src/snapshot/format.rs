@@ -10,9 +10,9 @@ const TAIL_MAGIC: [u8; 8] = *b"DAEHAKRA";
 
 /// Header: magic, version u32.
 pub(super) const HEADER_BYTES: usize = 12;
-/// Tail: footer length u32, footer checksum u32, magic.
+/// The size of the trailer at the end of the file: footer length u32, footer checksum u32, magic.
 pub(super) const TAIL_BYTES: usize = 16;
-/// Block header: stored length u32, raw length u32, checksum u32.
+/// The size of a block header: compressed length u32, uncompressed length u32, checksum u32.
 pub(super) const BLOCK_HEADER_BYTES: usize = 12;
 /// A block is closed once its uncompressed rows reach this size.
 pub(super) const BLOCK_BYTES: usize = 64 << 10;
@@ -44,7 +44,7 @@ pub(super) fn check_header(bytes: &[u8; HEADER_BYTES]) -> Result<(), SnapshotErr
     }
 }
 
-/// Returns the checksum of a block, which covers its two lengths and its stored bytes.
+/// Returns the checksum of a block, which covers both length fields and the compressed bytes.
 pub(super) fn block_checksum(stored_bytes: u32, raw_bytes: u32, stored: &[u8]) -> u32 {
     let mut lengths = [0; 8];
     lengths[..4].copy_from_slice(&stored_bytes.to_le_bytes());
@@ -52,7 +52,7 @@ pub(super) fn block_checksum(stored_bytes: u32, raw_bytes: u32, stored: &[u8]) -
     crc32c::crc32c_append(crc32c::crc32c(&lengths), stored)
 }
 
-/// Encodes the footer, followed by the tail.
+/// Encodes the footer, followed by the fixed-size trailer that ends the file.
 pub(super) fn encode_footer(footer: &SnapshotFooter) -> Vec<u8> {
     let SnapshotMeta { cluster_id, index, ballot, members, keys, stamp_ms } = &footer.meta;
     let mut bytes = Vec::new();
@@ -83,7 +83,7 @@ pub(super) fn encode_footer(footer: &SnapshotFooter) -> Vec<u8> {
     bytes
 }
 
-/// Returns the footer's length and checksum.
+/// Decodes the trailer at the end of the file, and returns the footer's length and checksum.
 pub(super) fn decode_tail(bytes: &[u8; TAIL_BYTES]) -> Result<(usize, u32), SnapshotError> {
     let mut fields = Fields(bytes);
     let (footer_bytes, checksum) = (fields.u32()? as usize, fields.u32()?);
@@ -96,7 +96,7 @@ pub(super) fn decode_tail(bytes: &[u8; TAIL_BYTES]) -> Result<(usize, u32), Snap
     Ok((footer_bytes, checksum))
 }
 
-/// Verifies and decodes the footer, which precedes the tail.
+/// Verifies the footer's checksum and decodes the footer.
 pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<SnapshotFooter, SnapshotError> {
     if crc32c::crc32c(bytes) != checksum {
         return damaged("the footer fails its checksum");

@@ -53,7 +53,7 @@ pub struct SnapshotBallot {
     pub round: u64,
     /// The node's member id.
     pub node: u8,
-    /// The node's incarnation.
+    /// The node's incarnation, which changes when the node restarts with an empty disk.
     pub incarnation: u64,
 }
 
@@ -62,15 +62,17 @@ pub struct SnapshotBallot {
 pub struct SnapshotMeta {
     /// The cluster that the snapshot belongs to; at most 64 KiB.
     pub cluster_id: String,
-    /// The last entry that the snapshot includes.
+    /// The index of the last log entry that the snapshot includes.
     pub index: u64,
-    /// The ballot of that entry.
+    /// The ballot of the last log entry that the snapshot includes.
     pub ballot: SnapshotBallot,
-    /// The incarnation of each member at that index, by member id; at most 255 members.
+    /// The incarnation of each cluster member as of the snapshot, indexed by member id; at most 255
+    /// members.
     pub members: Vec<u64>,
     /// The number of keys in the state, as clients count them.
     pub keys: u64,
-    /// The log clock at that index, in ms since the epoch.
+    /// The replicated clock (the time that log entries carry) as of the snapshot, in ms since the
+    /// epoch.
     pub stamp_ms: u64,
 }
 

@@ -262,7 +262,7 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
             return damaged(format!("the block at offset {} fails its checksum", self.offset));
         }
         let raw_bytes = raw_bytes as usize;
-        // lz4 cannot expand a byte to more than 255.
+        // Bound the allocation: LZ4 cannot expand data by more than a factor of 255.
         if raw_bytes == 0 || raw_bytes > RAW_BYTES_MAX.min(stored.len() * 255) {
             return damaged(format!(
                 "invalid uncompressed block size {raw_bytes} at offset {}",

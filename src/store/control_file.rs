@@ -1,18 +1,19 @@
-//! The control file, `store.trust`, which decides whether the engine can be reused after a restart.
+//! The control file, `store.trust`, which decides whether the storage engine can be reused after a
+//! restart.
 //!
 //! The file is kept outside of the engine, in the directory of the transaction log. It records the
-//! index that the engine had synced, and how the last run started and ended. On any mismatch, the
-//! engine is wiped and rebuilt from the snapshot and the log.
+//! log index that the engine had synced, and how the last run started and ended. On any mismatch,
+//! the engine is wiped and rebuilt from the snapshot and the log.
 //!
 //! Layout, with little-endian integers:
 //! - magic `ARKTRUST`, version u8, synced index u64, clean stop u8;
-//! - engine name, boot id and rebuild mark, each as a u16 length and bytes;
-//! - boot clock in milliseconds u64;
-//! - the source and the last row key of a stopped rebuild, each as a u32 length and bytes;
+//! - engine name, boot id and rebuild reason, each as a u16 length and bytes;
+//! - time since boot in milliseconds u64;
+//! - the snapshot id and the last row key of a stopped rebuild, each as a u32 length and bytes;
 //! - a CRC32C of all preceding bytes.
 //!
-//! A non-empty mark gives the reason why the engine must be rebuilt. In older files, the checksum
-//! directly follows the mark.
+//! The rebuild reason is empty unless the engine must be rebuilt. In older files, the checksum
+//! directly follows the rebuild reason.
 
 use std::path::Path;
 use std::{fs, io};
@@ -82,8 +83,8 @@ pub fn boot_clock_ms() -> u64 {
     now.tv_sec as u64 * 1000 + now.tv_nsec as u64 / 1_000_000
 }
 
-/// The reason to rebuild that the control file holds while a rebuild runs. The text is stored on
-/// disk and compared at startup, so it must not change.
+/// The rebuild reason that is written to the control file for the duration of a rebuild. The text
+/// is stored on disk and compared at startup, so it must not change.
 pub(super) const REBUILD_MARK: &str = "a rebuild was interrupted";
 
 /// The contents of the control file.
@@ -103,7 +104,7 @@ pub(super) struct ControlState {
     pub rebuild_progress: Option<RebuildProgress>,
 }
 
-/// The progress of a stopped rebuild. The engine holds exactly the source's rows up to `last`.
+/// The progress of a stopped rebuild. The engine holds exactly the snapshot's rows up to `last`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RebuildProgress {
     /// Identifies the snapshot that the rows come from. Never empty.

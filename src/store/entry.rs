@@ -47,14 +47,16 @@ struct Savepoint {
 }
 
 /// Returns whether the row has not been written since `savepoint` was opened, so that it needs an
-/// undo record. Writes with a higher number were made by savepoints nested in that one.
+/// undo record. A write with a higher savepoint number was made in a savepoint nested in
+/// `savepoint`.
 fn is_before(written: &Option<Written>, savepoint: u32) -> bool {
     written.as_ref().is_none_or(|written| written.savepoint < savepoint)
 }
 
-/// Large values that this entry read from the engine. They are too large for the row cache, and
-/// commands that only read the row would otherwise load it repeatedly. They cannot become stale:
-/// the engine's value changes only if a memtable holds the row, and only entries add to memtables.
+/// A per-log-entry cache of values read from the engine that are too large for the row cache.
+/// Without it, each command that only reads such a row would load it again. The values cannot
+/// become stale: a row changes in the engine only when a memtable that holds it is flushed, and no
+/// other log entry can add to the memtables while this entry is being applied.
 #[derive(Default)]
 struct Fetched {
     values: HashMap<Bytes, Bytes>,
@@ -138,7 +140,7 @@ impl EntryRows {
 }
 
 /// Copies a long value that is a slice of a log entry, because the slice would keep the whole entry
-/// in memory. Short values are copied at commit.
+/// in memory. Short values are left alone here, because the commit copies them.
 fn owned(value: Bytes) -> Bytes {
     match value.len() <= COPIED_BYTES_MAX || value.is_unique() {
         true => value,
@@ -183,8 +185,9 @@ impl Rows for EntryRows {
         let mut memtables = self.memtables();
         if !memtables.request_sort(first, end) {
             // Sorting needs the write lock, so it would deadlock inside another scan. That cannot
-            // happen: an outer scan of bulk rows (user keys and collection nodes) has already
-            // sorted them, and no caller scans bulk rows from inside a scan of other rows.
+            // happen: only scans of user keys or collection nodes need a sort. An outer scan of
+            // such rows has already sorted them, and no caller scans them from inside a scan of
+            // other rows.
             drop(memtables);
             self.shared.sort_memtables();
             memtables = self.memtables();
@@ -254,7 +257,7 @@ impl RowsMut for EntryRows {
         let outer = self.savepoints.last().map(|outer| outer.number);
         let undo_log = self.undo_log.drain(begin..);
         // The enclosing savepoint takes over the undo records, except for rows that it wrote
-        // itself: it already has older records of those.
+        // itself, because it already has older undo records for those rows.
         if let Some(outer) = outer {
             let new: Vec<_> = undo_log.filter(|(_, before)| is_before(before, outer)).collect();
             self.undo_log.extend(new);

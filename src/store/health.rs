@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 use super::rows::StoreError;
 use super::shared::{Shared, Store};
 
-/// A call that makes no progress for this long is considered stuck. fjall stalls writers during
-/// compaction, which can take a minute on a slow disk.
+/// A call into the storage engine that makes no progress for this long is considered stuck. fjall
+/// stalls writers during compaction, which can take a minute on a slow disk.
 const STUCK_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl Store {
@@ -45,9 +45,9 @@ pub(super) fn watch_threads(shared: &Arc<Shared>) {
     opened.push(Arc::downgrade(shared));
 }
 
-/// If the current thread belongs to an engine, marks all engines of this process for rebuild, since
-/// the cause of its panic would recur at the next start. Called from the panic hook, so it takes no
-/// lock that an engine thread may hold.
+/// If the current thread is a storage engine's background thread, flags all engines of this process
+/// for a rebuild, because the panic would otherwise recur at the next start. The panic hook calls
+/// this function, so it takes no lock that an engine thread may hold.
 pub fn record_engine_thread_panic() {
     if !thread::current().name().is_some_and(belongs_to_engine) {
         return;
@@ -55,9 +55,10 @@ pub fn record_engine_thread_panic() {
     for shared in OPEN_STORES.lock().iter().filter_map(Weak::upgrade) {
         let panicked = StoreError::Damaged("a thread of the engine panicked".into());
         if let Err(error) = shared.record_corruption::<()>(Err(panicked)) {
-            tracing::error!("{error}");
+            tracing::error!("the storage engine failed; restart the node: {error}");
         }
-        // Dropping the last handle joins the engine's threads, which include this one.
+        // Leak the handle. Dropping the last handle would join the engine's threads, including the
+        // current thread.
         std::mem::forget(shared);
     }
 }

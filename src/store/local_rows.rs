@@ -2,14 +2,15 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// The space (four-byte key prefix) of the store's internal rows. It sorts after all other spaces.
+/// The four-byte key prefix of the store's internal metadata rows. It sorts after all other
+/// prefixes.
 pub const LOCAL_SPACE: u32 = u32::MAX;
 
 /// The lowest possible key of an internal row.
 pub(super) const LOCAL_FIRST: [u8; 4] = LOCAL_SPACE.to_be_bytes();
 
-/// The key of the marker row, which stores the index of the last log entry whose changes are all in
-/// the engine, as a little-endian u64.
+/// The key of the row that stores the engine's applied index: the index of the last log entry whose
+/// changes are all in the engine, as a little-endian u64.
 pub(super) const MARKER: &[u8] = b"\xff\xff\xff\xffapplied";
 
 /// The key of a row that exists only while a flush is partly applied. Its value is the log index
@@ -18,15 +19,15 @@ pub(super) const FLUSHING: &[u8] = b"\xff\xff\xff\xffdraining";
 
 const RETIRED: &[u8] = b"\xff\xff\xff\xffretired";
 
-/// The exclusive upper bound of the keys from [`retired`]: their prefix with the last byte
-/// incremented.
+/// The exclusive upper bound of the keys that [`retired`] returns: their common prefix with the
+/// last byte incremented.
 pub(super) const RETIRED_END: &[u8] = b"\xff\xff\xff\xffretiree";
 
-/// The lower bound of the keys from [`retired`].
+/// The lower bound of the keys that [`retired`] returns.
 pub(super) const RETIRED_FIRST: &[u8] = RETIRED;
 
-/// Returns the key of the row that records that a space (key prefix) is no longer used, and that
-/// its rows still have to be deleted.
+/// Returns the key of the metadata row which records that the key prefix `space` is no longer used,
+/// and that the rows with this prefix still have to be deleted.
 pub(super) fn retired(space: u32) -> Bytes {
     let mut row = BytesMut::with_capacity(RETIRED.len() + 4);
     row.put_slice(RETIRED);
@@ -34,7 +35,8 @@ pub(super) fn retired(space: u32) -> Bytes {
     row.freeze()
 }
 
-/// Extracts the space (key prefix) from a key created by [`retired`].
+/// The inverse of [`retired`]: returns the discarded key prefix that a metadata row's key refers
+/// to.
 pub(super) fn retired_space(row: &[u8]) -> Option<u32> {
     let space = row.strip_prefix(RETIRED)?;
     Some(u32::from_be_bytes(space.try_into().ok()?))

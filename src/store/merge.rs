@@ -57,7 +57,7 @@ impl<'a> Merged<'a> {
     }
 }
 
-/// A scan's visitor, and whether it has asked to stop.
+/// A scan's per-row callback, and whether the callback has asked to stop the scan.
 struct Visitor<'a> {
     visit: &'a mut dyn FnMut(&[u8], Option<&Bytes>) -> bool,
     stopped: bool,
@@ -69,8 +69,8 @@ impl Visitor<'_> {
     }
 }
 
-/// Scans `memtables` (newest first) overlaid on `engine`, with the contract of
-/// [`super::Rows::scan_with_removed`].
+/// Scans the merged contents of `memtables` (newest first) and `engine`. Tombstones are visited
+/// too, as in [`super::Rows::scan_with_removed`].
 pub(super) fn scan_merged<'a>(
     memtables: impl Iterator<Item = MemtableRef<'a>>,
     engine: &dyn Engine,

@@ -1,18 +1,18 @@
 //! The row store: memtables and a row cache on top of a storage engine.
 //!
 //! The transaction log and the snapshot are the source of truth, and the store can be rebuilt from
-//! them at any time. Log entries modify it one at a time through [`EntryRows`]. An entry's changes
-//! become visible atomically in the *active memtable*. A full memtable is *frozen*, and frozen
-//! memtables are *flushed* to the engine, oldest first, by the caller of [`Store::flush_step`]; the
-//! store starts no threads. If a long-lived view blocks flushing and memory runs low, memtables are
-//! spilled to files. Reads check the memtables from newest to oldest, then the row cache, then the
-//! engine.
+//! them at any time. Log entries modify the store one at a time through [`EntryRows`]. An entry's
+//! changes become visible atomically in the *active memtable*. A full memtable is *frozen* (made
+//! immutable), and frozen memtables are *flushed* to the engine, oldest first, by the caller of
+//! [`Store::flush_step`]; the store starts no threads. If a long-lived read view blocks flushing
+//! and memory runs low, memtables are spilled to files. Reads check the memtables from newest to
+//! oldest, then the row cache, then the engine.
 //!
 //! Invariants:
-//! - The engine's *marker* row holds the index of the state in the engine. During a flush, the
-//!   flush journal holds all changes until the engine has written them.
-//! - The marker never exceeds the durable index of the local transaction log, as reported by the
-//!   caller, or the index of a live [`FrozenView`].
+//! - A metadata row in the engine holds the engine's applied log index. During a flush, a redo
+//!   journal holds all changes until the engine has written them.
+//! - The engine's applied index never exceeds the durable index of the local transaction log, as
+//!   reported by the caller, or the index of a live [`FrozenView`].
 //! - The row cache agrees with the engine for every row that no memtable holds. Memtables are read
 //!   first, and a flush copies their rows into the cache before dropping them.
 //!

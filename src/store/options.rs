@@ -22,10 +22,10 @@ pub struct StoreOptions {
     pub ingest_rows_min: usize,
 }
 
-/// The minimum memory limit for memtables, regardless of the size of the row cache.
+/// The lower bound on the memtables' memory limit, regardless of the size of the row cache.
 const MEMTABLES_BYTES_MIN: usize = 512 << 20;
 
-/// The maximum memory limit for memtables. It bounds the log that a restart must replay.
+/// The upper bound on the memtables' memory limit. It bounds the log that a restart must replay.
 const MEMTABLES_BYTES_MAX: usize = 2 << 30;
 
 /// The number of full memtables that fit in the memory limit.

@@ -23,7 +23,7 @@ const CACHED_ROW_BYTES_MAX: usize = u16::MAX as usize;
 /// The approximate overhead per row: its slot, spare capacity, its index entry and allocator
 /// padding.
 const OVERHEAD_BYTES: usize = 64;
-/// The limit of a row's use count.
+/// The value at which a row's use count, which drives CLOCK eviction, saturates.
 const USES_MAX: u8 = 3;
 /// An eviction skips at most this many recently used rows. It then evicts the next row, whatever
 /// its use count.
@@ -84,7 +84,8 @@ impl Slot {
     }
 }
 
-/// Widens a slot's hash for the index, which uses both the highest and the lowest bits.
+/// Expands a 32-bit hash to 64 bits, because the hash table uses both the highest and the lowest
+/// bits.
 fn widened(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }
@@ -94,7 +95,7 @@ struct Shard {
     /// Indices into `slots`.
     index: HashTable<u32>,
     slots: Vec<Slot>,
-    /// The next slot that the clock hand examines.
+    /// The hand of the CLOCK eviction algorithm: the next slot to consider for eviction.
     hand: usize,
     bytes: usize,
 }
@@ -155,7 +156,8 @@ impl Shard {
         }
         self.hand %= self.slots.len();
         self.remove(self.hand);
-        // Skip the row that was swapped into this slot, because it may be the newest.
+        // Skip the row that `remove` swapped into this slot, because it may be the most recently
+        // added row.
         self.hand += 1;
     }
 }
@@ -177,7 +179,7 @@ impl RowCache {
         RowCache { shards, shard_bytes_max }
     }
 
-    /// Returns the shard for a hash. It uses bits that the shard's own table ignores.
+    /// Returns the shard for a hash, chosen by hash bits that the shard's own table does not use.
     fn shard(&self, hash: u64) -> &RwLock<Shard> {
         &self.shards[(hash >> 40) as usize & (self.shards.len() - 1)]
     }
@@ -202,12 +204,12 @@ impl RowCache {
         Some(look(slot))
     }
 
-    /// Prefetches the rows with these hashes and up to `value_bytes` of each value. As in
-    /// `Memtables::touch`, the loads are grouped to be independent: all index entries, then all
-    /// slots, then all values.
+    /// Prefetches the rows with these hashes, and up to `value_bytes` of each value, into the CPU
+    /// cache. It loads all index entries, then all slots, then all values, so that the loads in
+    /// each pass are independent and their cache misses overlap.
     pub fn touch(&self, hashes: &[u64], value_bytes: usize) {
-        // Only try the locks: blocking on one shard while holding another could deadlock with
-        // writers.
+        // Skip shards whose lock is not available: blocking on one shard while holding another
+        // could deadlock with writers.
         let shard_of = |hash: &u64| Some((*hash, self.shard(*hash).try_read_recursive()?));
         let shards: Vec<_> = hashes.iter().filter_map(shard_of).collect();
         let positions = shards.iter().filter_map(|(hash, shard)| {

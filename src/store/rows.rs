@@ -30,8 +30,8 @@ pub enum StoreError {
     /// The state is being rebuilt, or was rebuilt after this view was taken.
     #[error("the store is being rebuilt from a snapshot")]
     Replaced,
-    /// The command or transaction that is being applied exceeded its budget. It is rolled back, and
-    /// the node continues.
+    /// The command or transaction that is being applied exceeded the limit on the work it may do.
+    /// It is rolled back, and the node continues.
     #[error("the command exceeded its budget")]
     OverBudget,
 }
@@ -47,7 +47,8 @@ pub trait Rows {
         Ok(())
     }
 
-    /// Returns the log index of this state, or `None` if it is unknown or an entry is in progress.
+    /// Returns the log index of this state, or `None` if it is unknown or a log entry is being
+    /// applied.
     fn index(&self) -> Option<u64> {
         None
     }
@@ -132,11 +133,12 @@ pub trait RowsMut: Rows {
     fn put(&mut self, row: &[u8], value: Bytes);
     /// Removes a row if it exists.
     fn delete(&mut self, row: &[u8]);
-    /// Like [`Rows::touch`], for rows that are about to be modified.
+    /// Hints that these rows will be modified soon, so that they can be prefetched. See
+    /// [`Rows::touch`].
     fn expect(&mut self, _rows: &RowList) {}
-    /// Hints that `first..=last` is permanently empty, so that later entries can skip its
-    /// tombstones when they scan. Both keys must be in the same space (key prefix). Only the latest
-    /// range of each space is kept.
+    /// Hints that the key range `first..=last` will stay empty, so that scans by later log entries
+    /// can skip its tombstones. Both keys must have the same four-byte prefix. Only the latest
+    /// range for each prefix is remembered.
     fn declare_empty(&mut self, _first: Bytes, _last: Bytes) {}
     /// Discards all rows with the key prefix `space` in constant time. They must never be read or
     /// written again. The store deletes them in the background.

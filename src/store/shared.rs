@@ -29,15 +29,16 @@ pub(super) struct Shared {
     pub boot_clock_ms: fn() -> u64,
     /// The progress of a stopped rebuild that can be resumed.
     pub rebuild_progress: Mutex<Option<RebuildProgress>>,
-    /// Mirrors the engine, except for rows that a memtable holds; those are updated when the
-    /// memtable is flushed. It is modified only while `memtables` is locked.
+    /// The row cache. It agrees with the engine, except for rows that a memtable holds, which are
+    /// updated when that memtable is flushed. The cache is modified only while `memtables` is
+    /// locked.
     pub cache: Option<RowCache>,
     pub memtables: RwLock<Memtables>,
     pub unflushed: Arc<UsageCounters>,
-    /// Lock order: this is locked before `memtables`.
+    /// The flush state. Lock order: acquire this lock before `memtables`.
     pub flusher: Mutex<Flusher>,
-    /// The number of threads that are waiting for `flusher` to start a rebuild. A flush should not
-    /// pause while one waits.
+    /// The number of threads that are waiting for the `flusher` lock in order to start a rebuild. A
+    /// flush should not sleep for throttling while a thread is waiting.
     pub flush_waiters: AtomicUsize,
     pub entry_open: AtomicBool,
     /// The current number of rows that a flush writes to the engine at once. It adapts to the
@@ -82,7 +83,7 @@ impl Shared {
     }
 
     /// Sorts all memtables. This may be slow, but blocks only other scans. The caller must not hold
-    /// `memtables`.
+    /// the `memtables` lock.
     pub fn sort_memtables(&self) {
         let frozen = {
             let mut memtables = self.memtables.write();
@@ -157,14 +158,14 @@ impl Shared {
         self.record_corruption(stored.map(|stored| verify_checksum(row, &stored)).transpose())
     }
 
-    /// Caches a row's current value. The caller must hold `memtables`.
+    /// Caches a row's current value. The caller must hold the `memtables` lock.
     pub fn cache_row(&self, row: &[u8], value: Option<&Bytes>) {
         if let Some(cache) = &self.cache {
             cache.insert(HashedKey::new(row), value);
         }
     }
 
-    /// Caches the values of several rows. The caller must hold `memtables`.
+    /// Caches the values of several rows. The caller must hold the `memtables` lock.
     pub fn cache_rows(&self, rows: &[ChangeRef]) {
         let Some(cache) = &self.cache else { return };
         let hashes: Vec<u64> = rows.iter().map(|change| change.key().known_hash()).collect();
@@ -172,15 +173,15 @@ impl Shared {
         rows.iter().for_each(|change| cache.insert(change.key(), change.value));
     }
 
-    /// Clears the row cache. The caller must hold `memtables` for writing.
+    /// Clears the row cache. The caller must hold the `memtables` write lock.
     pub fn clear_cache(&self) {
         if let Some(cache) = &self.cache {
             cache.clear();
         }
     }
 
-    /// Returns `result`. If it reports corruption, first marks the control file so that the next
-    /// start rebuilds the engine.
+    /// Returns `result` unchanged. If it is a corruption error, first records that in the control
+    /// file, so that the next start rebuilds the engine.
     pub fn record_corruption<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         if let Err(StoreError::Damaged(what)) = &result {
             self.update_control_file(|control| {
@@ -223,13 +224,14 @@ impl Store {
         self.shared.memtables.read().applied
     }
 
-    /// Returns the index of the state in the engine, which may not be synced yet.
+    /// Returns the log index up to which changes were flushed to the engine. They may not be synced
+    /// yet.
     pub fn flushed(&self) -> u64 {
         self.shared.memtables.read().flushed
     }
 
-    /// Returns the index up to which the engine is synced. The store does not need the log before
-    /// it.
+    /// Returns the log index up to which the engine is synced. The store does not need earlier log
+    /// entries.
     pub fn synced(&self) -> u64 {
         self.shared.synced_index()
     }
@@ -250,8 +252,8 @@ impl Store {
         self.shared.memtables.read().frozen.len()
     }
 
-    /// Announces a scan of all rows, so that new memtables are kept sorted. Returns whether the
-    /// existing ones are already sorted or can be sorted quickly.
+    /// Signals that a scan of all rows is coming, so that new memtables are kept sorted. Returns
+    /// whether the existing memtables are already sorted or can be sorted quickly.
     pub fn request_sort(&self) -> bool {
         self.shared.memtables.read().request_sort(&[], None)
     }
@@ -293,7 +295,8 @@ impl Store {
     }
 
     /// Closes the store gracefully: flushes all eligible memtables, syncs, and records a clean
-    /// stop. `log_durable` is as in [`Store::flush_step`]. The store must not be used afterwards.
+    /// stop. `log_durable` is the index up to which the local log is durable (see
+    /// [`Store::flush_step`]). The store must not be used afterwards.
     pub fn close(&self, log_durable: u64) -> Result<(), StoreError> {
         self.freeze_for_flush();
         while self.flush_step(&|| log_durable)?.worked() {}

@@ -1,5 +1,5 @@
-//! Read views: a short-lived one that holds the store's lock, and a frozen one that keeps the state
-//! at one index while writes continue.
+//! Read views: a short-lived view that holds the store's lock, and a long-lived ("frozen") view
+//! that keeps showing the state at one log index while writes continue.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ pub(super) fn skip_tombstones(
 }
 
 /// A view of the current state. It blocks the next commit, so it must be dropped quickly. Taking a
-/// second one on the same thread can deadlock.
+/// second view on the same thread can deadlock.
 pub struct ReadView<'a> {
     shared: &'a Shared,
     memtables: RwLockReadGuard<'a, Memtables>,
@@ -160,14 +160,15 @@ impl FrozenView {
     }
 
     /// Visits the rows that belong in a snapshot, in ascending order from `first`. It skips the
-    /// store's internal rows, and discarded rows that are waiting to be deleted (retired spaces).
+    /// store's internal rows, and the rows under discarded key prefixes, which are waiting to be
+    /// deleted.
     pub fn export_rows(
         &self,
         first: &[u8],
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        // Sort into temporary slices. Building the sorted sets would cost more, and would also make
-        // later memtables sort on insertion.
+        // Sort each memtable into a temporary slice. Building the memtable's permanent sorted key
+        // set would cost more, and would also make later memtables sort on insertion.
         let sorted =
             self.memtables.iter().map(|memtable| memtable.changes.in_memory().map(Changes::sorted));
         let sorted: Vec<_> = sorted.collect();

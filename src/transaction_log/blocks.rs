@@ -9,7 +9,8 @@ use crate::disk::BLOCK_BYTES;
 
 const BLOCK: usize = BLOCK_BYTES as usize;
 
-/// Up to this size, the buffer doubles when it grows.
+/// Up to this size, the buffer doubles when it grows. Beyond it, the buffer grows only as much as
+/// needed.
 const DOUBLED_BYTES_MAX: usize = 1 << 20;
 
 /// A buffer whose data starts at a block-aligned address.
@@ -25,7 +26,8 @@ pub(super) struct BlockBuffer {
 }
 
 impl BlockBuffer {
-    /// Loads the partial block of segment `id` that ends at `end`, unless it is already buffered.
+    /// Loads the partly filled last block of segment `id`, whose records end at offset `end`,
+    /// unless that block is already buffered.
     pub fn begin(&mut self, id: u64, segment: &Segment, end: u64) -> Result<(), LogError> {
         if self.tail_of == Some((id, end)) {
             return Ok(());

@@ -1,5 +1,6 @@
-//! Crashes the log at every step and at random steps, by a kill or a power failure. Compares the
-//! recovered log with a simple model: it must hold everything that was synced, and no partial save.
+//! Crashes the log at every disk operation and at random ones, by a kill or a power failure.
+//! Compares the recovered log with a simple model: it must hold everything that was synced, and no
+//! partial update.
 
 use super::tests::{
     DIRECTORY, ballot, create, identity, open, options, position, read_all, save, state, try_open,
@@ -55,7 +56,7 @@ impl Model {
     }
 }
 
-/// Returns a realistic save: mostly appends, sometimes a truncation, rarely a snapshot
+/// Returns a realistic log update: mostly appends, sometimes a truncation, rarely a snapshot
 /// installation.
 fn random_save(rng: &mut fastrand::Rng, model: &Model, compacted: Index) -> Save {
     let round = rng.u64(1..5);
@@ -86,8 +87,8 @@ fn random_save(rng: &mut fastrand::Rng, model: &Model, compacted: Index) -> Save
     made
 }
 
-/// The result of running a log until the disk fails or the steps end: the model after each save,
-/// and the index of the last synced one.
+/// The result of a random workload that ran to its end or until the disk failed: the expected log
+/// contents after each update, and which of those states was synced last.
 struct Run {
     states: Vec<Model>,
     synced: usize,

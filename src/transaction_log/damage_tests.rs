@@ -100,11 +100,12 @@ fn damage_in_a_recycled_segment_is_found() {
         Err(LogError::Damaged { file, .. }) => file,
         other => panic!("byte {at} of segment {id}: {other:?}"),
     };
-    // Corrupt the segment's opening record (its checkpoint). Separately, corrupt a later record,
-    // whose loss only the next segment's opening record reveals.
+    // Corrupt the segment's first record. Separately, corrupt a later record, whose loss is
+    // detected only through the end offset that the next segment's first record stores.
     assert_eq!(file_of(before, SEGMENT_HEADER_BYTES + 40), segment(before));
     assert_eq!(file_of(before, 10_000), segment(last));
-    // No later record proves that the last records were synced.
+    // No later record proves that the newest records were synced, so damage to them counts as a
+    // torn tail.
     let newest = segment_end(&disk, last) - 100;
     let cut = damaged(last, newest).expect("opens").torn_tail.expect("a record is lost");
     assert_eq!(cut.file, segment(last));
@@ -225,8 +226,8 @@ fn a_last_record_lost_from_a_full_segment_stops() {
     let disk = many_segments();
     let bytes = disk.contents(&segment(2)).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
-    // A segment whose last record is zeroed looks complete, but the next segment's checkpoint
-    // reveals the loss.
+    // A segment whose last record is zeroed looks complete, but the end offset stored in the next
+    // segment's first record reveals the loss.
     let last = (0..end - 24)
         .step_by(8)
         .rfind(|at| bytes[at + 12] == 1 && bytes[at + 16..at + 24] == 2u64.to_le_bytes())

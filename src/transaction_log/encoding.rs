@@ -46,7 +46,7 @@ pub(super) struct RecordHeader {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordLocation {
     pub segment: u64,
-    /// The segment header's checksum.
+    /// The segment header's checksum, which seeds the checksum of each record header.
     pub seed: u32,
     pub offset: u64,
 }
@@ -160,7 +160,8 @@ pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
     finish(out, start);
 }
 
-/// The first record of a segment. It holds all state that is needed to drop the earlier segments.
+/// The first record of a segment. It repeats the Paxos state and the log's last position, so that
+/// earlier segments can be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Checkpoint {
     /// The log's last position. The first entry of this segment follows it.
@@ -209,8 +210,9 @@ pub(super) enum ValueRef {
     Admit { node: NodeId, incarnation: Incarnation },
 }
 
-/// Decodes a save record and calls `on_entry` for each entry, in order. The entries directly follow
-/// `after`. Returns `None` if the body is malformed.
+/// Decodes the record of one atomic log update (a `Save`) and calls `on_entry` for each of its
+/// entries, in order. The entries directly follow the record's `after` position. Returns `None` if
+/// the body is malformed.
 pub(super) fn decode_save(
     body: &[u8],
     mut on_entry: impl FnMut(Index, Ballot, ValueRef),

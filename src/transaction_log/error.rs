@@ -1,5 +1,5 @@
-//! The errors of the transaction log. All of them stop the node, except [`LogError::Gone`] and a
-//! [`LogError::Full`] from the segment preparer.
+//! The errors of the transaction log. All of them stop the node, except [`LogError::Gone`], and
+//! [`LogError::Full`] when it comes from preallocating a segment in the background.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,8 +19,8 @@ pub enum LogError {
         /// The operating system's error.
         source: io::Error,
     },
-    /// There is no disk space for the next segment. From the preparer this is only a warning,
-    /// because the active segment still accepts records.
+    /// There is no disk space for the next segment. During background preallocation this is only a
+    /// warning, because the active segment still accepts records.
     #[error("the disk is full: cannot {action} {}; free space on that file system", path.display())]
     Full {
         /// The operation that failed.

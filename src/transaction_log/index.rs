@@ -1,8 +1,8 @@
-//! The in-memory index from log entries to the records that hold them, with all truncations
+//! The in-memory index from log entries to the on-disk records that hold them, with all truncations
 //! applied.
 //!
 //! It takes 24 bytes per record that holds entries. Truncated entries stay in their record on disk,
-//! but are hidden by the first index of the next record.
+//! but readers ignore every entry at or after the next record's first log index.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -23,7 +23,8 @@ pub(super) struct Segment {
     pub end: u64,
 }
 
-/// The location of a record that holds the entries from `first` up to the next record's `first`.
+/// The location of an on-disk record. The record holds the log entries from `first` up to, but
+/// excluding, the next record's `first`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IndexedRecord {
     pub first: Index,
@@ -65,8 +66,8 @@ pub(super) fn runs_of(entries: &[Entry]) -> Vec<(Index, Ballot)> {
     runs
 }
 
-/// The index of the retained entries. Records and ballot runs are ordered by log index, and records
-/// also by segment.
+/// The in-memory index of the log entries that have not been compacted. `records` and `runs` (the
+/// run-length encoded ballots) are ordered by log index, and `records` also by segment.
 pub(super) struct LogIndex {
     pub base: Position,
     pub last: Index,
@@ -86,7 +87,8 @@ impl LogIndex {
         }
     }
 
-    /// Returns the position of `index`, or `None` if it is before the base or after the last entry.
+    /// Returns the position (index and ballot) of the entry at `index`, or `None` if `index` is
+    /// before the log's base (the last compacted entry) or after the last entry.
     pub fn position_at(&self, index: Index) -> Option<Position> {
         if index == self.base.index {
             return Some(self.base);
@@ -108,8 +110,8 @@ impl LogIndex {
         self.runs.iter().copied().collect()
     }
 
-    /// Applies a record to the index. If the record does not continue the log, returns the reason,
-    /// and the index must not be used again.
+    /// Applies a record to the in-memory index. If the record does not directly follow the end of
+    /// the log, returns an error, and the index must not be used again.
     pub fn apply(&mut self, change: &Change) -> Result<(), String> {
         if let Some(position) = change.reset_to {
             self.reset(position);
@@ -166,9 +168,9 @@ impl LogIndex {
         self.last = from.previous();
     }
 
-    /// Returns the records that hold `from..=to`, until their total size reaches `bytes_max`. Each
-    /// comes with the index of its last entry that was not truncated. Returns at least one if the
-    /// log contains `from`.
+    /// Returns the records that hold the entries `from..=to`, until their total size reaches
+    /// `bytes_max`. Each record is paired with the index of its last entry that was not truncated.
+    /// Returns at least one record if the log contains `from`.
     pub fn records(&self, from: Index, to: Index, bytes_max: usize) -> Vec<(IndexedRecord, Index)> {
         let mut found = Vec::new();
         let mut bytes = 0;
@@ -230,7 +232,7 @@ impl LogIndex {
         self.segments.values().map(|segment| segment.length_bytes).sum()
     }
 
-    /// Returns the size of the records from the one that holds `index` to the end of the log.
+    /// Returns the total size of the record that holds entry `index` and of all later records.
     pub fn bytes_since(&self, index: Index) -> u64 {
         let at = self.records.partition_point(|location| location.first <= index).saturating_sub(1);
         let Some(location) = self.records.get(at).filter(|_| index <= self.last) else { return 0 };

@@ -24,11 +24,12 @@ use crate::planted::{Bug, plants};
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 /// The size of the segment that is started by a cluster version upgrade. It is small because writes
-/// wait while it is filled with zeros.
+/// wait while the new file is filled with zeros.
 const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
 /// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
-/// An upper bound on a checkpoint's size: 256 members of 8 bytes each, plus fixed fields.
+/// An upper bound on the size of a segment's first record, which repeats the Paxos state: 256
+/// members of 8 bytes each, plus fixed fields.
 const CHECKPOINT_BYTES_MAX: u64 = 4096;
 
 /// A node's log, open for writing. A directory must have only one writer at a time.
@@ -43,7 +44,8 @@ pub struct TransactionLog {
     state: DurableState,
     chosen: Index,
     last: Position,
-    /// Empty between calls, and kept only to reuse its allocation.
+    /// A scratch buffer for encoded records. It is empty between calls, and kept only to reuse its
+    /// allocation.
     pending: Pending,
     blocks: BlockBuffer,
     poisoned: bool,
@@ -58,7 +60,8 @@ pub(super) struct Active {
     pub end: u64,
     /// The offset up to which the segment is durable.
     pub synced: u64,
-    /// See [`TransactionLog::require_cluster_version`].
+    /// The cluster version that a program must support to read this segment. See
+    /// [`TransactionLog::require_cluster_version`].
     pub cluster_version: u16,
 }
 
@@ -220,16 +223,16 @@ impl TransactionLog {
         self.append_all(std::slice::from_ref(save))
     }
 
-    /// Appends saves in order, with as few writes as possible. They are durable after
-    /// [`TransactionLog::sync`]; an earlier crash keeps a prefix of them.
+    /// Appends atomic log updates (`Save`s) in order, with as few writes as possible. They are
+    /// durable after [`TransactionLog::sync`]; a crash before that keeps a prefix of them.
     ///
     /// # Errors
     /// [`LogError::Full`] if there is no space for a new segment, or [`LogError::Io`]. It is then
-    /// unknown which saves were appended, and all calls fail with [`LogError::Poisoned`] until the
-    /// log is reopened.
+    /// unknown which updates were appended, and all calls fail with [`LogError::Poisoned`] until
+    /// the log is reopened.
     ///
     /// # Panics
-    /// If a save does not continue the log.
+    /// If an update's entries do not directly follow the end of the log.
     pub fn append_all(&mut self, saves: &[Save]) -> Result<(), LogError> {
         self.guarded(|log| {
             let mut pending = std::mem::take(&mut log.pending);
@@ -245,10 +248,10 @@ impl TransactionLog {
         })
     }
 
-    /// Makes all appended saves durable.
+    /// Makes all appended updates durable.
     ///
     /// # Errors
-    /// [`LogError::Io`]. It is then unknown which saves are durable; see
+    /// [`LogError::Io`]. It is then unknown which updates are durable; see
     /// [`TransactionLog::append_all`].
     pub fn sync(&mut self) -> Result<(), LogError> {
         self.guarded(Self::sync_active)
@@ -275,10 +278,10 @@ impl TransactionLog {
         })
     }
 
-    /// Starts a segment in the format of this cluster version, unless the log already has that
-    /// format. A program that does not support the version then refuses to open the log, before it
-    /// changes anything. A new record version would not achieve that, because an old program could
-    /// mistake such records for a torn tail and erase them.
+    /// Starts a new segment whose header requires cluster version `version`, unless the active
+    /// segment already does. A program that does not support the version then refuses to open the
+    /// log, before it changes anything. Raising the record format version would not achieve that,
+    /// because an old program could mistake such records for a torn tail and erase them.
     ///
     /// # Errors
     /// See [`TransactionLog::append_all`].
@@ -297,7 +300,8 @@ impl TransactionLog {
         self.index.read().base
     }
 
-    /// Returns the position of the last entry, or the base if the log is empty.
+    /// Returns the position of the last entry or, if the log is empty, the position that the first
+    /// entry will follow.
     pub fn last(&self) -> Position {
         self.last
     }
@@ -379,7 +383,7 @@ impl TransactionLog {
         Ok(())
     }
 
-    /// Returns the log's last position after the save's reset and truncation.
+    /// Returns the log's last position once the reset and truncation in `save` are applied.
     fn after_truncation(&self, save: &Save) -> Position {
         let index = self.index.read();
         let (base, last) = match save.reset_to {
@@ -473,8 +477,8 @@ impl TransactionLog {
     }
 }
 
-/// Turns a preallocated file into segment `id`. The file is renamed only after its header and
-/// checkpoint are synced, so a file with a segment's name is always complete.
+/// Turns a preallocated file into segment `id`. The file is renamed only after its header and first
+/// record are synced, so a file with a segment's name always has both.
 fn start_segment(
     disk: &dyn Disk,
     directory: &Path,
@@ -497,7 +501,8 @@ fn start_segment(
 
     let path = segment_path(directory, id);
     let end = bytes.len() as u64;
-    // Write whole blocks; see [`crate::disk::DiskFile::fill_with_zeros`].
+    // Pad to whole blocks, because a partial write would have to read the block from disk first.
+    // See [`crate::disk::DiskFile::fill_with_zeros`].
     bytes.resize((end.next_multiple_of(BLOCK_BYTES).min(length_bytes)) as usize, 0);
     file.write_at(&bytes, 0).map_err(|e| LogError::io("write", &unfinished, e))?;
     file.sync().map_err(|e| LogError::io("sync", &unfinished, e))?;

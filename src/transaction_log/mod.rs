@@ -1,9 +1,11 @@
-//! The transaction log: the durable, ordered record of this node's promises and accepted entries.
+//! The transaction log: the durable, ordered record of this node's Paxos promises and accepted
+//! entries.
 //!
 //! The log is a directory of segment files. Each segment has a header block with the node's
-//! identity, a checkpoint record that makes it independent of earlier segments, and then one record
-//! per [`Save`](crate::paxos::Save). Segment files are preallocated, so that syncing a record
-//! writes no file system metadata. `docs/formats.md` specifies the format.
+//! identity, a checkpoint record that repeats the Paxos state so that earlier segments can be
+//! deleted, and then one record per atomic update ([`Save`](crate::paxos::Save)). Segment files are
+//! preallocated, so that syncing a record writes no file system metadata. `docs/formats.md`
+//! specifies the format.
 //!
 //! Invariants:
 //! - Records are atomic and become durable in the order in which they were appended.
@@ -17,8 +19,8 @@
 //! - Truncation is logical and written bytes never change, so readers hold no lock during I/O. The
 //!   last partial block is rewritten with identical contents when more records are appended.
 //!
-//! This module starts no threads; the caller runs the [`SegmentPreparer`]. The node also manages
-//! the reserve of disk space and decides how far to compact.
+//! This module starts no threads; the caller runs the [`SegmentPreparer`], which preallocates
+//! files. The caller also manages the reserve of disk space and decides how far to compact.
 
 mod blocks;
 mod encoding;
@@ -49,7 +51,7 @@ use std::path::PathBuf;
 
 use crate::paxos::{Ballot, DurableState, Incarnation, Index, Position};
 
-/// The owner of a log. It is stored only in the segment headers.
+/// Identifies the node that owns a log. It is stored only in the segment headers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster's id; at most 1024 bytes.

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use super::segment::SEGMENT_HEADER_BYTES;
 use crate::disk::{Disk, DiskFile, Open};
 
-/// A disk on which one log directory is read-only and shows a part of its segments.
+/// A `Disk` wrapper that makes one log directory read-only and shows only some of its segments.
 pub struct PartialLog {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
-    /// The names of the visible segments. Their order is that of the log.
+    /// The file names of the visible segments, in log order.
     names: Vec<String>,
     /// The damaged segment, and the offset from which it reads as zeros.
     cut: Option<(PathBuf, u64)>,
@@ -26,7 +26,8 @@ impl PartialLog {
     /// records precede that point.
     pub fn before(disk: &Arc<dyn Disk>, file: &Path, offset: u64) -> Option<PartialLog> {
         let name = name_of(file)?;
-        // A segment is of no use without its first record, the checkpoint.
+        // Hide the whole segment if its header or first record is damaged, because it cannot be
+        // read without them.
         if offset <= SEGMENT_HEADER_BYTES as u64 {
             return PartialLog::of(disk, file, ..name);
         }

@@ -2,10 +2,11 @@
 //! record is written.
 //!
 //! The file is either a recycled segment or a new file that is filled with zeros and synced.
-//! Zero-filling doubles the log's write volume. Some old segments are therefore kept as spares
-//! while disk space allows, and new files are preferably filled while the log is idle. A file is
-//! filled in slices with one sync each, so that a sync of the log waits for at most one slice. If
-//! the log needs the file before it is complete, the log's thread finishes it.
+//! Zero-filling doubles the log's write volume. Some old segments are therefore kept for reuse
+//! ("spares") while disk space allows, and new files are preferably filled while the log is idle. A
+//! file is filled in small chunks with one sync each, so that a sync of the log waits for at most
+//! one chunk. If the log needs the file before it is complete, the log's writer thread finishes
+//! filling it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,13 +25,15 @@ const SLICE_BYTES: u64 = 256 << 10;
 /// ratio is just high enough to finish in time, because a burst of writes would delay the log's
 /// syncs.
 const FILLED_PER_APPENDED: (u64, u64) = (5, 4);
-/// The number of files that are prepared while the log is idle, once it has rolled over and
-/// segments have their full size. While segments still grow, only one is prepared.
+/// The number of segment files to preallocate while the log is idle. It applies once the log has
+/// rolled over and segments have reached their full size; before that, only one file is
+/// preallocated.
 const IDLE_FILES: usize = 2;
 /// Preparation of the next segment starts when more than `1 / START_DIVISOR` of the active segment
 /// is used. A log that stays smaller may never need another segment.
 const START_DIVISOR: u64 = 8;
-/// The maximum number of spare files. Compaction after two snapshots frees about this many.
+/// The maximum number of segment files kept for reuse. Compaction after two snapshots frees about
+/// this many.
 const SPARES_MAX: usize = 8;
 
 /// Preallocates segments concurrently with the log writer. Clones share the same state.
@@ -44,16 +47,16 @@ struct Shared {
     directory: PathBuf,
     path: PathBuf,
     segment_bytes: u64,
-    /// The file being filled. The lock is held for one slice at a time.
+    /// The file that is being zero-filled. The lock is held for writing one chunk at a time.
     next: Mutex<Option<Preparing>>,
-    /// Lock order: this is locked after `next`.
+    /// The files that are ready for use as segments. Lock order: acquire this lock after `next`.
     spares: Mutex<Spares>,
     active_end: AtomicU64,
     active_bytes: AtomicU64,
     /// Whether the log has rolled over to a new segment since it was opened.
     has_rolled_over: AtomicBool,
-    /// Whether the disk was full when a file was prepared ahead of need. If so, that is not tried
-    /// again until the next rollover.
+    /// Whether idle-time preallocation found the disk full. If so, it is not tried again until the
+    /// log rolls over to the next segment.
     found_full: AtomicBool,
 }
 
@@ -70,7 +73,7 @@ pub(super) struct Preparing {
 #[derive(Default)]
 struct Spares {
     all: Vec<Spare>,
-    /// The number of spares created so far, which is used to name them.
+    /// The number of spare files created so far, which is used to name them.
     made: u64,
 }
 
@@ -100,7 +103,8 @@ impl SegmentPreparer {
         }
     }
 
-    /// Prepares the whole next segment if the active one is half full and that is not done yet.
+    /// Preallocates the whole next segment if the active segment is more than half full, unless
+    /// that was already done.
     ///
     /// # Errors
     /// See [`SegmentPreparer::prepare_step`].
@@ -112,9 +116,9 @@ impl SegmentPreparer {
         Ok(())
     }
 
-    /// Writes one more slice of zeros to a future segment, if the preparation schedule calls for
-    /// it. Returns whether the caller should call again at once. `is_idle` means that the log is
-    /// idle and the disk has free space.
+    /// Writes one more chunk of zeros to a future segment file, if the log is idle or preallocation
+    /// is behind schedule. Returns whether the caller should call again at once. `is_idle` means
+    /// that the log is idle and the disk has free space.
     pub fn prepare_step(&self, is_idle: bool) -> Result<bool, LogError> {
         let Shared { next, spares, .. } = &*self.shared;
         let (mut next, next_bytes) = (next.lock(), self.next_bytes());
@@ -125,7 +129,8 @@ impl SegmentPreparer {
                 self.move_to_spares(&mut next)?;
             }
             match self.fill_slice(&mut next, next_bytes) {
-                // The file is not needed yet. Idle preparation resumes after the next rollover.
+                // The disk is full, but the file is not needed yet. Idle-time preallocation resumes
+                // after the next segment rollover.
                 Err(LogError::Full { .. }) => self.shared.found_full.store(true, Ordering::Relaxed),
                 filled => return filled.map(|_| true),
             }
@@ -168,15 +173,16 @@ impl SegmentPreparer {
         }
         let start_bytes = active_bytes.load(Ordering::Relaxed) / START_DIVISOR;
         match has_rolled_over.load(Ordering::Relaxed) {
-            // Spare files always have the full segment size.
+            // Prepare several files only once segments have stopped growing, because files kept in
+            // reserve must have the full segment size.
             true if next_bytes == *segment_bytes => IDLE_FILES,
             true => 1,
             false => usize::from(active_end.load(Ordering::Relaxed) > start_bytes),
         }
     }
 
-    /// Returns how much of the next segment should be filled by now: whole slices, or the entire
-    /// file.
+    /// Returns how many bytes of the next segment should be zero-filled by now, given how full the
+    /// active segment is. The result is a whole number of chunks, or the entire file.
     fn due_bytes(&self) -> u64 {
         let Shared { active_end, active_bytes, .. } = &*self.shared;
         let (active_bytes, next_bytes) = (active_bytes.load(Ordering::Relaxed), self.next_bytes());
@@ -218,7 +224,7 @@ impl SegmentPreparer {
         disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
     }
 
-    /// Renames a file to make it a spare.
+    /// Renames a file and adds it to the pool of files that are ready to become segments.
     fn add_spare(&self, spares: &mut Spares, path: &Path, is_zeroed: bool) -> Result<(), LogError> {
         let spare = spare_path(&self.shared.directory, spares.made);
         spares.made += 1;
@@ -227,13 +233,15 @@ impl SegmentPreparer {
         Ok(())
     }
 
-    /// Makes the prepared file a spare, so that another file can be prepared.
+    /// Moves the preallocated file to the pool of spare files, so that another file can be
+    /// preallocated.
     fn move_to_spares(&self, next: &mut Option<Preparing>) -> Result<(), LogError> {
         let Some(prepared) = next.take() else { return Ok(()) };
         self.add_spare(&mut self.shared.spares.lock(), &self.shared.path, prepared.is_zeroed)
     }
 
-    /// Deletes all spare files except one, which the log may need soon.
+    /// Frees disk space by deleting the files kept for reuse as segments, except one, which the log
+    /// may need soon.
     ///
     /// # Errors
     /// [`LogError::Io`].
@@ -259,8 +267,8 @@ impl SegmentPreparer {
         self.shared.found_full.store(false, Ordering::Relaxed);
     }
 
-    /// Passes a prepared file of at least `bytes` to `rename`, which must rename it. No other file
-    /// can be prepared until `rename` returns.
+    /// Passes a preallocated file of at least `bytes` to the callback `rename`, which must give the
+    /// file its final name. No other file can be preallocated until the callback returns.
     pub(super) fn take<T>(
         &self,
         bytes: u64,
@@ -278,7 +286,8 @@ impl SegmentPreparer {
     fn fill_slice(&self, next: &mut Option<Preparing>, bytes: u64) -> Result<bool, LogError> {
         let result = self.try_fill_slice(next, bytes);
         if result.is_err() && next.take().is_some() {
-            // Free the space. The next attempt starts over with a new file.
+            // Delete the partly filled file to free its space. The next attempt starts over with a
+            // new file.
             let _ = self.shared.disk.remove(&self.shared.path);
         }
         result

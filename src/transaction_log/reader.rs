@@ -29,12 +29,14 @@ impl Reader {
         self.index.read().base
     }
 
-    /// Returns the position of the last entry, or the base if the log is empty.
+    /// Returns the position of the last entry or, if the log is empty, the position that the first
+    /// entry will follow.
     pub fn last(&self) -> Position {
         self.index.read().last_position()
     }
 
-    /// Returns the position of `index`, or `None` if it is before the base or after the last entry.
+    /// Returns the position (index and ballot) of the entry at `index`, or `None` if `index` is
+    /// before the log's base (the last compacted entry) or after the last entry.
     pub fn position_at(&self, index: Index) -> Option<Position> {
         self.index.read().position_at(index)
     }

@@ -78,8 +78,8 @@ pub(super) fn recover(
         let mut scan = Scan::new(&segment, id);
         let end = scan.replay_records(&mut replay)?;
         // A recycled file has stale data after its records, so non-zero bytes there are no sign of
-        // damage. A missing record is detected through the end offset in the next segment's
-        // checkpoint.
+        // damage. A missing record is instead detected through the end offset that the next
+        // segment's first record stores.
         let remainder = match is_last || header.is_zeroed {
             true => scan.examine_tail(end, header.is_zeroed)?,
             false => Tail::NONE,
@@ -136,11 +136,13 @@ fn check_header(
     Ok(())
 }
 
-/// Rewrites the possibly unsynced records, overwrites the tail with zeros, and syncs.
+/// Rewrites the possibly unsynced records, overwrites the rest of the segment with zeros, and
+/// syncs.
 ///
 /// A sync alone is not enough: after a sync that failed before the restart, the kernel may consider
-/// the pages clean and never write them. For the same reason, zeros are written even over zeros,
-/// which may come from an earlier recovery whose sync failed and hide an old tail on disk.
+/// the pages clean and never write them. For the same reason, a range that already reads as zeros
+/// is overwritten too: those zeros may exist only in the page cache, left by an earlier recovery
+/// whose sync failed, while the disk still holds the old tail.
 fn make_durable(
     segment: &Segment,
     synced: u64,
@@ -176,7 +178,8 @@ struct Replay {
 }
 
 impl Replay {
-    /// Applies a checkpoint. Returns the reason if it does not continue the previous segment.
+    /// Applies a segment's first record, which repeats the Paxos state and says where the previous
+    /// segment ended. Returns an error if the previous segment ended elsewhere.
     fn checkpoint(&mut self, body: &[u8]) -> Result<(), String> {
         let checkpoint = decode_checkpoint(body).ok_or("the checkpoint is malformed")?;
         match self.previous_end {
@@ -228,8 +231,8 @@ impl Replay {
 struct Tail {
     damaged: bool,
     reason: &'static str,
-    /// The offset after the last non-zero byte. In a recycled file, the offset after the last
-    /// record of this segment.
+    /// The end of the torn or damaged data: the offset after the last non-zero byte or, in a
+    /// recycled file, after the last record that belongs to this segment.
     damaged_to: Option<u64>,
 }
 
@@ -241,7 +244,8 @@ impl Tail {
 struct Scan<'a> {
     segment: &'a Segment,
     id: u64,
-    /// The highest synced offset in the records seen so far.
+    /// Each record stores how far the segment was synced when it was written. This is the highest
+    /// such offset seen so far.
     synced: u64,
     window: Vec<u8>,
     window_start: u64,
@@ -308,15 +312,16 @@ impl<'a> Scan<'a> {
             offset = body_start + header.body_bytes as u64;
         }
         if offset == RECORDS_START {
-            // The checkpoint was synced before the segment got its name, so it cannot be torn.
+            // The first record was synced before the file was renamed to a segment, so it cannot be
+            // a torn write.
             return Err(LogError::damaged(path, offset, "the checkpoint is not valid"));
         }
         Ok(offset)
     }
 
-    /// Examines the region after the last valid record: finds the extent of non-zero data, and
-    /// reads the synced offsets of any records in it. In a recycled file, the region also holds
-    /// records of an older segment.
+    /// Examines the region after the last valid record. Finds the extent of non-zero data, and
+    /// checks how far any records in the region say that the segment had been synced. In a recycled
+    /// file, the region also holds records of an older segment.
     fn examine_tail(&mut self, end: u64, is_zeroed: bool) -> Result<Tail, LogError> {
         let length_bytes = self.segment.length_bytes;
         let mut damaged_to = None;

@@ -8,15 +8,14 @@ use crate::paxos::Incarnation;
 
 /// The size of the header block. The first record follows it.
 pub(super) const SEGMENT_HEADER_BYTES: usize = 4096;
-/// The name of the next segment's file until its checkpoint is synced.
+/// The temporary name of the next segment's file, until its header and first record are synced.
 pub(super) const PREPARING_NAME: &str = "next.preparing";
-/// The suffix of spare files, which follows a sequence number.
+/// The suffix of files that are kept for reuse as segments. It follows a sequence number.
 const SPARE_SUFFIX: &str = ".spare";
 
 const MAGIC: [u8; 8] = *b"arakolog";
-/// The highest cluster version whose segments this program reads. Each cluster version from 1 on
-/// has two format versions: an odd one for a zero-filled file, and the next one for a recycled
-/// file.
+/// The highest cluster version whose segments this program reads. Cluster version `n` has two
+/// segment format versions: `2n - 1` for a zero-filled file, and `2n` for a recycled file.
 pub const CLUSTER_VERSION_MAX: u16 = 2;
 const FORMAT_MAX: u32 = 2 * CLUSTER_VERSION_MAX as u32;
 const NAME_BYTES_MAX: usize = 1024;
@@ -29,8 +28,8 @@ pub(super) struct SegmentHeader {
     pub id: u64,
     /// The size of the whole file.
     pub length_bytes: u64,
-    /// Whether the file was zero-filled. A recycled file may hold records of an older segment after
-    /// its own.
+    /// Whether the file was zero-filled rather than recycled. A recycled file may hold stale
+    /// records of an older segment after this segment's records.
     pub is_zeroed: bool,
     /// The cluster version that a program must support to read the segment. At least 1.
     pub cluster_version: u16,

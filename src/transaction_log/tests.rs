@@ -71,7 +71,7 @@ pub(super) fn entry(index: u64, round: u64, bytes: usize) -> Entry {
     Entry { index: Index(index), ballot: ballot(round), value }
 }
 
-/// Returns a save that appends the entries `from..=to` in `round`.
+/// Returns a log update that appends the entries `from..=to` with a ballot of round `round`.
 pub(super) fn save(from: u64, to: u64, round: u64, bytes: usize) -> Save {
     let entries = (from..=to).map(|index| entry(index, round, bytes)).collect();
     Save { entries, chosen: Index(from.saturating_sub(1)), ..Save::default() }
@@ -117,7 +117,7 @@ fn an_open_log_reports_the_state_that_recovery_finds() {
     let mut log = create(&disk);
     for index in 0..100 {
         assert_eq!(log.recovered(), open(&disk).1, "at {index}");
-        // Opening the log wrote to it, so the old handle is stale.
+        // `open` above wrote to the log's files, so the old handle is stale and must be replaced.
         log = open(&disk).0;
         let state = Some(state(1 + index / 10));
         log.append(&Save { state, ..save(index + 1, index + 1, 1 + index / 30, 1000) }).unwrap();
@@ -342,7 +342,7 @@ fn segments_are_prepared_while_the_log_is_idle() {
     let next = fill_segments(&disk, &mut log, 3, 1);
     prepare(true);
     assert_eq!(files(), 4);
-    // No file is filled while prepared ones exist.
+    // No new file is zero-filled while preallocated files are available.
     let changes = disk.changes();
     prepare(false);
     assert_eq!(disk.changes(), changes);

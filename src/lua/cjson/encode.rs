@@ -110,7 +110,8 @@ impl Encoder<'_> {
     /// Returns the highest index if the table is an array, or `None` if it is an object. An empty
     /// table is an object.
     fn array_length(&self, table: &Table) -> Result<Option<i32>> {
-        // The first key identifies most objects without a full traversal.
+        // Fast path: if the first key is not an array index, the table is an object and needs no
+        // full traversal.
         let first: Value = self.next.call(table)?;
         if index(&first).is_none() {
             return Ok(None);

@@ -17,7 +17,7 @@ enum Stop { STOP_NONE, STOP_INSTRUCTIONS, STOP_MEMORY, STOP_HOST, STOP_KILLED, S
 struct Meter {
     /* Instructions until the next check; always negative once the script is stopped. */
     int64_t slice;
-    /* Instructions left after the current slice. */
+    /* Instructions left in addition to those in `slice`. */
     int64_t reserve;
     int64_t bytes_left;
     enum Stop stop;
@@ -70,7 +70,7 @@ void meter_allocate(size_t old_bytes, size_t new_bytes);
 
 /* values.c */
 
-/* The ordinal of all objects that outlive scripts. They share one, so that it does not matter how many mlua creates. */
+/* All objects that outlive scripts share this serial number, so it does not matter how many of them mlua creates. */
 #define LASTING_ORDINAL 1
 
 /* Out-of-range conversions give the result of x86-64, as in numbers.rs. */

@@ -50,7 +50,7 @@ static void note_place(lua_State *L, int level) {
     lua_setfield(L, LUA_REGISTRYINDEX, PLACE);
 }
 
-/* Records the location of the innermost Lua function. It must precede the abort, which makes concatenation fail. */
+/* Records the location of the innermost Lua function. Call this before aborting, which makes concatenation fail. */
 static void note_killed(lua_State *L) {
     lua_Debug frame;
     int level = 0;
@@ -58,7 +58,7 @@ static void note_killed(lua_State *L) {
     note_place(L, level);
 }
 
-/* Reads the kill flag through Rust. This runs between two instructions, so it restores the current frame. */
+/* Reads the SCRIPT KILL flag through Rust. This runs between two instructions, so it restores the current frame. */
 int is_killed(lua_State *L) {
     ptrdiff_t frame_size = L->ci->top - L->base;
     if (overflow(L) || !lua_checkstack(L, LUA_MINSTACK)) return 0;
@@ -174,7 +174,7 @@ static void force_global(lua_State *L, const char *name, int value) {
     lua_pop(L, 1);
 }
 
-/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command): starts a run. */
+/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command): starts one script execution. */
 static int begin(lua_State *L) {
     lua_setfield(L, LUA_REGISTRYINDEX, COMMAND);
     force_global(L, "KEYS", 5);
@@ -183,7 +183,7 @@ static int begin(lua_State *L) {
     return 0;
 }
 
-/* Ends a run. Returns the abort reason, the remaining instructions and the location of an error. */
+/* Ends a script execution. Returns the abort reason, the remaining instructions and the location of an error. */
 static int end(lua_State *L) {
     int64_t instructions_left;
     enum Stop why = meter_end(&instructions_left);

@@ -8,7 +8,7 @@
 
 #include "ldo.h"
 
-/* The number of instructions between two checks of the kill flag. */
+/* The number of instructions between two checks of the SCRIPT KILL flag. */
 #define SLICE 100000
 #define IDLE {.slice = INT64_MAX, .bytes_left = INT64_MAX}
 
@@ -25,7 +25,7 @@ void meter_begin(int64_t instructions, int64_t bytes, int credits_freed, int is_
     };
 }
 
-/* Keeps the first reason, except that a panic overrides any other. */
+/* Records why the script is aborted. The first reason is kept, except that a panic overrides any other. */
 void meter_stop(enum Stop why) {
     if (meter.stop == STOP_NONE || why == STOP_PANIC) meter.stop = why;
     meter.slice = -1;
@@ -44,7 +44,7 @@ enum Stop meter_end(int64_t *instructions_left) {
     return stop;
 }
 
-/* Starts the next slice, or raises the abort. This may reallocate the stack and collect garbage. */
+/* Grants the next batch of instructions, or aborts the script. This may reallocate the stack and collect garbage. */
 void meter_check(lua_State *L) {
     if (!is_stopped() && meter.is_killable && is_killed(L)) meter_stop(STOP_KILLED);
     if (is_stopped()) luaD_throw(L, LUA_ERRMEM);
@@ -53,7 +53,7 @@ void meter_check(lua_State *L) {
     meter.reserve = left - meter.slice;
 }
 
-/* Raises the abort unless the script may continue and allocate `bytes`. */
+/* Aborts the script unless it may continue and allocate `bytes`. */
 void meter_reserve(lua_State *L, size_t bytes) {
     if (!is_stopped() && bytes > (size_t)meter.bytes_left) meter_stop(STOP_MEMORY);
     if (is_stopped()) luaD_throw(L, LUA_ERRMEM);

@@ -20,14 +20,15 @@ use super::limits::{Limits, Stop};
 
 /// The cost of reading or creating one Lua value from Rust, in instructions.
 pub const VALUE_COST: usize = 8;
-/// Work done in Rust is charged in instructions, which are passed on to the instruction counter in
-/// C once this many have accumulated.
+/// Work done in Rust counts against the script's instruction limit. The charges are accumulated,
+/// and added to the interpreter's counter in C once they reach this many instructions.
 const UNPAID_MAX: usize = 4000;
 /// Mirrors `enum Stop` in `additions.h`.
 const STOPS: [Option<Stop>; 4] =
     [None, Some(Stop::Instructions), Some(Stop::Memory), Some(Stop::Host)];
 const STOP_KILLED: usize = 4;
-/// Higher than any real limit, and exactly representable as a Lua number.
+/// The value that stands for "no limit". It is higher than any real limit, and exactly
+/// representable as a Lua number.
 const UNLIMITED: u64 = 1 << 53;
 
 /// Handles to the functions in `calls.c`, and the Rust side of the meter, which counts a script's
@@ -45,17 +46,17 @@ pub struct Interpreter {
     killed: RefCell<Option<Arc<AtomicBool>>>,
 }
 
-/// The values that exist for a single run.
+/// The values that are specific to one execution of a script.
 #[derive(Default)]
 pub struct RunContext {
     /// The globals KEYS and ARGV.
     pub globals: Option<(Table, Table)>,
-    /// See [`Interpreter::wrap`].
+    /// The callback that executes the script's Redis commands. See [`Interpreter::wrap`].
     pub command: Option<Function>,
     pub killed: Option<Arc<AtomicBool>>,
 }
 
-/// How a run ended, and how much of its instruction limit is left.
+/// How a script execution ended, and how much of its instruction limit is left.
 pub struct Usage {
     pub stop: Option<Stop>,
     pub is_killed: bool,
@@ -107,14 +108,16 @@ impl Interpreter {
         self.force.call((table, key, value))
     }
 
-    /// Wraps a function that returns its result through [`to_lua_result`], so that scripts can call
-    /// it. For any other value, returns a function that calls the current run's
-    /// [`RunContext::command`] with that value as its last argument.
+    /// Returns a Lua function that scripts can call. If `inner` is a function, it must return its
+    /// result through [`to_lua_result`], and the returned function wraps it. Otherwise the returned
+    /// function calls the running script's [`RunContext::command`] with `inner` as the last
+    /// argument.
     pub fn wrap(&self, inner: impl IntoLua) -> Result<Function> {
         self.wrap.call(inner)
     }
 
-    /// Calls `run` under the given limits, and returns its result with the meter's results.
+    /// Calls `run` under the given instruction and memory limits. Returns its result, together with
+    /// the instructions left and the reason for any abort.
     pub fn metered<R>(
         &self,
         lua: &Lua,
@@ -130,13 +133,14 @@ impl Interpreter {
         let given =
             (instructions, bytes, !limits.is_conservative, is_killable, keys, arguments, command);
         self.begin.call::<()>(given).expect("the meter can be started");
-        // The meter is thread-local, so it must also be stopped after a panic.
+        // The instruction and memory accounting is thread-local, so it must also be stopped after a
+        // panic.
         let result = catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
             let _ = self.end.call::<()>(());
             resume_unwind(panic)
         });
         let is_full = matches!(result, Err(Error::MemoryError(_)));
-        // Ignore the error: the meter's results show whether a limit was exceeded.
+        // Ignore the error: `end` below reports whether a limit was exceeded.
         let _ = self.settle(is_full.then_some(Stop::Memory));
         let (stop, instructions_left, location): (usize, _, _) =
             self.end.call(()).expect("a Rust callback raised an error");
@@ -144,8 +148,8 @@ impl Interpreter {
         (result, Usage { stop, is_killed, instructions_left, location })
     }
 
-    /// Calls a client's function. A chunk's environment is set on every call, because an earlier
-    /// run may have changed it with `setfenv`.
+    /// Calls a Lua function that a client supplied. A chunk's environment is set on every call,
+    /// because an earlier execution may have changed it with `setfenv`.
     pub fn call(
         &self,
         function: &Function,
@@ -163,20 +167,21 @@ impl Interpreter {
         Err(Error::external(ErrorReply(text.unwrap_or_else(|| "ERR unknown error".to_owned()))))
     }
 
-    /// Returns the running script's memory limit, which also bounds the memory that Rust holds for
-    /// it.
+    /// Returns the running script's memory limit, which also bounds the memory that Rust code holds
+    /// for the script.
     pub fn memory_bytes(&self) -> usize {
         self.memory_bytes.get()
     }
 
-    /// Counts instructions against the running script's limit. Fails shortly after any limit is
-    /// exceeded.
+    /// Counts instructions against the running script's limit. Charges are batched, so this may
+    /// fail slightly after a limit is exceeded.
     pub fn pay(&self, instructions: usize) -> Result<()> {
         self.unpaid.set(self.unpaid.get() + instructions);
         if self.unpaid.get() < UNPAID_MAX { Ok(()) } else { self.settle(None) }
     }
 
-    /// Aborts the running script in a way that it cannot catch. The first reason is kept.
+    /// Aborts the running script with an error that it cannot catch. If the script was already
+    /// aborted, the first reason is kept.
     pub fn stop(&self, why: Stop) -> Error {
         self.settle(Some(why)).expect_err("an aborted script cannot continue")
     }
@@ -195,7 +200,7 @@ impl Interpreter {
     }
 }
 
-/// See [`Interpreter::pay`].
+/// Counts instructions against the running script's limit. See [`Interpreter::pay`].
 pub fn pay(lua: &Lua, instructions: usize) -> Result<()> {
     Interpreter::of(lua).pay(instructions)
 }

@@ -17,7 +17,7 @@ unsigned ordinal_of(GCObject *object) {
     return object->gch.ordinal;
 }
 
-/* Formats an object for `tostring` with its ordinal instead of its address. The only light userdata is `cjson.null`. */
+/* Formats an object for `tostring` with a serial number instead of its address. The only light userdata is `cjson.null`. */
 void push_identity(lua_State *L) {
     char text[16] = "(nil)";
     pay(8);

@@ -68,8 +68,9 @@ fn outcome(engine: &mut Engine, script: &str) -> String {
     format!("{title}\n{} instructions: {result:?}\n", engine.instructions_used())
 }
 
-/// A difference means that nodes of different builds can diverge on the same log.
-/// `compat/other-processor` runs this test on ARM.
+/// Compares script results and instruction counts with a golden file. A difference means that nodes
+/// running different builds can diverge on the same log. `compat/other-processor` runs this test on
+/// ARM.
 #[test]
 fn results_and_instructions_are_those_of_every_other_build() {
     let results: String =

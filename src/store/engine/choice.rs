@@ -10,8 +10,8 @@ use super::{Engine, delete_directory};
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
 
-/// The engine that a node uses, and its location. Nodes may differ, because snapshots do not depend
-/// on the engine.
+/// The storage engine that a node uses, and its location. The nodes of a cluster may use different
+/// engines, because the snapshot format does not depend on the engine.
 #[derive(Clone, Debug)]
 pub enum EngineChoice {
     /// sled, in a dedicated directory.

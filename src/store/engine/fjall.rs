@@ -37,7 +37,7 @@ pub struct FjallEngine {
     cache_capacity_bytes: u64,
     /// `None` after closing, or if reopening after a wipe failed.
     files: RwLock<Option<Files>>,
-    /// The number of remaining compaction rounds that may release disk space.
+    /// The number of compaction rounds that `reclaim_space` may still trigger to free disk space.
     reclaim_rounds: AtomicU8,
 }
 
@@ -60,14 +60,15 @@ const UNUSED_KEY: &[u8] = &[u8::MAX; 5];
 const L0_COMPACTION_TRIGGER: u8 = 8;
 /// With this many level-0 tables, compaction is falling behind.
 const L0_BACKLOG: usize = 12;
-/// With this many level-0 tables, ingestion waits a bounded time for compaction. fjall stalls
-/// batches by itself.
+/// With this many level-0 tables, bulk ingestion waits a bounded time for compaction. For ordinary
+/// write batches, fjall has its own write stall.
 const L0_STALL_TRIGGER: usize = 24;
-/// The journal size at which a flush is forced. A new journal is preallocated at half this size.
-/// Batches interleaved with ingestions would otherwise let it grow without bound.
+/// The size of fjall's journal at which its write buffer is forcibly flushed. A new journal file is
+/// preallocated at half this size. Without the limit, the journal would grow without bound when
+/// write batches alternate with bulk ingestions.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
-/// The number of compaction rounds after an ingestion. Each deletes the files that the previous
-/// round replaced.
+/// The number of compaction rounds needed to free disk space after a bulk ingestion. Each round
+/// deletes the files that the previous round replaced.
 const RECLAIM_ROUNDS: u8 = 2;
 /// The disk is considered full below this much free space, which is about what writing a table
 /// needs.
@@ -112,10 +113,10 @@ impl FjallEngine {
         self.files.read().clone().ok_or_else(|| StoreError::Engine("fjall is closed".into()))
     }
 
-    /// Triggers compactions and the deletion of obsolete files. It forces a flush of fjall's write
-    /// buffer, which schedules one compaction per worker. An ingestion alone is not enough: it
+    /// Triggers compactions and the deletion of obsolete files by forcing a flush of fjall's write
+    /// buffer, which schedules one compaction per worker. A bulk ingestion alone is not enough: it
     /// leaves the journal and replaced tables on disk, and schedules only one compaction, which
-    /// does nothing if another one is using the same tables.
+    /// does nothing if another compaction is using the same tables.
     fn request_compactions(rows: &Keyspace) -> fjall::Result<()> {
         rows.remove(UNUSED_KEY)?;
         rows.rotate_memtable().map(drop)
@@ -157,8 +158,8 @@ impl FjallEngine {
     }
 }
 
-/// Returns whether a background thread may have failed for lack of disk space. Its partial output
-/// has already been deleted, so some space can be free again.
+/// Returns whether the disk is nearly full, which may be why a background thread failed. The check
+/// allows some free space, because the thread's partial output has already been deleted.
 fn is_full(directory: &Path) -> bool {
     statvfs(directory).is_ok_and(|stat| stat.f_bavail * stat.f_frsize < FREE_BYTES_MIN)
 }
@@ -205,10 +206,9 @@ impl Ingest for FjallEngine {
                     None => ingestion.write_tombstone(&row[..])?,
                 }
             }
-            // After a kill, fjall replays the journal entries that are newer than all its tables,
-            // so the ingested tables must not vanish. The row with the applied index is never
-            // deleted, so compaction cannot drop these tables entirely together with their
-            // tombstones.
+            // After a crash, fjall replays the journal entries that are newer than all its tables.
+            // If compaction dropped the ingested tables entirely, older writes would be replayed.
+            // That cannot happen, because the row that holds the applied index is never deleted.
             ingestion.finish()?;
             self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
             let journal_grows = database.journal_disk_space()? > JOURNAL_BYTES_MAX;

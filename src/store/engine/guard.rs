@@ -55,8 +55,8 @@ fn indicates_corruption(error: &io::Error) -> bool {
         UnexpectedEof,
     };
     let Some(number) = error.raw_os_error() else {
-        // The engine created this error, or wrapped a system error as sled does. Only the kind is
-        // available.
+        // There is no errno: the engine created this error, or wrapped a system error as sled does.
+        // Classify the error by its kind alone.
         let environmental =
             [OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull];
         return !environmental.contains(&error.kind());

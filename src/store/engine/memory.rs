@@ -18,8 +18,8 @@ use super::{Engine, Ingest};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// The number of rows copied per lock acquisition. Visitors run without the lock, so they may call
-/// the engine.
+/// The number of rows that a scan copies per lock acquisition. The scan's callback runs without the
+/// lock, so it may call the engine.
 const SCAN_CHUNK_ROWS: usize = 128;
 
 #[derive(Default)]

@@ -42,7 +42,8 @@ pub struct SledEngine {
 #[derive(Clone)]
 struct Files {
     db: sled::Db,
-    /// sled's data file, opened before sled wrote anything.
+    /// A separate descriptor for syncing sled's data file. It is opened before sled writes
+    /// anything, so that it sees every writeback error.
     data: Arc<File>,
 }
 

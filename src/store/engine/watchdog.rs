@@ -15,8 +15,8 @@ use super::{Engine, Ingest};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// At most this much of the time between two checks counts toward a call being stuck. A longer gap
-/// means that the whole process was paused.
+/// The most time that one interval between checks can add to a call's time without progress. A
+/// longer interval means that the whole process was paused, not that the call is stuck.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
 /// Progress counters for the calls that modify an engine.

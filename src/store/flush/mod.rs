@@ -1,17 +1,16 @@
-//! Flushes frozen memtables to the engine, and deletes the rows of retired spaces (key prefixes
-//! that are no longer used).
+//! Flushes frozen memtables to the engine, and deletes the rows under discarded key prefixes.
 //!
 //! A flush takes the oldest memtable, or several if more are waiting, through the steps below. If
-//! the process is killed between any two steps, startup restores the engine to the state after a
-//! whole log entry.
-//! 1. All rows are written to the flush journal.
-//! 2. The rows are applied in sorted batches. The first batch also sets the flush-in-progress row.
-//!    The last batch removes that row and sets the marker row, which holds the applied index.
+//! the process is killed between any two steps, startup restores the engine to a log entry
+//! boundary.
+//! 1. All rows are written to the flush journal, a redo log.
+//! 2. The rows are applied in sorted batches. The first batch also sets a flush-in-progress row.
+//!    The last batch removes that row and updates the row that holds the applied index.
 //! 3. [`Engine::flush`] is called, because until then a kill may lose any suffix of the batches.
 //! 4. The journal is removed and the memtables are dropped.
 //!
 //! If the engine supports [`Ingest`], a large flush is a single atomic ingestion that includes the
-//! marker row.
+//! new applied index.
 
 pub(super) mod journal;
 pub(super) mod state;
@@ -36,18 +35,18 @@ use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
 use crate::store::small_file::is_full_disk;
 
-/// A batch ends once it holds this many bytes, regardless of its number of rows.
+/// A write batch for the engine is cut off at this many bytes, regardless of its number of rows.
 const BATCH_BYTES_MAX: usize = 1 << 20;
-/// The engine blocks readers while it applies a batch. Batches shrink after one takes longer than
-/// this.
+/// If the engine takes longer than this to apply a write batch, later batches are made smaller,
+/// because the engine blocks readers while it applies a batch.
 const BATCH_US_MAX: u64 = 8_000;
-/// Batches grow after one takes less time than this.
+/// If the engine applies a write batch in less time than this, later batches are made larger.
 const BATCH_US_MIN: u64 = 3_000;
 /// The minimum batch size, in rows.
 const BATCH_ROWS_MIN: usize = 16;
 
-/// An ingestion calls the throttling callback each time it has written this many rows, which take
-/// about a millisecond.
+/// A bulk ingestion calls the throttling callback each time it has written this many rows, which
+/// takes about a millisecond.
 const INGEST_CHUNK_ROWS: usize = 1024;
 
 /// The number of flushed rows added to the row cache per lock acquisition. It is small so that the
@@ -58,8 +57,8 @@ const CACHE_CHUNK_ROWS: usize = 16;
 /// that is larger. A single memtable is flushed regardless of its size.
 const COMBINED_BYTES_MAX: usize = 128 << 20;
 
-/// Memtables blocked by a frozen view are spilled to disk once this fraction of the memtable memory
-/// is in use, which is before write stalls begin.
+/// Memtables whose flush is blocked by a long-lived read view are spilled to disk once this
+/// fraction of the memtable memory limit is in use, which is before write stalls begin.
 const SPILL_THRESHOLD: f64 = 0.5;
 
 /// The result of one call to [`Store::flush_step`].
@@ -90,7 +89,8 @@ pub struct FlushLimits<'a> {
     /// Returns the index up to which the local transaction log is durable. See
     /// [`Store::flush_step`].
     pub log_durable: &'a dyn Fn() -> u64,
-    /// The maximum total size of memtables that are flushed together, and of one that is spilled.
+    /// The maximum total size of the memtables in one flush, and the maximum size of a spilled
+    /// memtable.
     pub bytes_max: usize,
     /// Called periodically during a long step with the time spent since the previous call. It may
     /// sleep to leave CPU and disk to other work, unless [`Store::flush_is_awaited`] is true.
@@ -176,10 +176,10 @@ impl Store {
         self.shared.record_corruption(self.shared.engine.reclaim_space())
     }
 
-    /// Performs one bounded unit of background work: flushes a batch of rows, purges a batch of
-    /// retired rows, or spills a memtable that a frozen view blocks. `log_durable` returns the
-    /// index up to which the local transaction log is durable. Memtables that end after it are not
-    /// flushed.
+    /// Performs one bounded unit of background work: flushes a batch of rows, deletes a batch of
+    /// discarded rows, or spills a memtable whose flush is blocked by a long-lived view.
+    /// `log_durable` returns the index up to which the local transaction log is durable. Memtables
+    /// with later entries are not flushed.
     ///
     /// The log's tail may be truncated, and the replacement entries reach the memtables before they
     /// reach the log. `log_durable` is therefore called under the memtable lock, while no memtable
@@ -232,7 +232,7 @@ impl Flusher {
         end: u64,
     ) -> FlushProgress {
         self.retired.extend(rows.filter_map(retired_space));
-        // Freeing their rows is slow, so it happens after the lock is released.
+        // Freeing the memtables is slow, so they are dropped after the lock is released.
         let mut memtables = shared.memtables.write();
         let gone: Vec<_> = (0..count).map_while(|_| memtables.pop_oldest()).collect();
         shared.unflushed.written.store(0, Ordering::Relaxed);
@@ -304,9 +304,9 @@ impl Flusher {
         Ok(FlushProgress::Worked)
     }
 
-    /// Deletes one batch of rows of a retired space (a discarded key prefix) from the engine. This
-    /// is safe while views exist: once the engine records the space as retired, every view sees it
-    /// as retired too.
+    /// Deletes one batch of rows under a discarded key prefix from the engine. This is safe while
+    /// read views exist: once the engine records the prefix as discarded, every view sees it as
+    /// discarded too.
     fn purge(&mut self, shared: &Shared) -> Result<FlushProgress, StoreError> {
         let Some(&space) = self.retired.first() else { return Ok(FlushProgress::Idle) };
         let (first, end) = space_range(space);
@@ -359,7 +359,8 @@ fn ingester_for<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn
     (many && longest <= engine.row_bytes_max()).then_some(engine)
 }
 
-/// Publishes flush progress: the engine has `rows` of `all` rows, from memtables of size `bytes`.
+/// Publishes flush progress: `rows` out of `all` rows have been written to the engine. `bytes` is
+/// the size of the memtables being flushed.
 fn report_progress(shared: &Shared, bytes: usize, rows: usize, all: usize) {
     let written_bytes = bytes as f64 * rows as f64 / all.max(1) as f64;
     shared.unflushed.written.store(written_bytes as usize, Ordering::Relaxed);
@@ -430,8 +431,8 @@ fn merged<'a>(older: Vec<ChangeRef<'a>>, newer: Vec<ChangeRef<'a>>) -> Vec<Chang
     all
 }
 
-/// If memtables use too much memory, moves to a file the oldest one whose flush is blocked by a
-/// frozen view. Returns `Idle` if there is nothing to spill.
+/// If memtables use too much memory, spills to a file the oldest memtable whose flush is blocked by
+/// a long-lived read view. Returns `Idle` if there is nothing to spill.
 fn spill(shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
     let Some(directory) = &shared.options.spill_directory else { return Ok(FlushProgress::Idle) };
     let memtable = {

@@ -11,8 +11,8 @@ use crate::store::rows::StoreError;
 #[derive(Default)]
 pub(in crate::store) struct Flusher {
     pub(super) current: Option<ActiveFlush>,
-    /// The spaces (key prefixes) that the engine records as discarded, and whose rows may still
-    /// have to be deleted.
+    /// The key prefixes that the engine records as discarded, and whose rows may still have to be
+    /// deleted.
     pub(super) retired: BTreeSet<u32>,
 }
 

@@ -1,26 +1,31 @@
 //! Distinguishes bulk rows, which memtables sort lazily, from rows that are always kept sorted.
 //!
-//! Each row key has a tag after its space (see `keyspace`). Bulk rows hold user keys and collection
-//! nodes. They are numerous and rarely scanned under the store's lock, so they stay unsorted until
-//! a scan needs them. The other rows, such as the expiry index, are usually few and are scanned by
-//! many log entries, so they are sorted on insertion.
+//! In a row key, the byte after the four-byte prefix is a tag that gives the kind of row (see
+//! `keyspace`). Bulk rows hold user keys and the B-tree nodes of collections. They are numerous and
+//! rarely scanned under the store's lock, so they stay unsorted until a scan needs them. The other
+//! rows, such as the expiry index, are usually few and are scanned by many log entries, so they are
+//! sorted on insertion.
 
-/// The tag of the rows that hold user keys.
+/// The tag (the row key's type byte) of the rows that hold user keys. Memtables sort these rows
+/// lazily.
 pub const BULK_TAG: u8 = b'K';
 
-/// The tag of the rows that hold collection nodes. They are bulk rows too, but are never scanned.
+/// The tag (the row key's type byte) of the rows that hold the B-tree nodes of collections. These
+/// rows are never scanned, so memtables sort them lazily too.
 pub const UNSCANNED_TAG: u8 = b'L';
 const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "the bulk tags must be adjacent");
 
 /// The offset of the tag, the byte that gives the kind of row, in a row key.
 const TAG_AT: usize = 4;
 
-/// Returns whether `row` is a bulk row, which holds a user key or a collection node.
+/// Returns whether `row` holds a user key or a collection's B-tree node. Memtables sort these
+/// "bulk" rows lazily.
 pub(in crate::store) fn is_bulk(row: &[u8]) -> bool {
     matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }
 
-/// Returns whether the range `first <= row < end` can contain a bulk row.
+/// Returns whether the range `first <= row < end` can contain a lazily sorted row, that is, a user
+/// key or a collection's B-tree node.
 pub(in crate::store) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
     if is_bulk(first) {
         return true;

@@ -3,12 +3,12 @@
 //! Rows are stored in a hash table. A sorted set of their keys is built only when a scan first
 //! needs it, because a sorted insertion doubles the cost of adding a row. A memtable that is never
 //! scanned is sorted once, when it is flushed. Overwriting a row touches only the hash table. Once
-//! the set exists, it holds the same keys as the table. Keys of non-bulk rows (see [`super::bulk`])
-//! are always kept in a separate sorted set.
+//! the set exists, it holds the same keys as the table. The keys of frequently scanned rows, such
+//! as the expiry index, are always kept in a separate sorted set (see [`super::bulk`]).
 //!
-//! The hash table is sharded. Rows are added under the write lock, and resizing a single table of
-//! 250,000 rows would block all readers for about 100 ms. A key's hash is computed once per lookup
-//! and is stored with the row.
+//! The hash table is sharded, because rows are added under the write lock, and resizing a single
+//! table of 250,000 rows would block all readers for about 100 ms. A key's hash is computed once
+//! per lookup and is stored with the row.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -215,7 +215,7 @@ struct Table {
 }
 
 impl Table {
-    /// Returns the shard for a hash. It uses bits that the shard's own table ignores.
+    /// Returns the shard for a hash, chosen by hash bits that the shard's own table does not use.
     fn shard_of(hash: u64) -> usize {
         (hash >> 40) as usize % SHARDS
     }
@@ -265,7 +265,7 @@ impl Changes {
         self.order();
     }
 
-    /// Returns whether the sorted set exists.
+    /// Returns whether the sorted set of all keys has been built.
     pub fn is_sorted(&self) -> bool {
         self.order.get().is_some()
     }
@@ -292,8 +292,9 @@ impl Changes {
         })
     }
 
-    /// Sets a row and returns the length of the previous value, if the row was present. A long
-    /// value must own its allocation; a short one is copied.
+    /// Sets a row and returns the length of the previous value, if the row was present. A short
+    /// value is copied. A long value is kept as it is, so it must not be a slice of a larger
+    /// buffer.
     pub fn insert(&mut self, changed: OwnedChange) -> Option<usize> {
         if let Some(old) = self.table.get_mut(changed.key()) {
             return Some(overwrite(&mut old.value, changed.value));
@@ -381,8 +382,8 @@ fn detach(value: Bytes) -> Bytes {
     if value.len() <= COPIED_BYTES_MAX { Bytes::copy_from_slice(&value) } else { value }
 }
 
-/// Writes a short value into the old value's buffer, if that has the same length and no other
-/// reader. The old buffer is already in the CPU cache, unlike a new allocation.
+/// Writes a short value into the old value's buffer, if that buffer has the same length and is not
+/// shared. The old buffer is already in the CPU cache, unlike a new allocation.
 fn reuse_buffer(old: Option<Bytes>, new: Option<&Bytes>) -> Option<Bytes> {
     let (old, new) = old.zip(new)?;
     if old.len() != new.len() || new.len() > COPIED_BYTES_MAX {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-/// The permanently empty ranges, at most one per space (four-byte key prefix).
+/// Key ranges that are known to stay empty, at most one per four-byte key prefix.
 #[derive(Default)]
 pub(in crate::store) struct EmptyRanges {
     /// Inclusive bounds of each range.
@@ -10,8 +10,8 @@ pub(in crate::store) struct EmptyRanges {
 }
 
 impl EmptyRanges {
-    /// Records that `first..=last` stays empty until its whole space (key prefix) is discarded.
-    /// Replaces the previous range of that space.
+    /// Records that `first..=last` stays empty until all rows with its four-byte key prefix are
+    /// discarded. Replaces the previous range with that prefix.
     pub fn note(&mut self, first: Bytes, last: Bytes) {
         assert!(
             first <= last,
@@ -23,7 +23,8 @@ impl EmptyRanges {
         self.ranges.push((first, last));
     }
 
-    /// Returns the start key for a scan from `first`, skipping an empty range that contains it.
+    /// Returns the key at which a scan from `first` can start: the end of the empty range that
+    /// contains `first`, or else `first` itself.
     pub fn first<'a>(&'a self, first: &'a [u8]) -> &'a [u8] {
         let range = self.ranges.iter().find(|(from, to)| *from <= *first && *first < *to);
         range.map_or(first, |(_, to)| to)
@@ -45,7 +46,7 @@ impl EmptyRanges {
         self.ranges.clear();
     }
 
-    /// Adds the ranges that an entry recorded.
+    /// Adds the empty ranges that were declared while a log entry was applied.
     pub fn extend(&mut self, of_entry: EmptyRanges) {
         of_entry.ranges.into_iter().for_each(|(first, last)| self.note(first, last));
     }

@@ -17,13 +17,15 @@ pub(in crate::store) struct Written {
     pub savepoint: u32,
 }
 
-/// The changes of one entry. Few entries scan, so the keys are sorted on the first scan and kept
-/// sorted afterwards.
+/// The uncommitted changes of one log entry. Few log entries scan rows, so the keys are not sorted
+/// until the first scan, and are kept sorted afterwards.
 #[derive(Default)]
 pub(in crate::store) struct EntryChanges {
-    /// In insertion order, so that committing a large entry reads memory sequentially.
+    /// The changes in insertion order, so that committing a large log entry reads memory
+    /// sequentially.
     rows: Vec<OwnedChange>,
-    /// Finds a key's position in `rows`. Its elements are small, so that it stays in the CPU cache.
+    /// Maps a key to its position in `rows`. The elements are small, so that the table stays in the
+    /// CPU cache.
     index: HashTable<Indexed>,
     order: OnceCell<BTreeSet<SortKey>>,
 }
@@ -76,7 +78,8 @@ impl EntryChanges {
         }
     }
 
-    /// Removes the most recently added row. Savepoints are rolled back in reverse order.
+    /// Removes `row`, which must be the most recently added row. That holds during a savepoint
+    /// rollback, which undoes writes in reverse order.
     pub fn remove_last(&mut self, row: &[u8]) {
         let key = HashedKey::new(row);
         assert!(

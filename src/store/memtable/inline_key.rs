@@ -14,7 +14,7 @@ pub(in crate::store) enum InlineKey {
         length: u8,
         bytes: [u8; INLINE_BYTES],
     },
-    /// Shared between the hash table and the sorted set.
+    /// A key on the heap, shared between a memtable's hash table and its sorted key set.
     Long(Arc<[u8]>),
 }
 

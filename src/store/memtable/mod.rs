@@ -1,8 +1,8 @@
 //! Memtables: the in-memory maps of changes that overlay the engine.
 //!
-//! Entries commit into the active memtable. When it is large enough, it is frozen and queued for
-//! flushing. A frozen memtable that cannot be flushed because of a frozen view may be spilled to a
-//! file.
+//! Log entries commit into the active memtable. When it is large enough, it is frozen and queued
+//! for flushing. A frozen memtable whose flush is blocked by a long-lived read view may be spilled
+//! to a file.
 
 pub(super) mod bulk;
 pub(super) mod changes;
@@ -29,13 +29,14 @@ use crate::store::rows::StoreError;
 
 /// The number of rows that can be sorted in about a millisecond.
 const QUICK_SORT_ROWS_MAX: usize = 4096;
-/// The size of the rows that can be sorted in about a millisecond.
+/// The total size of the rows that can be sorted in about a millisecond.
 const QUICK_SORT_BYTES_MAX: usize = 4 << 20;
-/// After a scan requests sorting, this many following memtables are sorted on insertion.
+/// After a scan has needed sorted keys, the next this many memtables keep their keys sorted on
+/// insertion.
 const PRESORTED_MEMTABLES: usize = 64;
 
-/// If an entry has more rows than this, its first rows have left the CPU cache by the time it
-/// commits, so the commit uses prefetching.
+/// If a log entry changes more rows than this, the first rows have left the CPU cache by the time
+/// it commits, so the commit uses prefetching.
 const CACHED_ROWS_MAX: usize = 1024;
 
 /// The approximate memory overhead per row.
@@ -182,10 +183,11 @@ pub(in crate::store) struct Memtables {
     /// Like `frozen_bytes`, but counting spilled memtables at their in-memory size.
     frozen_changes_bytes: usize,
     unflushed: Arc<UsageCounters>,
-    /// Ranges that are permanently empty as of `applied`. Older views must not use them.
+    /// Key ranges that are known to stay empty from index `applied` on, so that scans can skip
+    /// their tombstones. Views of an older index must not use them.
     pub empty: EmptyRanges,
-    /// The number of live frozen views at each log index. Entries after the lowest such index must
-    /// not be flushed, because these views read the engine.
+    /// The number of open long-lived views at each log index. Entries after the lowest such index
+    /// must not be flushed, because these views read the engine and would see the newer changes.
     pub pins: BTreeMap<u64, usize>,
     /// Incremented whenever the state is replaced. Views of an older generation are stale.
     pub generation: u64,

@@ -24,8 +24,8 @@ impl MemtableUsage {
         self.memory_bytes > self.memory_bytes_max
     }
 
-    /// Returns whether the limit is exceeded by more than the entries that are normally still in
-    /// flight when writes stall.
+    /// Returns whether the memory limit is exceeded by more than the usual overshoot, which comes
+    /// from log entries that are already in flight when a write stall begins.
     pub fn is_overfull(&self) -> bool {
         const IN_FLIGHT_BYTES: usize = 64 << 20;
         self.memory_bytes > self.memory_bytes_max.saturating_add(IN_FLIGHT_BYTES)

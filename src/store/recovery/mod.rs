@@ -102,10 +102,11 @@ impl Store {
         let mut opened = None;
         if reason_to_rebuild.is_none() {
             // Update the control file before touching the engine, so that only `close` records a
-            // clean stop. A missing file is not created until the engine is found to be empty;
-            // otherwise a kill here would hide that it was missing. While the engine opens, the
-            // file says that a rebuild is needed, because a corrupt length can make the engine
-            // abort on allocation, which would recur at every start.
+            // clean stop. While the engine opens, the file says that a rebuild is needed: a corrupt
+            // length field can make the engine abort the process on allocation, which would
+            // otherwise recur at every start. A missing control file is not created until the
+            // engine is found to be empty, because a crash here would then hide that the file was
+            // missing.
             if !missing {
                 let mark = RebuildReason::OpenInterrupted.to_string();
                 ControlState { mark, ..running.clone() }.write(&*control_file)?;
@@ -137,8 +138,7 @@ impl Store {
                 choice.delete_files()?;
                 journal.remove()?;
                 let engine = choice.open()?;
-                // An empty engine is the valid state at index 0, so the synced index restarts
-                // there.
+                // An empty engine is the valid state at index 0, so reset the synced index to 0.
                 let empty = ControlState { synced_index: 0, ..running };
                 empty.write(&*control_file)?;
                 (empty, engine, Flusher::default(), 0)

@@ -1,8 +1,9 @@
 //! Rebuilds the store incrementally from the rows of a snapshot.
 //!
-//! The control file is marked first and cleared last. A kill in between therefore leads to an empty
-//! engine and a new rebuild, never to a partial state. A rebuild that is stopped gracefully saves
-//! its progress, and the next rebuild from the same snapshot resumes there.
+//! A rebuild first sets a rebuild-in-progress flag in the control file, and clears the flag last. A
+//! kill in between therefore leads to an empty engine and a new rebuild, never to a partial state.
+//! A rebuild that is stopped gracefully saves its progress, and the next rebuild from the same
+//! snapshot resumes there.
 
 use std::sync::atomic::Ordering;
 
@@ -20,7 +21,7 @@ use crate::store::small_file::SmallFile;
 
 /// The size limit of one atomic write to the engine.
 const BATCH_BYTES: usize = 1 << 20;
-/// The size limit of an ingestion, for engines that support it.
+/// The size limit of one bulk ingestion, for engines that support ingestion.
 const INGESTED_BYTES: usize = 32 << 20;
 /// The approximate memory overhead per row.
 const ROW_OVERHEAD_BYTES: usize = 100;
@@ -99,9 +100,9 @@ impl Store {
         })
     }
 
-    /// Like [`Store::rebuild`], but resumable. The same `source` must always identify the same
-    /// rows. If a rebuild from it was stopped, this one continues with the row after
-    /// [`Rebuild::last`].
+    /// Like [`Store::rebuild`], but resumable. `source` identifies the snapshot, and the same
+    /// `source` must always mean the same rows. If an earlier rebuild from that snapshot was
+    /// stopped, the new rebuild continues with the row after [`Rebuild::last`].
     pub fn rebuild_from(&self, source: &[u8]) -> Result<Rebuild, StoreError> {
         let partial =
             self.shared.rebuild_progress.lock().take().filter(|partial| partial.source == source);
@@ -131,8 +132,8 @@ impl Store {
 }
 
 impl Rebuild {
-    /// Adds the next row. A row that is out of order, or whose key is reserved for the store's
-    /// internal rows, means that the source is corrupt.
+    /// Adds the snapshot's next row. Returns a corruption error if the row is out of order, or if
+    /// its key is reserved for the store's internal rows.
     pub fn push(&mut self, row: Bytes, value: &[u8]) -> Result<(), StoreError> {
         if self.last.as_ref().is_some_and(|last| *last >= row) {
             return Err(StoreError::Damaged("the snapshot's rows are not sorted".into()));
@@ -156,7 +157,7 @@ impl Rebuild {
         Ok(())
     }
 
-    /// Returns the last row key added by this rebuild or by the one that it resumes.
+    /// Returns the last row key added by this rebuild or by the stopped rebuild that it resumes.
     pub fn last(&self) -> Option<&Bytes> {
         self.last.as_ref()
     }

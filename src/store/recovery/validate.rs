@@ -61,7 +61,7 @@ pub(super) fn open_and_validate(
 }
 
 /// Completes an interrupted flush from its journal. Returns the engine's applied index, or the
-/// reason why the engine cannot be brought to the state after a whole log entry.
+/// reason why the engine cannot be restored to a log entry boundary.
 fn finish_flushing(
     engine: &dyn Engine,
     journal_file: &dyn SmallFile,

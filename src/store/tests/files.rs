@@ -237,7 +237,8 @@ fn fjall_with_flipped_bits_never_answers_wrongly() {
         files.sort();
         let path = &files[random.usize(..files.len())];
         let mut bytes = fs::read(path).expect("reads");
-        // fjall does not read the preallocated zeros.
+        // Corrupt only the used part of the file, because fjall does not read the preallocated
+        // zeros.
         let used = bytes.iter().rposition(|byte| *byte != 0).expect("is not empty");
         for _ in 0..3 {
             bytes[random.usize(0..=used)] ^= 1 << random.u8(0..8);

@@ -54,7 +54,7 @@ impl Persistent {
         self.open_with(options(), boot_id)
     }
 
-    /// Opens a store that spills every memtable blocked by a view.
+    /// Opens a store that spills every memtable whose flush is blocked by a long-lived view.
     fn open_spilling(&self, directory: &Path) -> (Store, Opened) {
         let spill_directory = Some(directory.to_owned());
         let options = StoreOptions { spill_directory, memtables_bytes_max: 0, ..options() };
