@@ -5,7 +5,7 @@
 //! between their files. The order of the tables determines the member ids when the cluster is
 //! bootstrapped.
 //!
-//! Every mistake is refused with the file, the line and a suggested fix. The file is read only at
+//! Every error is reported with the file, the line and a suggested fix. The file is read only at
 //! startup, so a change requires a restart.
 
 use std::fmt;
@@ -59,10 +59,10 @@ pub struct Config {
 /// The `[cluster]` table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterConfig {
-    /// The cluster's name. Nodes with a different one are refused.
+    /// The cluster's name. Connections from nodes with a different cluster name are refused.
     pub id: String,
-    /// How long followers promise not to elect another leader. This determines the pause after a
-    /// master fails.
+    /// How long followers promise not to elect another leader. This determines how long the cluster
+    /// is unavailable after its master fails.
     pub lease: Duration,
     /// How many bytes the log grows between snapshots (`snapshot_every`).
     pub snapshot_every_bytes: u64,
@@ -109,7 +109,8 @@ pub struct NodeConfig {
     pub cache_bytes: Option<u64>,
     /// The storage engine.
     pub engine: EngineKind,
-    /// The number of I/O threads for clients. `None` derives it from the number of processors.
+    /// The number of I/O threads, including the one that runs consensus. `None` derives the number
+    /// from the number of processors.
     pub io_threads: Option<u8>,
     /// Whether the obsolete key `keep_awake` is present. It has no effect.
     pub has_keep_awake: bool,

@@ -5,22 +5,27 @@
 //! cluster in one thread and several clusters in parallel. Any module may check for a fault, but
 //! its correct behaviour must not depend on this module.
 
-/// The faults. Each variant describes what the node then does wrong.
+/// The faults that can be injected. Each variant describes what the node does wrong when that fault
+/// is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// A partly synchronized follower adopts the leader's ballot, and so outranks a longer log.
+    /// A follower marks its log with the new leader's ballot before it has caught up with that
+    /// leader, so its log wins elections against longer logs.
     HalfSyncedOutranks,
     /// A node that lost its disk votes immediately.
     WipedNodeVotes,
     /// The leader counts its own vote before its log is synced.
     VoteBeforeSync,
-    /// A restarted node promises immediately, although it may have granted a lease.
+    /// A restarted node promises a ballot immediately, although a lease that it granted before the
+    /// restart may still be valid.
     NoWaitAfterRestart,
-    /// The leader measures its lease from the heartbeat's reply instead of from the heartbeat.
+    /// The leader measures its lease from when a heartbeat's reply arrives instead of from when the
+    /// heartbeat was sent.
     LeaseFromReply,
-    /// The master serves clients before its own first entry is applied.
+    /// A new master serves clients before the first log entry of its leadership is applied.
     ServesBeforeEstablished,
-    /// A delayed log synchronization truncates entries that were acknowledged after it.
+    /// A delayed log synchronization message from the leader makes a follower truncate entries that
+    /// it has acknowledged since the message was sent.
     LateSyncTruncates,
     /// The transaction log treats corruption in its middle as a torn tail.
     CorruptionTreatedAsTornTail,
@@ -28,12 +33,13 @@ pub enum Bug {
     PromiseBeforeDisk,
     /// A follower's vote is sent before the entries are durable.
     AcceptedBeforeDisk,
-    /// A candidate asks for promises before its own is durable, and so reuses the ballot after a
-    /// power failure.
+    /// A candidate asks for promises before its own promise is durable, and so reuses the ballot
+    /// after a power failure.
     BallotReused,
     /// A follower accepts entries of a ballot below its promise.
     AcceptsLowerBallot,
-    /// A candidate leads with its own log, regardless of the promises.
+    /// A candidate becomes leader with its own log, even if a promise reports a more up-to-date
+    /// log.
     AdoptsOwnLog,
     /// A follower promises another ballot during a lease that it granted.
     PromisesDuringLease,
@@ -42,13 +48,15 @@ pub enum Bug {
     /// A leader nominates its successor, which counts as releasing the lease, and continues to
     /// serve.
     NominatesWhileServing,
-    /// Writes that a handover paused are refused, but still proposed when this node leads again.
+    /// Writes that were paused during a leadership transfer get an error reply, but are still
+    /// proposed when this node becomes leader again.
     RefusedWritesProposedLater,
     /// A leader is elected with one promise less than a majority.
     MinorityElects,
-    /// An entry is chosen although a zone does not have it.
+    /// An entry is chosen although no node in one of the zones has it.
     ZoneIgnored,
-    /// A node that lost its disk reuses its previous incarnation.
+    /// A node that lost its disk reuses its previous incarnation number, so its peers cannot detect
+    /// the loss.
     IncarnationReused,
     /// Entries are applied before they are chosen.
     AppliesBeforeChosen,
@@ -56,12 +64,13 @@ pub enum Bug {
     ProposedWriteReportedRefused,
     /// A master serves reads after its lease has expired, until it learns that it was deposed.
     LeaseEndIgnored,
-    /// A blocked command is proposed again while it is already in flight.
+    /// The command of a blocked client, such as BLPOP, is proposed again while its first proposal
+    /// is still in flight.
     ServedTwice,
     /// A disconnected client stays in the queue of blocked clients, and is served.
     DisconnectedWaiterServed,
-    /// When a blocked stream consumer needs a log entry only to be added to its group, the command
-    /// of an older, idle consumer is proposed repeatedly.
+    /// When a blocked XREADGROUP needs a log entry only to add its consumer to the group, the
+    /// command of an older, idle consumer is proposed repeatedly instead.
     IdleWaiterProposed,
     /// A blocked client loses its timeout once its command has been proposed and applied.
     WaiterTimeoutLost,
@@ -79,59 +88,70 @@ pub enum Bug {
     TransactionReadsUntracked,
     /// A deleted field still counts towards the length of its collection.
     RemovedStillCounted,
-    /// When two tree nodes of a collection are merged, one is lost.
+    /// When two B-tree nodes of a collection are merged, one of them is lost.
     MergedTreeNodeLost,
-    /// A sorted set member's new score is written to only one of the set's two trees.
+    /// A sorted set member's new score is written to only one of the set's two B-trees (by member
+    /// and by score).
     ScoreInOneTree,
-    /// The tree nodes of a large collection remain after it is deleted.
+    /// The B-tree nodes of a large collection remain in the store after the collection is deleted.
     DeletedCollectionLeaks,
-    /// A read is served from a view that was taken before the current leadership.
+    /// A read is served from a view of the store that was taken before this node's current
+    /// leadership began.
     ViewOfEarlierMastership,
-    /// A new master sets the log clock to its wall clock, although its voters are synchronized.
+    /// A new master sets the log clock, which timestamps entries, to its own wall clock, although
+    /// the nodes that elected it know the log clock's current time.
     NewMasterJumpsToWallClock,
-    /// The log clock jumps to the master's wall clock instead of slewing by 10%.
+    /// The log clock, which timestamps entries, jumps to the master's wall clock instead of
+    /// approaching it by running at most 10% faster or slower.
     ClockSlewsAtOnce,
-    /// A read decides expiry by the local clock instead of the log clock.
+    /// A read decides whether a key has expired by the node's local clock instead of the replicated
+    /// log clock.
     ExpiryUsesLocalClock,
-    /// EXEC compares watched versions before it is proposed, not when it is applied.
+    /// EXEC checks its watched keys for changes before it is proposed, instead of when it is
+    /// applied.
     WatchComparedEarly,
     /// A client is sent an extra reply that belongs to none of its requests.
     ReplyOfClockItemSent,
-    /// The replies of one entry go to the wrong clients.
+    /// The replies to the commands in one log entry go to the wrong clients.
     RepliesSwapped,
     /// A read does not wait for the writes before it on its connection.
     ReadOvertakesWrite,
-    /// The store's applied index is flushed with the first rows of a memtable instead of the last.
+    /// A memtable flush writes the applied index together with the first rows instead of the last
+    /// rows.
     IndexBeforeRows,
-    /// The store's applied index is one behind its rows, so that an entry is applied twice.
+    /// The store records an applied index that is one entry behind its data, so that an entry is
+    /// applied twice.
     IndexBehindRows,
-    /// A snapshot's index is one entry ahead of its rows.
+    /// A snapshot records an index that is one entry ahead of the data that it contains.
     SnapshotAheadOfItsRows,
-    /// A snapshot's index is two entries behind its rows, so a node that installs it applies them
-    /// twice.
+    /// A snapshot records an index that is two entries behind the data that it contains, so a node
+    /// that installs it applies those entries twice.
     SnapshotBehindItsRows,
     /// Unacknowledged messages are not retransmitted.
     UnansweredNotResent,
     /// The leader sends a follower everything at once, ignoring the flow control window.
     WindowIgnored,
-    /// A lease release is accepted from any node.
+    /// A message that releases a lease is accepted from any node, not only from the lease holder.
     ReleaseFromAnyNode,
     /// A snapshot found at startup counts as durable, although its rename may not be.
     SnapshotRenameNotSynced,
     /// A failed sync is retried, and the retry's success is trusted.
     FailedSyncRetried,
-    /// SCAN continues from another node's cursor.
+    /// SCAN accepts a cursor that another node issued, and continues from an unrelated position.
     CursorOfAnotherNode,
     /// SCAN returns keys that were created after it started.
     ScanReturnsNewKeys,
-    /// An overwritten key gets a new creation index, so SCAN misses it.
+    /// Overwriting a key resets the log index at which it was created, so a SCAN in progress skips
+    /// it as a new key.
     OverwrittenKeyIsNew,
-    /// The deletion of a large range also hides keys that were set in it afterwards.
+    /// The background deletion of a large key range also hides keys that were set in that range
+    /// after the deletion began.
     RemovalHidesNewerKeys,
-    /// Each round of a large range deletion misses one row, which reappears when the deletion ends.
+    /// Each step in the background deletion of a large key range misses one row, which reappears
+    /// when the deletion ends.
     RemovalSkipsRows,
-    /// A candidate adopts the chosen index of a promise, although its own log has different entries
-    /// there.
+    /// A candidate adopts the chosen index that a promise reports, although its own log has
+    /// different entries up to that index.
     ChosenIndexAdoptedUnchecked,
     /// A node that lost its disk stops waiting for old leases to end as soon as one leader releases
     /// its lease, although the node's earlier incarnation may have granted a lease to another
@@ -144,26 +164,29 @@ pub enum Bug {
     LeasesUseSlewedClock,
     /// A recovered node adopts the members of the old cluster from a node that still knows them.
     RecoveredNodeJoinsOldCluster,
-    /// `recover` ranks survivors by the length of their logs.
+    /// `arakoon recover` compares the surviving nodes by log length alone, ignoring ballots.
     RecoveryPrefersLongestLog,
-    /// `recover` leaves out the entries that the survivor does not know to be chosen.
+    /// `arakoon recover` discards the entries that the surviving node does not know to be chosen.
     RecoveryDropsTail,
-    /// TIME in a script returns the node's time instead of the entry's.
+    /// TIME in a script returns the node's local time instead of the log entry's timestamp.
     ScriptUsesLocalTime,
-    /// The order of `pairs` in a script depends on the node.
+    /// The iteration order of Lua's `pairs` in a script differs between nodes.
     ScriptUsesLocalOrder,
-    /// `math.random` is seeded by the node, not by the entry.
+    /// Lua's `math.random` is seeded from node-local state instead of from the log entry.
     ScriptUsesLocalSeed,
-    /// A transaction that hits a limit is refused, but its earlier writes stay.
+    /// A transaction that exceeds a resource limit fails, but its earlier writes are not rolled
+    /// back.
     LimitKeepsWrites,
-    /// A command that did not fit in its entry's budget is reported as refused, but is still
-    /// proposed again.
+    /// A command that is deferred because its log entry has used up its work budget gets an error
+    /// reply, but is still proposed again.
     DeferredAndRefused,
-    /// A node that skipped a command after a panic continues without asking the others.
+    /// A node that skipped a command because it panicked continues without confirming that the
+    /// other nodes skipped it too.
     SkipNotConfirmed,
     /// The lowest bit of the result of an exponentiation in a script depends on the node.
     ScriptUsesLocalRounding,
-    /// The cluster version is upgraded although a learner does not support the new version.
+    /// The cluster version is upgraded although a learner (a non-voting member) does not support
+    /// the new version.
     GateIgnoresLearner,
     /// The version that a node reported still counts towards an upgrade after its connections have
     /// closed.
@@ -194,8 +217,9 @@ pub fn plant_panics(panics: bool) {
     PANICS.set(panics);
 }
 
-/// Panics after a command has run, as a bug in it would: if `plant_panics` asks for it, or if an
-/// argument equals the environment variable `ARAKOON_PLANTED_PANIC`. Does nothing in a release.
+/// Simulates a bug in a command by panicking after the command has run. It panics if `plant_panics`
+/// is enabled, or if an argument equals the environment variable `ARAKOON_PLANTED_PANIC`. Does
+/// nothing in a release.
 #[inline]
 pub fn panic_if_planted(args: &[bytes::Bytes]) {
     #[cfg(feature = "planted-bugs")]
@@ -213,8 +237,8 @@ pub fn panic_if_planted(args: &[bytes::Bytes]) {
     let _ = args;
 }
 
-/// Sleeps for two seconds, as a slow disk would, if the row ends with the value of the environment
-/// variable `ARAKOON_PLANTED_SLOW_READ`. Does nothing in a release.
+/// Sleeps for two seconds, as a slow disk would, if the row's key ends with the value of the
+/// environment variable `ARAKOON_PLANTED_SLOW_READ`. Does nothing in a release.
 #[inline]
 pub fn delay_read_if_planted(row: &[u8]) {
     #[cfg(feature = "planted-bugs")]

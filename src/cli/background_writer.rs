@@ -56,7 +56,7 @@ enum Item {
 }
 
 impl BackgroundWriter {
-    /// Starts the thread. `gap` formats the marker for a number of dropped lines.
+    /// Starts the writer thread. `gap` formats the notice that reports how many lines were dropped.
     pub fn start(output: File, gap: fn(u64) -> String) -> io::Result<BackgroundWriter> {
         let shared = Arc::new(Shared {
             state: Mutex::default(),
@@ -148,8 +148,8 @@ impl Shared {
         }
     }
 
-    /// Returns whether the whole line was written. A retry continues where the error occurred, so a
-    /// temporarily full disk leaves no partial lines.
+    /// Writes a line, retrying after errors, and returns whether all of it was written. A retry
+    /// continues where the error occurred, so a temporarily full disk leaves no partial lines.
     fn write(&self, state: &mut MutexGuard<State>, output: &mut File, line: &[u8]) -> bool {
         let mut left = line;
         while !left.is_empty() {

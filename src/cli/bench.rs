@@ -82,7 +82,7 @@ pub struct Outcome {
     pub elapsed: Duration,
     /// The latencies of all clients.
     pub totals: Totals,
-    /// The longest time without an acknowledged write. `None`: the mix has no writes.
+    /// The longest time without an acknowledged write, or `None` if the workload has no writes.
     pub write_gap_max: Option<Duration>,
     /// The number of failed commands by the first word of the error. Lost connections count as
     /// `closed` or `timeout`.

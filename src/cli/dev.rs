@@ -25,23 +25,23 @@ mod layout;
 
 use children::Children;
 
-/// How long to wait for a master before the table is printed without one.
+/// How long to wait for a master to be elected before the table of nodes is printed anyway.
 const MASTER_WITHIN: Duration = Duration::from_secs(15);
 /// How long nodes may take to stop after SIGTERM before they are killed.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
-/// How long the exit may wait for a slow reader of the output.
+/// How long the process waits at exit for a slow reader to consume its output.
 const OUTPUT_WITHIN: Duration = Duration::from_secs(1);
 /// The interval at which exited processes and the nodes' roles are polled.
 const POLL_EVERY: Duration = Duration::from_millis(50);
-/// The most log lines that are buffered until the table is printed.
+/// The most log lines of the nodes that are held back until the table of nodes has been printed.
 const BUFFERED_LINES_MAX: usize = 1000;
 
 /// A message from another thread to the main thread.
 enum Event {
     /// A node wrote a line.
     Line { index: usize, line: String },
-    /// The first reports in which all nodes reply and one is the master, or the last reports before
-    /// the timeout.
+    /// The status of each node. It is sent once, when all nodes reply and one of them is the
+    /// master, or when the wait for a master times out.
     Roles(Vec<Result<Report, String>>),
     /// Ctrl-C, SIGTERM or SIGHUP.
     Stop,
@@ -81,7 +81,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
 struct Dev {
     members: Vec<MemberInfo>,
     directories: Vec<String>,
-    /// Lines that are buffered until the table is printed. `None` afterwards.
+    /// Log lines that are held back until the table of nodes has been printed. `None` afterwards.
     buffered: Option<VecDeque<String>>,
     colours: bool,
     output: BackgroundWriter,
@@ -93,8 +93,8 @@ impl Dev {
         events: &Receiver<Event>,
         children: &mut Children,
     ) -> anyhow::Result<ExitCode> {
-        // An exit is reported with a short delay, so that the node's last lines are printed before
-        // it.
+        // A node's exit is reported after a short delay, so that its last log lines are printed
+        // first.
         let mut exits = VecDeque::new();
         loop {
             match events.recv_timeout(POLL_EVERY) {
@@ -201,11 +201,11 @@ impl Dev {
         self.print_buffered();
     }
 
-    /// Prints a node's line, or buffers it until the table is printed.
+    /// Prints a node's log line, or buffers it if the table of nodes has not been printed yet.
     fn show(&mut self, index: usize, line: &str) {
         let name = &self.members[index].name;
         let text = if self.colours {
-            // These six colours are readable on both black and white.
+            // These six ANSI colours are readable on both black and white backgrounds.
             format!("\x1b[{}m{name}\x1b[0m | {line}", 31 + index % 6)
         } else {
             format!("{name} | {line}")

@@ -19,7 +19,7 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use super::background_writer::{BackgroundWriter, Unwritten};
 use crate::server::shared::UnwrittenLog;
 
-/// How long the exit may wait for a slow reader of the log.
+/// How long the process waits at exit for a slow reader to consume the log.
 const FINISH_WITHIN: Duration = Duration::from_secs(1);
 
 static LOG: OnceLock<BackgroundWriter> = OnceLock::new();
@@ -45,14 +45,15 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         .compact()
         .with_env_filter(filter)
         .with_writer(|| writer.clone())
-        // The subscriber would report them on stderr, and panic if that cannot be written.
+        // The subscriber would report its internal errors on stderr, and panic if stderr cannot be
+        // written.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal())
         .try_init()
         .map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
 }
 
-/// Formats the log line that replaces dropped lines.
+/// Formats the log line that reports how many lines were dropped.
 fn gap(lines: u64) -> String {
     let mut time = String::new();
     // The line is useful even without a time.
@@ -82,7 +83,8 @@ pub fn write_final_message(text: &str) {
     }
 }
 
-/// Prints a panic like the standard hook, which could block forever on a stalled reader of the log.
+/// Prints a panic through the log queue. It replaces the standard hook, which could block forever
+/// if the reader of stderr has stalled.
 pub fn log_panic(panic: &PanicHookInfo) {
     let thread = std::thread::current();
     let mut text = format!("thread '{}' {panic}", thread.name().unwrap_or("<unnamed>"));

@@ -5,12 +5,12 @@ use std::os::fd::AsFd;
 use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Descriptors reserved for everything but clients: the log, snapshots, peers and the store. The
-/// store keeps up to 256 files open, and more during a merge.
+/// File descriptors reserved for everything but clients: the log, snapshots, peers and the store.
+/// The store keeps up to 256 files open, and more during a compaction.
 const OTHER_FILES: u64 = 600;
 
-/// Raises the soft limit as far as needed and allowed. Returns how many of the `wanted` clients
-/// fit.
+/// Raises the soft limit on open files as far as needed and allowed. Returns how many of the
+/// `wanted` clients fit within that limit.
 pub fn clients_allowed(wanted: usize) -> usize {
     let needed = needed(wanted);
     let limit = getrlimit(Resource::Nofile);

@@ -1,4 +1,5 @@
-//! `arakoon recover`: starts a new cluster from one survivor after a majority is permanently lost.
+//! `arakoon recover`: starts a new cluster from one surviving node after a majority is permanently
+//! lost.
 //!
 //! This file reports to the operator, `server::startup::survivors` compares the nodes, and
 //! `node::disaster_recovery` rewrites the directory.
@@ -24,11 +25,11 @@ use crate::transaction_log;
 
 /// How often progress is logged.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
-/// The last second that RFC 3339 can express.
+/// The last second that RFC 3339 can express, in ms since the epoch.
 const TIME_MS_MAX: u64 = 253_402_300_799_000;
 
-/// Compares the survivors. With `--yes` it recovers this node, unless another one may have later
-/// writes.
+/// Compares the logs of the surviving nodes. With `--yes`, recovers the cluster from this node,
+/// unless another node may have later writes.
 pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let options = ServerOptions::for_node(Config::load(&args.config)?, &args.node, &args.config)?;
     let (config, name) = (&options.config, &args.node);
@@ -53,7 +54,8 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         Ok(((lock, usable), own.with_context(no_data)?))
     });
     if let (Err(_), Ok((_, own))) = (&no_master, &surveyed) {
-        // The operator needs this rank to judge a survivor that reappeared after the recovery.
+        // A master is running, so recovery is refused. Still show where this node's log ends, so
+        // that the operator can assess an old node that has reappeared after a recovery.
         print(&describe(name, own))?;
     }
     no_master?;
@@ -95,7 +97,8 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     let kept =
         disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
             .context("the recovery failed, but no data was lost; fix the cause and run it again")?;
-    // Only empty directories remain there, so a failure is harmless.
+    // The staging directory now contains only empty directories, so a failure to remove it is
+    // harmless.
     let _ = std::fs::remove_dir_all(dir.join(STAGING));
     print(&format!(
         "{name} is now the first node of a new cluster of {names}. The old data is kept in {}.\n{next}",

@@ -99,23 +99,23 @@ fn host() -> Host {
 fn abort_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         if engine_panic_is_caught() {
-            return; // The store turns it into a more informative error.
+            return; // The store catches this panic and returns a clearer error.
         }
         if crate::node::panics::panic_is_contained() {
             return logging::log_panic(panic);
         }
-        // This comes first, because logging may block on a slow reader.
+        // Record the panic before logging it, because logging may block on a slow reader.
         record_engine_thread_panic();
         logging::log_panic(panic);
         std::process::abort();
     }));
 }
 
-/// Asks the kernel to kill this process when the parent's thread that started it ends.
+/// Asks the kernel to kill this process when the thread of the parent process that started it ends.
 ///
-/// The signal is SIGKILL, because the nodes of a killed `dev` must exit at once, and a node
-/// survives a kill at any time. The parent may have died before the request, which shows as a
-/// different parent pid.
+/// The signal is SIGKILL, because the nodes must exit at once when `arakoon dev` is killed, and a
+/// node can recover from being killed at any point. If the parent died before this request, the
+/// parent pid has changed, and an error is returned.
 fn exit_with_parent(parent: i32) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))
         .context("cannot set the parent death signal")?;

@@ -27,7 +27,7 @@ last log entries that it has stored, knows to be committed, and has applied. LAG
 entries that it has yet to apply. LEASE is the time left until the master must renew its lease.
 ";
 
-/// A member with its report, or with the reason why it is unreachable.
+/// A member with the status that it reported, or with the reason why it is unreachable.
 struct QueriedNode {
     member: MemberInfo,
     report: Result<Report, String>,
@@ -44,8 +44,8 @@ struct ClusterStatus {
     nodes: Vec<QueriedNode>,
 }
 
-/// Prints the status. It succeeds only if there is a master with a quorum and no node's data
-/// differs.
+/// Prints the status. The exit code indicates success only if there is a master with a quorum and
+/// no node reports that its data differs from another node's.
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let members = match (&args.target.config, &args.target.connect) {
         (Some(file), _) => query::config_members(&Config::load(file)?),
@@ -91,7 +91,8 @@ impl ClusterStatus {
         self.master().is_some_and(|(_, status)| status.has_quorum)
     }
 
-    /// Returns the names of the nodes that report a history conflict or a snapshot mismatch.
+    /// Returns the names of the nodes that report that their log contradicts the master's, or that
+    /// their snapshot differs from another node's.
     fn inconsistent(&self) -> Vec<&str> {
         let nodes = self.reachable().filter(|(_, status)| status.health.data_differs());
         nodes.map(|(member, _)| member.name.as_str()).collect()

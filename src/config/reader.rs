@@ -47,7 +47,8 @@ const NODE_KEYS: &[&str] = &[
     "keep_awake",
 ];
 
-/// Keys with two names: the preferred one, and an older one that keeps working.
+/// Config keys that have two names, as pairs of the preferred name and an older name that is still
+/// accepted.
 const ALIASES: &[(&str, &str)] = &[("snapshot_every", "head_every")];
 
 const KIB: u64 = 1024;
@@ -55,7 +56,7 @@ const MIB: u64 = 1024 * KIB;
 const GIB: u64 = 1024 * MIB;
 const TIB: u64 = 1024 * GIB;
 
-/// The same limit as in Redis.
+/// The upper bound of `io_threads`, which is the same as in Redis.
 const IO_THREADS_MAX: u8 = 128;
 
 /// The longest node name, cluster id or zone, in bytes.

@@ -14,8 +14,8 @@ use super::handshake_state::ClusterDescription;
 /// to apply back-pressure, but must not wait for another frame.
 pub type OnFrame = Arc<dyn Fn(NodeId, Incarnation, Channel, Bytes) + Send + Sync>;
 
-/// Called when this node has no cluster yet and a bootstrapped node lists the same members in a
-/// different order.
+/// Called when this node has not joined a cluster yet, and a peer that has joined lists the same
+/// members in a different order.
 pub type OnMemberOrderMismatch = Arc<dyn Fn(ClusterDescription) + Send + Sync>;
 
 /// The settings of the peer transport.

@@ -57,8 +57,8 @@ pub(super) fn take_frame(buffer: &mut BytesMut, bytes_max: usize) -> io::Result<
     if length > COPY_BYTES_MAX {
         return Ok(Some(buffer.split_to(HEADER_BYTES + length).freeze().slice(HEADER_BYTES..)));
     }
-    // Copy small payloads. A slice would keep the whole read buffer alive for one small entry, and
-    // each read would need a new buffer.
+    // Copy small payloads. A slice would keep the whole read buffer alive for the sake of one small
+    // payload, and each read would then need a new buffer.
     let payload = Bytes::copy_from_slice(&buffer[HEADER_BYTES..HEADER_BYTES + length]);
     buffer.advance(HEADER_BYTES + length);
     Ok(Some(payload))

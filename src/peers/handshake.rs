@@ -62,7 +62,8 @@ pub(super) struct Hello {
     pub(super) incarnation: Incarnation,
     pub(super) to: NodeId,
     pub(super) channel: Channel,
-    /// Nodes of cluster version 0 send `None`.
+    /// The dialer's description of its cluster. Nodes that support only cluster version 0 send
+    /// `None`.
     pub(super) description: Option<ClusterDescription>,
 }
 
@@ -70,7 +71,8 @@ pub(super) struct Hello {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Reply {
     pub(super) verdict: Verdict,
-    /// Nodes of cluster version 0 send `None`.
+    /// The acceptor's description of its cluster. Nodes that support only cluster version 0 send
+    /// `None`.
     pub(super) description: Option<ClusterDescription>,
 }
 

@@ -11,8 +11,9 @@ use super::config::PeersConfig;
 use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, Membership, NodeId};
 
-/// If neither node knew its cluster's identity during the handshake, the connection is reopened
-/// this long after this node learns the identity, so that the two can compare theirs.
+/// If neither node knew its cluster's identity during the handshake, this node reconnects this long
+/// after it learns the identity, so that the two nodes can check that they belong to the same
+/// cluster.
 const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
 
 /// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
@@ -67,8 +68,8 @@ impl HandshakeState {
     }
 
     /// Completes when a connection must repeat its handshake. `ours` and `theirs` are the cluster
-    /// identities that the two nodes sent in the last one. If this node learns its cluster's
-    /// identity only afterwards, the peer may turn out to belong to another cluster.
+    /// identities that the two nodes sent in the previous handshake. If this node learns its
+    /// cluster's identity only afterwards, the peer may turn out to belong to another cluster.
     pub(super) async fn handshake_outdated(&self, ours: Option<u128>, theirs: Option<u128>) {
         let mut identity = self.identity.subscribe();
         // This cannot fail, because `self` holds the sender.
@@ -76,8 +77,8 @@ impl HandshakeState {
         match theirs {
             Some(_) if theirs == known => std::future::pending().await,
             Some(_) => {}
-            // Most likely both nodes have just bootstrapped the cluster, so avoid disrupting its
-            // first election.
+            // Most likely both nodes have just bootstrapped the cluster. Wait before reconnecting,
+            // to avoid disrupting its first election.
             None => tokio::time::sleep(REPEAT_HANDSHAKE_AFTER).await,
         }
     }
@@ -91,7 +92,8 @@ impl HandshakeState {
         }
     }
 
-    /// Records an incarnation of a peer, and returns the newest one seen so far.
+    /// Records a peer's incarnation number, and returns the highest number seen from that peer so
+    /// far.
     pub(super) fn note_incarnation(&self, from: NodeId, incarnation: Incarnation) -> Incarnation {
         let Some(peer) = self.peer(from) else { return incarnation };
         let mut newest = peer.newest_incarnation.lock();

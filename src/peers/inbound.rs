@@ -69,8 +69,8 @@ pub(super) struct Inbound {
     pub(super) on_frame: OnFrame,
     /// Indexed by member id, then by channel.
     pub(super) slots: Vec<[ConnectionSlot; Channel::COUNT]>,
-    /// Wakes the outgoing connections to a peer when that peer dials this node. Indexed like
-    /// `slots`.
+    /// Signalled when a peer dials this node, so that the outgoing connections to that peer end
+    /// their reconnect backoff. Indexed by member id, then by channel.
     pub(super) peers_seen: Vec<[Arc<Notify>; Channel::COUNT]>,
     pub(super) stopping: watch::Receiver<bool>,
     pub(super) log_limit: LogLimit,
@@ -176,8 +176,9 @@ impl Inbound {
         Ok(hello)
     }
 
-    /// Detects two processes that use the same node name, and returns the reason to refuse the one
-    /// with the lower incarnation. Otherwise they would keep replacing each other's connections.
+    /// Detects two processes that use the same node name, and returns the reason to refuse the
+    /// process with the lower incarnation number (the older data directory). Otherwise they would
+    /// keep replacing each other's connections.
     fn duplicate_name(&self, hello: &Hello) -> Option<String> {
         let newest = self.handshake_state.note_incarnation(hello.from, hello.incarnation);
         let is_connected =

@@ -42,7 +42,7 @@ pub(super) struct Outbound {
     pub(super) to: NodeId,
     pub(super) channel: Channel,
     pub(super) queue: Arc<Queue>,
-    /// This node's incarnation. A change causes a reconnect.
+    /// This node's incarnation number, which is sent in the handshake. A change causes a reconnect.
     pub(super) incarnation: watch::Receiver<Incarnation>,
     /// Once this is true, the task writes the queued frames and ends.
     pub(super) stopping: watch::Receiver<bool>,
@@ -148,9 +148,9 @@ impl Outbound {
     }
 
     fn record_refusal(&self, reason: &str, description: Option<ClusterDescription>) {
-        // Member ids follow the order that the cluster stored at bootstrap. If this node has no
-        // cluster yet and its config only lists the members in another order, report the stored
-        // order instead of a refusal.
+        // Member ids follow the member order that the cluster stored at bootstrap. If this node has
+        // not joined a cluster yet and its config differs only in that order, pass the stored order
+        // to the callback instead of recording a refusal.
         if let Some(description) = description
             && description.identity.is_some()
             && self.handshake_state.identity().is_none()

@@ -19,16 +19,17 @@ use crate::net::WriteHalf;
 
 /// The size limit of one batch of writes, unless a single frame is larger.
 const BATCH_BYTES: usize = 1024 * 1024;
-/// The largest payload that is written directly. Larger frames hold many clients' entries and are
-/// left to the connection's task, so that the driver can start its own disk write first.
+/// The largest payload that the caller of `push` writes to the socket itself. Larger frames hold
+/// many clients' writes and are left to the connection's task, so that the consensus loop can start
+/// its own disk write first.
 const DIRECT_WRITE_BYTES_MAX: usize = 1024;
 
-/// An item in the queue.
+/// An element of the outgoing queue: a whole frame, or the rest of a partly written frame.
 #[derive(Debug)]
 pub(super) enum Piece {
     /// A frame's payload, without the header.
     Frame(Bytes),
-    /// The unwritten remainder of a frame that was partly written directly.
+    /// The rest of a frame of which `push` could write only a part to the socket.
     Remainder(Bytes),
 }
 
@@ -46,10 +47,10 @@ struct State {
     /// The stream, or `None` while disconnected.
     writer: Option<WriteHalf>,
     pieces: VecDeque<Piece>,
-    /// The size of all pieces that are queued or being written.
+    /// The size in bytes of all frames that are queued or being written.
     bytes: usize,
     dropped_frames: u64,
-    /// A reusable buffer for encoding a frame that is written directly.
+    /// A reusable buffer for encoding a frame that `push` writes straight to the socket.
     frame_buffer: BytesMut,
 }
 
@@ -108,7 +109,8 @@ impl Queue {
         true
     }
 
-    /// Waits until the queue has pieces, then removes a batch of the oldest. Cancel safe.
+    /// Waits until the queue is not empty, then removes the oldest frames, up to `BATCH_BYTES`.
+    /// Cancel safe.
     pub(super) async fn take(&self) -> Vec<Piece> {
         loop {
             let batch = self.take_waiting();
@@ -119,7 +121,7 @@ impl Queue {
         }
     }
 
-    /// Removes a batch of the oldest pieces without waiting.
+    /// Removes the oldest frames, up to `BATCH_BYTES`, without waiting.
     fn take_waiting(&self) -> Vec<Piece> {
         let mut state = self.state.lock();
         let mut bytes = 0;

@@ -362,8 +362,8 @@ async fn nodes_with_different_cluster_identities_refuse_each_other() {
     }
 }
 
-/// The bootstrapped node's order determines the member ids. An empty node with another order must
-/// learn it.
+/// The member order of the bootstrapped node determines the member ids. An empty node whose config
+/// has a different order must learn the bootstrapped node's order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_empty_node_learns_the_member_order() {
     let (listeners, config) = listeners(2).await;
@@ -389,8 +389,8 @@ async fn an_empty_node_learns_the_member_order() {
     drop(peers);
 }
 
-/// A second process uses the name n2 with another disk. Its incarnation is higher, so it replaces
-/// the first.
+/// A second process uses the name n2 with another disk. Its incarnation number is higher, so it
+/// replaces the first process.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_older_of_two_nodes_with_one_name_is_refused() {
     let (mut nodes, config) = start_all(2).await;

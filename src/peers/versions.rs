@@ -23,7 +23,8 @@ pub struct PeerVersions {
     open: Vec<Open>,
 }
 
-/// A guard that keeps a connection's version registered until it is dropped.
+/// While this guard exists, the cluster version that a peer reported on one connection stays
+/// registered.
 #[derive(Debug)]
 pub struct CountedVersion {
     open: Open,
@@ -43,8 +44,8 @@ impl PeerVersions {
     }
 
     /// Returns the reason to refuse a node that supports only `version`, if the cluster's version
-    /// is higher. An old program checks the version only in log entries, so it would install a
-    /// newer snapshot and then apply entries by the old rules.
+    /// is higher. An old release checks the cluster version only in log entries, so it would
+    /// install a newer snapshot and then apply entries with outdated semantics.
     pub fn reason_to_refuse(&self, name: &str, version: u16) -> Option<String> {
         let cluster = *self.cluster.borrow();
         (version < cluster && !plants(Bug::OldNodeLoadsNewSnapshot)).then(|| {
@@ -61,8 +62,8 @@ impl PeerVersions {
         let _ = self.cluster.subscribe().wait_for(|cluster| *cluster > version).await;
     }
 
-    /// Registers the version of a connection that both sides have accepted. `node` must be a
-    /// member.
+    /// Registers the highest cluster version that a peer reported on a connection that both sides
+    /// have accepted. `node` must be a member.
     pub fn count(&self, node: NodeId, version: u16) -> CountedVersion {
         let open = self.open[usize::from(node.0)].clone();
         if plants(Bug::GateTrustsClosedLink) {
@@ -72,8 +73,9 @@ impl PeerVersions {
         CountedVersion { open, version }
     }
 
-    /// Returns the highest version that a peer supports, or `None` while it is not connected. If
-    /// connections from two of its processes overlap, the lower version counts.
+    /// Returns the highest cluster version that a peer supports, or `None` while it is not
+    /// connected. If connections from two processes of that peer are open at once, returns the
+    /// lower version.
     pub fn of(&self, node: NodeId) -> Option<u16> {
         self.open.get(usize::from(node.0))?.lock().iter().copied().min()
     }

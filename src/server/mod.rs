@@ -2,8 +2,8 @@
 //!
 //! [`Server`] starts all parts. A [`connection`] reads a client's requests on one of the I/O
 //! [`threads`], and passes them to its [`Session`]. The session is a state machine that turns
-//! requests into replies and submissions. It has no socket, thread or clock, and reaches the node
-//! only through [`Backend`], so the simulator runs the same code that serves real clients.
+//! requests into replies and into writes to propose. It has no socket, thread or clock, and reaches
+//! the node only through [`Backend`], so the simulator runs the same code that serves real clients.
 //! [`Shared`] holds the state that all sessions have in common.
 
 pub mod backend;

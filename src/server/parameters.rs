@@ -21,7 +21,8 @@ use crate::server::NodeInfo;
 use crate::server::pubsub::tracking;
 use crate::server::status::hello;
 
-/// Redis' default, which is below the usual idle timeouts of load balancers and NAT.
+/// The default of `tcp-keepalive`, as in Redis. It is below the usual idle timeouts of load
+/// balancers and NAT.
 const KEEPALIVE_DEFAULT_S: i64 = 300;
 
 /// The settings that CONFIG SET can change, and two values that are set at startup.
@@ -37,7 +38,7 @@ pub struct Parameters {
     acl_log_entries_max: AtomicI64,
     hz: AtomicI64,
     busy_threshold_ms: AtomicI64,
-    /// `client-output-buffer-limit`
+    /// The value of the setting `client-output-buffer-limit`.
     pub output_limits: Arc<SharedOutputLimits>,
     /// The thresholds for Redis' internal encodings, which have no effect here; see [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
@@ -142,7 +143,7 @@ struct Sources<'a> {
 
 /// How CONFIG SET treats a setting.
 enum Change {
-    /// It cannot be set, as in Redis.
+    /// The setting is immutable, as it is in Redis.
     Immutable,
     /// Redis allows changing this setting, but this server accepts only its current value.
     Fixed,

@@ -33,7 +33,8 @@ pub struct Shared {
     pub blocked: Arc<Blocked>,
     /// The settings that CONFIG SET changes.
     pub parameters: Parameters,
-    /// The thread to which the driver passes work for clients, so that heartbeats are not delayed.
+    /// The thread that does client-related work on behalf of the consensus thread, so that
+    /// heartbeats are not delayed.
     pub relay: Relay,
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
@@ -43,7 +44,7 @@ pub struct Shared {
     pub(super) cursors: Mutex<Cursors>,
     pub(super) clock: Clock,
     pub(super) cluster_version: KnownVersion,
-    /// Seeds each session's random generator, together with its client id.
+    /// Each session seeds its random generator from this value and its client id.
     pub(super) seed: u64,
     unwritten_log: fn() -> UnwrittenLog,
 }
@@ -82,8 +83,8 @@ impl Shared {
         self
     }
 
-    /// Sets the function that tells INFO how many lines of the diagnostic log are queued or were
-    /// dropped.
+    /// Sets the function from which INFO gets the numbers of queued and dropped diagnostic log
+    /// lines.
     pub fn with_log(mut self, unwritten: fn() -> UnwrittenLog) -> Shared {
         self.unwritten_log = unwritten;
         self

@@ -1,4 +1,4 @@
-//! Writes every key once before a load, so that GET finds values of the right size.
+//! Writes every key once before the benchmark starts, so that GET finds values of the right size.
 
 use std::time::{Duration, Instant};
 
@@ -16,8 +16,8 @@ use crate::net::Stream;
 const KEYS_MAX: u64 = 50;
 /// The most bytes of values per MSET, unless a single value is larger.
 const BYTES_MAX: u64 = 1024 * 1024;
-/// The fill fails after this long without progress, which is longer than an election or a restart
-/// takes.
+/// Writing the initial keys fails after this long without progress. The timeout is longer than an
+/// election or a restart takes.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why an MSET was not acknowledged.

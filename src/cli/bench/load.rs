@@ -16,7 +16,8 @@ use super::mix::{self, Kind, Mix};
 use super::{BenchArgs, replies};
 use crate::net::Stream;
 
-/// The timeout of a pipeline. It is longer than any timeout of the server.
+/// How long a client waits for the replies to a pipeline. It is longer than any timeout of the
+/// server.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after a retryable error, so that errors do not dominate the load.
@@ -31,7 +32,7 @@ pub struct Plan {
     keys: u64,
     value_size: usize,
     seed: u64,
-    /// The mean time between two pipelines of one client. `None`: no rate limit.
+    /// The mean time between two pipelines of one client, or `None` if there is no rate limit.
     interval: Option<Duration>,
     /// The start of the measurement. Commands sent earlier are warm-up.
     pub begin: Instant,
@@ -110,7 +111,7 @@ pub struct Shared {
     /// The number of commands that succeeded, including the warm-up.
     pub answered: AtomicU64,
     errors: Mutex<BTreeMap<String, u64>>,
-    /// One set of histograms per thread. One per client would cost a megabyte each.
+    /// One set of histograms per thread. A set per client would cost a megabyte for each client.
     totals: Vec<Mutex<Totals>>,
     started: Instant,
     write_last_ns: AtomicU64,
@@ -187,7 +188,7 @@ impl Shared {
     }
 }
 
-/// Runs one client until the end of the plan.
+/// Runs one client until the benchmark ends.
 pub async fn client(plan: std::sync::Arc<Plan>, shared: std::sync::Arc<Shared>, number: u32) {
     let mut random = fastrand::Rng::with_seed(plan.seed.wrapping_add(u64::from(number) << 32));
     let value: Vec<u8> = (0..plan.value_size).map(|_| random.alphanumeric() as u8).collect();
@@ -195,8 +196,8 @@ pub async fn client(plan: std::sync::Arc<Plan>, shared: std::sync::Arc<Shared>, 
     let mut connection: Option<Connection> = None;
     let mut request = BytesMut::new();
     let mut kinds = Vec::with_capacity(plan.pipeline);
-    // Reading the clock costs more than building a request, so the end of one exchange is used as
-    // the start of the next.
+    // Reading the clock costs more than building a request, so the time at which one pipeline
+    // completed is used as the send time of the next.
     let mut now = Instant::now();
     let mut due = now;
     while now < plan.end {
@@ -276,8 +277,8 @@ struct Connection {
     /// The index of the server's address.
     position: usize,
     buffer: BytesMut,
-    /// Fires when a pipeline may have timed out. It is reset only then, because most pipelines
-    /// finish much earlier.
+    /// A timer that fires when a pipeline may have timed out. It is reset only after it fires, not
+    /// for every pipeline, because most pipelines finish long before the timeout.
     overdue: Pin<Box<Sleep>>,
 }
 
@@ -339,7 +340,8 @@ impl Connection {
     }
 }
 
-/// Waits until the deadline, with a timer that may be set for an earlier time.
+/// Waits until the deadline. `timer` may still be set for an earlier time, in which case it is
+/// reset when it fires.
 async fn sleep_until_deadline(timer: &mut Pin<Box<Sleep>>, deadline: tokio::time::Instant) {
     timer.as_mut().await;
     while timer.deadline() < deadline {
@@ -393,7 +395,8 @@ impl Refusal {
         let mut words = text.split(' ');
         match words.next()? {
             "MOVED" => words.nth(1).map(|address| Refusal::Moved(address.to_string())),
-            // This is the redirect when `redis_cluster` is off.
+            // A replica redirects clients with READONLY instead of MOVED when `redis_cluster` is
+            // off.
             "READONLY" => words.next_back().map(|address| Refusal::Moved(address.to_string())),
             "CLUSTERDOWN" | "LOADING" | "TRYAGAIN" | "UNCERTAIN" => Some(Refusal::Retryable),
             _ => None,

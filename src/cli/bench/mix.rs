@@ -1,4 +1,4 @@
-//! The mix of commands in a load.
+//! The mix of commands that a benchmark sends.
 
 use std::str::FromStr;
 

@@ -4,14 +4,14 @@
 /// One reply at the start of a buffer.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Found<'a> {
-    /// Its length in bytes.
+    /// The length of the reply in bytes.
     pub length: usize,
     /// The text of an error, without the `-` and the line ending.
     pub error: Option<&'a [u8]>,
 }
 
 /// Returns the first reply in `bytes`, or `None` if it is incomplete. Fails on malformed input, and
-/// on types that no command of the load returns (arrays and RESP3).
+/// on reply types that no benchmark command returns (arrays and RESP3 types).
 pub fn first(bytes: &[u8]) -> Result<Option<Found<'_>>, NotAReply> {
     let Some(end) = bytes.iter().position(|byte| *byte == b'\n') else {
         return if bytes.len() > LINE_BYTES_MAX { Err(NotAReply) } else { Ok(None) };
@@ -32,7 +32,7 @@ pub fn first(bytes: &[u8]) -> Result<Option<Found<'_>>, NotAReply> {
     }
 }
 
-/// The bytes are not a valid reply to any command of the load.
+/// The bytes are not a valid reply to any command that the benchmark sends.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NotAReply;
 

@@ -1,4 +1,4 @@
-//! Formats the results of a load as text or JSON.
+//! Formats the results of a benchmark as text or JSON.
 
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};

@@ -11,7 +11,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::config::Config;
 
-/// One process per node, in the order of the config. Dropping this kills those that still run.
+/// One child process per node, in the order of the config. Dropping this value kills the processes
+/// that are still running.
 pub struct Children {
     nodes: Vec<Node>,
 }
@@ -36,8 +37,8 @@ impl Children {
             if let Some(log) = log {
                 command.args(["--log", log]);
             }
-            // In a separate process group, Ctrl-C reaches only `dev`, which then stops the nodes
-            // gracefully.
+            // Put the node in its own process group, so that Ctrl-C reaches only `arakoon dev`,
+            // which then stops the nodes gracefully.
             let process = command
                 .process_group(0)
                 .stdin(Stdio::null())

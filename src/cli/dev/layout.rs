@@ -11,7 +11,8 @@ use crate::config::Config;
 
 /// Distance between a node's client port and its peer port.
 const PEER_PORT_OFFSET: u16 = 500;
-/// How long to wait for the ports. The nodes of a `dev` that was just killed may still hold them.
+/// How long to wait for the ports to become free. The nodes of an `arakoon dev` that was just
+/// killed may still hold them.
 const PORTS_FREE_WITHIN: Duration = Duration::from_secs(1);
 const FILE_NAME: &str = "cluster.toml";
 
@@ -92,8 +93,9 @@ mod tests {
         DevArgs { nodes, port, dir: dir.to_path_buf(), no_redis_cluster: false }
     }
 
-    /// Returns the first of three free ports whose peer ports are free, too. They are below the
-    /// ephemeral range, where other tests could take one at any time.
+    /// Returns the first of three consecutive free ports whose peer ports are also free. The ports
+    /// are chosen below the ephemeral range, because other tests may take an ephemeral port at any
+    /// time.
     fn free_port() -> u16 {
         let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
         let is_fit = |first: &u16| (*first..*first + 3).all(|port| free(port) && free(port + 500));

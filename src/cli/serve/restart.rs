@@ -22,8 +22,9 @@ pub fn exec_self() -> std::io::Error {
     command.args(arguments).exec()
 }
 
-/// Returns the path to execute. If an upgrade has replaced the file, this is still the old program,
-/// because the operator decides when the new one starts.
+/// Returns the path through which to re-execute the running program. If an upgrade has replaced the
+/// file, the path still refers to the old program, because the operator decides when the new
+/// version starts.
 fn program(running: &Path) -> PathBuf {
     // For a deleted file the link ends in " (deleted)", so that path does not exist.
     let file = std::fs::read_link(running).ok().filter(|file| file.exists());

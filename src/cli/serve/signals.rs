@@ -36,12 +36,13 @@ impl StopSignals {
     }
 }
 
-/// While this guard exists, a stop signal ends the process. A rebuild of the store saves its
-/// progress first.
+/// While this guard exists, SIGTERM or SIGINT ends the process. If the store is being rebuilt, the
+/// rebuild saves its progress first.
 pub struct ExitWhileLoading(JoinHandle<()>);
 
 impl ExitWhileLoading {
-    /// Starts watching for signals. Other [`StopSignals`] still receive them.
+    /// Starts watching for SIGTERM and SIGINT. Other [`StopSignals`] instances still receive these
+    /// signals.
     pub fn start(stop: EarlyStop) -> anyhow::Result<ExitWhileLoading> {
         let mut signals = StopSignals::new()?;
         Ok(ExitWhileLoading(tokio::spawn(async move {
@@ -67,9 +68,9 @@ pub fn exit_while_loading() -> ! {
     logging::exit(0)
 }
 
-/// Ignores signals that would end the process by default. Tools send them to reopen log files or to
-/// reload a config, and a closing terminal sends SIGHUP. SIGQUIT still ends the process at once,
-/// with a core dump if those are enabled.
+/// Ignores signals that would end the process by default. Tools send them to make a server reopen
+/// its log files or reload its config, and a closing terminal sends SIGHUP. SIGQUIT still ends the
+/// process at once, with a core dump if core dumps are enabled.
 pub fn ignore_other_signals() -> anyhow::Result<()> {
     for (kind, name) in [
         (SignalKind::hangup(), "SIGHUP"),
@@ -83,8 +84,8 @@ pub fn ignore_other_signals() -> anyhow::Result<()> {
             }
         });
     }
-    // A write to a closed pipe or beyond the file size limit also fails with an error, which is
-    // enough.
+    // Ignore SIGPIPE and SIGXFSZ silently. A write to a closed pipe or beyond the file size limit
+    // also returns an error, which the caller handles.
     for number in [process::Signal::PIPE, process::Signal::XFSZ] {
         let kind = SignalKind::from_raw(number.as_raw());
         drop(signal(kind).with_context(|| format!("cannot handle {number:?}"))?);

@@ -18,8 +18,8 @@ pub const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Report {
     /// The decoded status.
     pub status: NodeInfo,
-    /// The fields as the node sent them. `status --json` passes them on, whichever release the node
-    /// runs.
+    /// The INFO fields exactly as the node sent them. `status --json` prints these, so it shows all
+    /// fields of whichever release the node runs.
     pub fields: RawFields,
 }
 

@@ -18,8 +18,8 @@ pub(super) fn describe(nodes: &[(&str, Option<&NodeInfo>)]) -> String {
     };
     let nodes: Vec<String> = nodes.iter().map(node).collect();
     let mut text = format!("Cluster version {version}; highest supported: {}.\n", nodes.join(", "));
-    // The master decides on the upgrade. While it runs an older release, any newer node names it as
-    // the obstacle.
+    // The master decides when to upgrade, so prefer its report. If the master runs an older
+    // release, use the report of a newer node, which says that the master blocks the upgrade.
     let informed = statuses().filter(|status| status.versions.current == Some(version));
     let best = informed.max_by_key(|status| (status.versions.supported, status.is_master()));
     if let Some(upgrade) = best.and_then(|status| status.versions.upgrade.as_ref()) {

@@ -1,5 +1,5 @@
-//! Collects the [`NodeInfo`] of a running node from the driver's status, the store and the file
-//! system.
+//! Collects the [`NodeInfo`] of a running node from the status of its consensus loop (the driver),
+//! the store and the file system.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -24,8 +24,8 @@ impl NodeBackend {
         self.trouble_of(&*self.handle.status()?)
     }
 
-    /// Returns whether the node has had no leader since it started, and no peer refuses its
-    /// handshake.
+    /// Returns whether the node has had no leader since it started, and no handshake with a peer
+    /// has been refused.
     pub fn waits_for_first_leader(&self) -> bool {
         self.handle.status().is_none_or(|status| status.followed_until_us == 0)
             && self.membership.ids().all(|node| self.services.peers.refusal(node).is_none())
@@ -62,7 +62,7 @@ impl NodeBackend {
             events: counts.events(),
             ..self.topology_status(status.as_deref())
         };
-        // Each view of the store is released before the next call that takes the store's lock.
+        // Each read view of the store is dropped before the next call that locks the store.
         let script_limits = ScriptLimits::read(&store.read()).unwrap_or_default();
         let memtables_bytes = store.unflushed().memory_bytes as u64;
         let base = NodeInfo { script_limits, memtables_bytes, ..base };
@@ -98,7 +98,7 @@ impl NodeBackend {
         self.with_snapshots(node, &status)
     }
 
-    /// Returns the part of the status that says where the nodes are and which is the master.
+    /// Returns the part of the status that holds the nodes' addresses and identifies the master.
     fn topology_status(&self, status: Option<&Status>) -> NodeInfo {
         let own_id = self.membership.own_id();
         let other = status.and_then(|status| status.master).filter(|master| *master != own_id);
@@ -113,8 +113,8 @@ impl NodeBackend {
         }
     }
 
-    /// Returns the current master. If the status names this node, its lease is checked again,
-    /// because it may have expired since the driver published that status.
+    /// Returns the current master. If `status` names this node as the master, the lease is checked
+    /// again, because it may have expired since `status` was published.
     fn master(&self, status: &Status) -> Option<NodeId> {
         let is_own = status.master == Some(self.membership.own_id());
         status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)

@@ -1,7 +1,8 @@
-//! Runs long reads one at a time, because each may need a lot of memory.
+//! Runs long reads (read commands that are too expensive for an I/O thread) one at a time, because
+//! each may need a lot of memory.
 //!
-//! A few long reads wait here for their turn, each blocking a thread. Any further ones wait in
-//! their connections and occupy no thread.
+//! A few long reads wait here for the lock, each blocking a thread. Any further long reads wait in
+//! their connection tasks and occupy no thread.
 
 use std::time::Duration;
 
@@ -9,20 +10,20 @@ use parking_lot::FairMutex;
 
 use super::refusal::ClientRefusal;
 
-/// How often a waiting read checks whether it was killed, the node has lost its lease, or a script
-/// is busy.
+/// How often a read that waits for the lock checks whether its client was killed, the node has lost
+/// its lease, or a script has exceeded the busy threshold.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// The queue of a node's long reads.
+/// The lock that lets only one expensive read command run at a time.
 #[derive(Default)]
 pub(super) struct LongReads {
     turn: FairMutex<()>,
 }
 
 impl LongReads {
-    /// Runs `read` if its turn comes within [`CHECK_EVERY`]. Otherwise returns
+    /// Runs `read` if the lock can be acquired within [`CHECK_EVERY`]. Otherwise returns
     /// [`ClientRefusal::TryAgain`], so that the session can decide whether to keep waiting. That
-    /// refusal never reaches a client.
+    /// error never reaches a client.
     pub fn read<T>(
         &self,
         read: impl FnOnce() -> Result<T, ClientRefusal>,

@@ -1,4 +1,4 @@
-//! The interface between sessions and their node.
+//! The interface through which client sessions access their node.
 
 mod collect_status;
 pub mod handover;
@@ -15,16 +15,17 @@ use super::status::NodeInfo;
 use crate::node::{Outcome, TrackingClients};
 use crate::store::{Rows, StoreError};
 
-/// A node, as its sessions see it. Only [`Backend::with_rows_for_long`] and
-/// [`Backend::sort_memtables`] may block, so sessions call those two off the I/O threads.
+/// The operations that a node offers to its client sessions. Only [`Backend::with_rows_for_long`]
+/// and [`Backend::sort_memtables`] may block, so sessions do not call those two on an I/O thread.
 pub trait Backend: Send + Sync {
-    /// Calls `read` once with a view of the applied state, which contains each entry completely or
-    /// not at all. Returns the index of the last entry in the view.
+    /// Calls `read` once with a view of the store, in which each log entry is either fully applied
+    /// or not at all. Returns the index of the last log entry applied in that view.
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
-    /// Like [`Backend::with_rows`], but with a frozen view that does not block writes. Long reads
-    /// run one at a time. [`ClientRefusal::TryAgain`] means that `read` has not had its turn yet,
-    /// and the caller decides whether to keep waiting.
+    /// Like [`Backend::with_rows`], but for expensive reads: the view is a point-in-time view that
+    /// does not block writes. Such reads run one at a time. [`ClientRefusal::TryAgain`] means that
+    /// `read` was not called because another read is still running, and the caller decides whether
+    /// to keep waiting.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
     /// Returns whether the memtables are sorted by key, or soon will be. Scans need sorted
@@ -32,15 +33,15 @@ pub trait Backend: Send + Sync {
     /// [`StoreError::WouldWait`]. A session checks this before it submits a write that scans.
     fn is_in_order(&self) -> bool;
 
-    /// Sorts the memtables. It may take a while, but blocks only its callers.
+    /// Sorts the memtables by key. This may take a while, but blocks only the calling threads.
     fn sort_memtables(&self);
 
-    /// Checks that this node is the master, that its lease holds now, and that a view at
-    /// `view_index` belongs to its current leadership. An earlier view may lack writes that another
-    /// master acknowledged meanwhile.
+    /// Checks that this node is the master, that its lease is valid now, and that a view of the
+    /// store at log index `view_index` dates from its current leadership. An older view may lack
+    /// writes that another master has acknowledged.
     ///
-    /// It must be called AFTER the view was read and before the reply is sent, which proves that
-    /// the view was current. Pass `u64::MAX` if nothing was read.
+    /// Call this AFTER reading from the view and before sending the reply, which proves that the
+    /// view was current. Pass `u64::MAX` if nothing was read.
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal>;
 
     /// Checks that READONLY reads may be served: this node leads or follows a leader, or did so
@@ -50,9 +51,9 @@ pub trait Backend: Send + Sync {
     /// Checks cheaply whether a write can succeed. The proposal may still be refused.
     fn may_write(&self) -> Result<(), ClientRefusal>;
 
-    /// Returns the timestamp that the master would give an entry now, in ms since the epoch. A
-    /// request to advance the log clock that is submitted after this call moves the clock at least
-    /// this far.
+    /// Returns the timestamp that the master would give a log entry now, in ms since the epoch.
+    /// These timestamps drive the log clock, by which keys expire. A request to advance that clock,
+    /// submitted after this call, moves it to at least the returned time.
     fn stamp_ms(&self) -> u64;
 
     /// Returns the current time of day according to the clock that timestamps log entries, in ms
@@ -67,19 +68,19 @@ pub trait Backend: Send + Sync {
     /// Returns the node's status, without the memory and CPU usage of the process.
     fn info(&self) -> NodeInfo;
 
-    /// Returns the status including the usage of the process. Reading that takes longer than most
-    /// commands, so only commands that show it call this.
+    /// Returns the node's status, including the memory and CPU usage of the process. Reading the
+    /// usage is slower than most commands, so only commands that show it call this method.
     fn info_with_process(&self) -> NodeInfo {
         self.info()
     }
 
-    /// Requests a snapshot. After `Ok`, one of the next log entries asks all nodes to write one. No
-    /// such entry is proposed if this node loses its leadership first, or while an earlier snapshot
-    /// request is still in progress on this node.
+    /// Requests a snapshot. After `Ok`, one of the next log entries tells all nodes to write a
+    /// snapshot. No such entry is proposed if this node loses its leadership first, or while an
+    /// earlier snapshot request is still in progress on this node.
     fn write_snapshot(&self) -> Result<(), ClientRefusal>;
 
-    /// Requests an upgrade to at least this cluster version. `Ok` means that the master is about to
-    /// propose it, and [`ClientRefusal::TryAgain`] says what blocks it.
+    /// Requests an upgrade of the cluster to at least `version`. `Ok` means that the master is
+    /// about to propose the upgrade, and [`ClientRefusal::TryAgain`] says what blocks it.
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal>;
 
     /// Starts a graceful shutdown of this node. A master transfers its leadership first.
@@ -105,25 +106,25 @@ pub struct Synced {
     pub others: Vec<u64>,
 }
 
-/// A client's writes to propose. Each *item* is one unit of a log entry, such as a command or a
-/// transaction, encoded by `command::batch`. The outcome is either one reply per item or one
-/// refusal for all of them.
+/// A client's writes, ready to be proposed. They consist of *items*: commands or transactions
+/// encoded by `command::batch`. The outcome is either one reply per item or one error for all
+/// items.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientSubmission {
     /// The encoded items (such as commands and transactions), concatenated.
     pub items: Bytes,
     /// The number of items.
     pub count: u32,
-    /// The estimated size of their replies in bytes; see `command::size_estimate`.
+    /// The estimated total size of the replies, in bytes; see `command::size_estimate`.
     pub charge: usize,
-    /// Records which of the items were sent by clients that use CLIENT TRACKING.
+    /// Records which of the commands and transactions came from clients that use CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
 }
 
 impl ClientSubmission {
-    /// Converts this submission to the driver's type. `read_at_us` is when the request was read
-    /// from the client, in microseconds since boot. `respond` is called exactly once with the
-    /// outcome.
+    /// Converts this submission to the type that the consensus loop (the driver) accepts.
+    /// `read_at_us` is when the request was read from the client, in microseconds since boot.
+    /// `respond` is called exactly once with the outcome.
     pub fn for_driver(
         self,
         read_at_us: u64,

@@ -1,4 +1,4 @@
-//! The [`Backend`] of a node with a driver, which real servers and the simulator use.
+//! The [`Backend`] implementation for a running node. Both real servers and the simulator use it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub struct NodeServices {
     pub snapshots: Option<SnapshotDirectory>,
     /// The connections to the other nodes.
     pub peers: Arc<PeerOutbox>,
-    /// The queues that carry outcomes to the I/O threads.
+    /// The queues that carry the results of writes back to the I/O threads.
     pub outcomes: Arc<Outcomes>,
 }
 
@@ -104,10 +104,10 @@ impl NodeBackend {
         self.shutdown.notified().await;
     }
 
-    /// Submits a client's writes to the driver. The outcome is sent to `to` through the queue of
-    /// the client's I/O thread, `thread`. If `to` is dropped without a value, the outcome is
-    /// unknown. The `permit`, which makes pushes and pops take turns while clients are blocked, is
-    /// released when the outcome is known.
+    /// Submits a client's writes to the consensus loop. The outcome is sent to `to` through the
+    /// queue of the client's I/O thread, `thread`. If `to` is dropped without a value, the outcome
+    /// is unknown. The `permit`, which keeps list pushes and pops from overlapping while clients
+    /// are blocked on keys, is released when the outcome is known.
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
@@ -115,8 +115,8 @@ impl NodeBackend {
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
     ) {
-        // A submission with a permit may come from another thread, and other writes wait for it, so
-        // it wakes the driver at once.
+        // A submission that holds a permit delays other writes and may come from another thread, so
+        // wake the consensus loop immediately instead of batching the wakeup.
         let is_urgent = permit.is_some();
         let outcomes = self.services.outcomes.clone();
         let respond = Box::new(move |outcome| {
@@ -131,8 +131,8 @@ impl NodeBackend {
         self.services.outcomes.note_submitted(thread);
     }
 
-    /// Submits writes to the driver. `respond` runs on the thread that learns the outcome, usually
-    /// the apply thread.
+    /// Submits writes to the consensus loop. `respond` runs on the thread that determines the
+    /// outcome, usually the apply thread.
     pub fn propose(&self, submission: ClientSubmission, respond: Respond) {
         let respond =
             Box::new(move |outcome: node::Outcome| respond(outcome.map_err(ClientRefusal::from)));

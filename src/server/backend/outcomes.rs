@@ -1,16 +1,16 @@
-//! Passes the outcomes of submissions to their connections.
+//! Delivers the outcomes of submitted writes to the connections that submitted them.
 //!
 //! The sender, usually the apply thread, puts an outcome into the queue of the client's I/O thread,
-//! where a task distributes it. Waking each connection from another thread would cost one system
-//! call each. For the same reason, an I/O thread wakes the driver once for the submissions of all
-//! its ready connections.
+//! where a task passes it to the connection. Waking connections directly from another thread would
+//! cost one system call per connection. For the same reason, an I/O thread wakes the consensus loop
+//! (the driver) only once for the writes of all its ready connections.
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::node::Outcome;
 
-/// The outcome queues, one for each I/O thread.
+/// The queues that carry the results of writes to the connections, one queue per I/O thread.
 pub struct Outcomes {
     threads: Vec<Queue>,
 }
@@ -40,15 +40,15 @@ impl Outcomes {
         }
     }
 
-    /// Records that a connection on the given I/O thread has queued a submission without waking the
-    /// driver.
+    /// Records that a connection on the given I/O thread has queued writes without waking the
+    /// consensus loop.
     pub fn note_submitted(&self, thread: usize) {
         self.threads[thread].submitted.notify_one();
     }
 
-    /// Calls `wake` whenever connections on the given I/O thread have queued submissions, and never
-    /// returns. This task must run on that thread, where it is scheduled after the connections that
-    /// are ready. Their submissions therefore share one log entry.
+    /// Calls `wake` whenever connections on the given I/O thread have queued writes, and never
+    /// returns. This task must run on that thread, where it is scheduled after all ready
+    /// connections, so that their writes are batched into one log entry.
     pub async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
         loop {
             self.threads[thread].submitted.notified().await;
@@ -56,8 +56,8 @@ impl Outcomes {
         }
     }
 
-    /// Passes the queued outcomes of the given I/O thread to its connections, and never returns.
-    /// This task must run on that thread.
+    /// Delivers the queued write results of the given I/O thread to its connections, and never
+    /// returns. This task must run on that thread.
     pub async fn hand_out(&self, thread: usize) {
         let queue = &self.threads[thread];
         loop {

@@ -8,8 +8,8 @@ use resp::Reply;
 
 use crate::server::status::hello::host_and_port;
 
-/// Why a command was not served. Only after [`ClientRefusal::Uncertain`] may a write have been
-/// applied.
+/// Why a command was not served. [`ClientRefusal::Uncertain`] is the only case in which a write may
+/// have been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientRefusal {
     /// Another node is the master.

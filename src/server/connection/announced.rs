@@ -1,19 +1,21 @@
-//! A node-wide budget for buffers that are allocated when a client announces an argument's length.
+//! A node-wide memory budget for input buffers that are preallocated from the length header of a
+//! RESP bulk string.
 //!
-//! With huge pages, such a buffer can occupy memory before any byte has arrived, so the total is
-//! bounded.
+//! With huge pages, such a buffer can occupy memory before any of the string has arrived, so the
+//! total is bounded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The limit on the total size of all reservations.
+/// The limit on the total size of the preallocated input buffers of all clients.
 const BYTES_MAX: usize = 32 << 20;
 
-/// The total size of a node's [`Announced`] reservations.
+/// The total size of a node's preallocated input buffers, each tracked by an [`Announced`].
 #[derive(Debug, Default)]
 pub struct AnnouncedBytes(AtomicUsize);
 
-/// A reservation, which counts against the budget until it is dropped.
+/// A reservation for one preallocated input buffer. It counts against the node-wide budget until it
+/// is dropped.
 #[derive(Debug)]
 pub struct Announced {
     total: Arc<AnnouncedBytes>,

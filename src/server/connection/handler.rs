@@ -13,11 +13,11 @@ use crate::config::OutputLimit;
 #[derive(Debug)]
 pub enum Step<Ticket> {
     /// Write the replies, then continue with any requests left in the queue. A handler leaves
-    /// requests there when `out` exceeds [`crate::server::limits::OUTPUT_TURN_BYTES`] or its time
-    /// slice has ended.
+    /// requests in the queue when its output exceeds [`crate::server::limits::OUTPUT_TURN_BYTES`]
+    /// or its time slice has ended.
     Idle,
-    /// Await the ticket (a future), pass its result to [`ConnectionHandler::resume`], then call
-    /// `handle` again.
+    /// Await this future, pass its result to [`ConnectionHandler::resume`], then call `handle`
+    /// again.
     Wait(Ticket),
     /// The first request would block this I/O thread. Call [`ConnectionHandler::handle_blocking`]
     /// on a blocking thread.
@@ -59,8 +59,8 @@ pub trait ConnectionHandler: Send + 'static {
         false
     }
 
-    /// Returns whether the first queued request has started and must get its outcome before a
-    /// graceful close.
+    /// Returns whether the first queued request has already started, so that a graceful close must
+    /// wait for its result.
     fn awaits_outcome(&self) -> bool {
         false
     }

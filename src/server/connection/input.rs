@@ -17,20 +17,22 @@ use crate::net::Stream;
 /// The smallest read size. Reads normally use the thread's shared buffer; the rest of an incomplete
 /// request is read into the connection's own buffer.
 const READ_BYTES_MIN: usize = thread_buffers::SHARED_READ_BYTES;
-/// The largest buffer that is preallocated for an argument whose length has been announced.
+/// The largest buffer that is preallocated for an argument, based on its RESP length header.
 const ANNOUNCED_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The preallocation limit once the node-wide budget is exhausted. The buffer then at most doubles
-/// with each read.
+/// The largest buffer that is preallocated for an argument once the node-wide preallocation budget
+/// is exhausted. Beyond this size, the buffer at most doubles with each read.
 const ANNOUNCED_BYTES_MIN: usize = 64 * 1024;
-/// The largest read size, unless an argument's length has been announced.
+/// The largest read size, unless the length header of an argument calls for a larger read.
 const READ_BYTES_MAX: usize = 256 * 1024;
-/// How much input the main buffer takes while requests are waiting. Further input is queued in
-/// chunks, because a buffer that requests point into is copied whenever it grows.
+/// The most input that is read into the main buffer while earlier requests are waiting. Further
+/// input is queued in separate chunks, because growing a buffer that requests still reference would
+/// copy it.
 pub(super) const READ_AHEAD_BYTES: usize = 64 * 1024;
 /// The most requests that are decoded for one turn, which is one round of decoding, handling and
 /// replying.
 const TURN_REQUESTS: usize = 1024;
-/// Decoding stops for this turn once the arguments of the decoded requests reach this many bytes.
+/// Decoding pauses, so that the decoded requests can be handled, once their arguments total this
+/// many bytes.
 const TURN_BYTES: usize = 1024 * 1024;
 
 /// The reason that no further input can be decoded.
@@ -52,18 +54,17 @@ pub(super) struct Input {
     pub requests: VecDeque<Request>,
     /// The size of the next read.
     read_bytes: usize,
-    /// Whether `buffer` was enlarged for an argument whose length the client has sent ahead of its
-    /// bytes.
+    /// Whether `buffer` was enlarged in advance, based on the length header of an argument.
     has_announced: bool,
-    /// The share of the node-wide preallocation budget that enlarging `buffer` took. It is held
-    /// until more bytes arrive.
+    /// The reservation in the node-wide preallocation budget that was made to enlarge `buffer`. It
+    /// is held until more bytes arrive.
     announced: Option<Announced>,
     /// Whether the client went idle in the middle of a request. If so, `buffer` keeps no spare
     /// capacity.
     is_idle: bool,
-    /// The encoded size of this turn's requests.
+    /// The size on the wire of the requests that are currently being handled.
     pub decoded_bytes: usize,
-    /// True until the connection's first bytes have been checked for another protocol.
+    /// True until the connection's first bytes have been checked for a TLS handshake.
     is_new: bool,
     pub undecodable: Option<Undecodable>,
 }
@@ -87,7 +88,8 @@ impl Input {
         }
     }
 
-    /// Decodes complete requests from the buffer into the queue, up to the limits of one turn.
+    /// Decodes complete requests from the buffer into the queue, until `TURN_REQUESTS` or
+    /// `TURN_BYTES` is reached.
     pub fn decode(&mut self) {
         if self.buffer.len() >= 2
             && std::mem::take(&mut self.is_new)
@@ -130,8 +132,8 @@ impl Input {
         self.buffer.len() + self.queued_bytes
     }
 
-    /// Returns whether the buffer is worth keeping: the client sends more than the shared buffer
-    /// holds, or has announced a large argument.
+    /// Returns whether the connection should keep its own buffer: the client sends more at once
+    /// than the thread's shared buffer holds, or has sent the length header of a large argument.
     fn keeps_buffer(&self) -> bool {
         self.has_announced || self.read_bytes > READ_BYTES_MIN
     }
@@ -146,8 +148,8 @@ impl Input {
         if self.reads_shared() {
             return;
         }
-        // Allocate for the whole announced argument, so that it is not copied repeatedly as it
-        // grows.
+        // Allocate space for the whole argument, as given by its length header, so that the buffer
+        // is not copied repeatedly as it grows.
         let missing_bytes = self.decoder.missing_bytes(&self.buffer);
         let mut announced_bytes = missing_bytes.min(ANNOUNCED_BYTES_MAX);
         if announced_bytes > self.read_bytes && self.announced.is_none() {
@@ -211,7 +213,7 @@ impl Input {
         (self.read_bytes, self.has_announced) = (READ_BYTES_MIN, false);
     }
 
-    /// Resets the per-turn state after all requests were handled.
+    /// Resets the queue and its byte count after all decoded requests have been handled.
     pub fn end_turn(&mut self) {
         self.requests.shrink_to(16);
         // Clearing moves the ring buffer's start back to offset 0, which is still in the

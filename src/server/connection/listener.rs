@@ -50,8 +50,8 @@ impl ClientListener {
         &self.registry
     }
 
-    /// Stops accepting and closes all connections. They get at most `grace_period` to finish the
-    /// requests that have started.
+    /// Stops accepting clients and closes all connections. Requests that have already started get
+    /// at most `grace_period` to finish.
     pub async fn shutdown(&self, grace_period: Duration) {
         self.accepting.abort();
         self.registry.close_clients(|_| true);

@@ -67,7 +67,7 @@ impl From<io::Error> for End {
     }
 }
 
-/// The next step of a connection's loop.
+/// What a connection does in the next iteration of its loop.
 enum Next {
     Turn,
     /// The handler must run on a blocking thread.
@@ -76,12 +76,12 @@ enum Next {
 
 thread_local! {
     /// Limits how many connections of this I/O thread run on blocking threads, with one permit per
-    /// blocking thread. Connections wait for a permit instead of in the thread pool's queue,
-    /// because that queue would still run the requests of clients that have disconnected.
+    /// blocking thread. Connections wait for a permit instead of waiting in the thread pool's
+    /// queue, because that queue would still run the requests of clients that have disconnected.
     static LONG_TURNS: Arc<Semaphore> = Arc::new(Semaphore::new(LONG_STEP_THREADS_MAX));
 }
 
-/// The state of the client's sending side.
+/// Whether the client has half-closed the connection, that is, shut down its sending side.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sending {
     Open,
@@ -102,14 +102,14 @@ struct State<H: ConnectionHandler> {
     registration: Registration,
     limits: ConnectionLimits,
     input: Input,
-    /// The replies of this turn.
+    /// The replies to the requests that are currently being handled.
     out: BytesMut,
     /// Earlier replies that have not been written yet.
     backlog: Backlog,
     /// Whether bytes were written to the stream since it was last flushed.
     needs_flush: bool,
-    /// When the pending output stopped making progress, for the write timeout. Every read and write
-    /// resets it to `None`.
+    /// When the connection last made progress while replies were pending; the write timeout counts
+    /// from this time. Every read and write resets it to `None`.
     progress_at: Option<Instant>,
     watch: OutputWatch,
     sending: Sending,
@@ -228,7 +228,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 tokio::select! {
                     biased;
                     count = state.input.read(&mut self.stream) => state.record_read(count?),
-                    // The next turn checks why the connection was woken.
+                    // The next call to `turn` checks why the connection was woken.
                     () = state.registration.client().signalled() => {}
                 }
                 Ok(Next::Turn)
@@ -247,7 +247,8 @@ impl<H: ConnectionHandler> Connection<H> {
                         input.end_turn();
                     }
                     if !input.requests.is_empty() || input.undecoded_bytes() > 0 {
-                        // Between the turns of a pipeline, let the thread's other connections run.
+                        // More pipelined requests are waiting. Let the thread's other connections
+                        // run first.
                         yield_now().await;
                     }
                     return Ok(Next::Turn);
@@ -307,7 +308,8 @@ impl<H: ConnectionHandler> Connection<H> {
         }
     }
 
-    /// Writes the replies of a turn. Returns once the backlog is small enough for the next turn.
+    /// Writes the replies in `out`, and queues whatever the socket does not accept. Returns once
+    /// the backlog is small enough to handle further requests.
     async fn write(&mut self) -> Result<(), End> {
         let state = &mut *self.state;
         state.check_output()?;
@@ -366,8 +368,8 @@ impl<H: ConnectionHandler> Connection<H> {
         }
     }
 
-    /// Writes the remaining replies, closes the sending side, and gives the client a moment to read
-    /// them.
+    /// Writes the remaining replies, shuts down the sending side of the socket, and gives the
+    /// client a moment to read the replies.
     async fn linger(mut self) {
         while self.state.has_unsent_output() {
             if self.transfer(usize::MAX).await.is_err() {

@@ -245,7 +245,8 @@ async fn a_client_that_does_not_read_is_throttled_and_disconnected() {
     other.send(&[b"ECHO", b"x"]).await;
     assert_eq!(other.next().await, Some(Reply::bulk("x")));
     wait_for(|| server.listener.registry().count() == 1).await;
-    // Socket buffers hold a few MB. Without the limit, all 1000 requests would have been handled.
+    // Socket buffers hold a few MB of replies. Without back-pressure, all 1000 requests would have
+    // been handled.
     let handled = server.shared.handled.load(Ordering::SeqCst);
     assert!(handled < 100, "{handled} of 1000 requests handled");
 }
@@ -341,8 +342,8 @@ async fn refusals_reach_the_client() {
     assert_eq!(second.next().await, Some(Reply::error("ERR max number of clients reached")));
     assert_eq!(second.next().await, None);
 
-    // Requests before the error get their replies, and input after it does not prevent the error
-    // from arriving.
+    // The request before the malformed one gets its reply, and the input that follows does not
+    // prevent the error from reaching the client.
     let mut bytes = b"*2\r\n$4\r\nECHO\r\n$1\r\na\r\n*1\r\n$100000000\r\n".to_vec();
     bytes.resize(8 * 1024 * 1024, b'x');
     client.stream.write_all(&bytes).await.expect("sent");

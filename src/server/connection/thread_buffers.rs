@@ -1,8 +1,8 @@
-//! Read and reply buffers that all connections of a thread share. A connection needs them only
-//! during its turn.
+//! Read and reply buffers that all connections of a thread share. A connection uses them only while
+//! it reads and handles requests.
 //!
-//! With hundreds of connections, per-connection buffers exceed the processor's caches, and every
-//! turn suffers cache misses. Here, all connections read into and reply from the same few
+//! With hundreds of connections, per-connection buffers would not fit in the CPU caches, and every
+//! request would suffer cache misses. Here, all connections read into and reply from the same few
 //! kilobytes. Received bytes are then copied to a small allocation, which is freed with the
 //! requests that point into it.
 
@@ -43,14 +43,15 @@ pub(super) fn read(
     })
 }
 
-/// Lends the thread's reply buffer to `replies`, unless that already has capacity.
+/// Moves the thread's reply buffer into `replies`, unless `replies` already has an allocation.
 pub(super) fn borrow(replies: &mut BytesMut) {
     if replies.capacity() == 0 {
         *replies = REPLIES.take().unwrap_or_else(|| BytesMut::with_capacity(REPLY_BYTES));
     }
 }
 
-/// Returns the buffer of `replies` to the thread. Its contents must have been written.
+/// Gives the allocation of `replies` back to the thread for reuse. Its contents must already have
+/// been written.
 pub(super) fn give_back(replies: &mut BytesMut) {
     let mut buffer = std::mem::take(replies);
     buffer.clear();
@@ -67,7 +68,8 @@ mod tests {
 
     use super::*;
 
-    /// Simulates a turn with `bytes` of replies, and returns the address of its buffer.
+    /// Borrows the reply buffer, writes and consumes `bytes` bytes, and gives the buffer back.
+    /// Returns the buffer's address.
     fn turn(bytes: usize) -> *const u8 {
         let mut replies = BytesMut::new();
         borrow(&mut replies);

@@ -12,7 +12,8 @@ pub(super) enum WrongProtocol {
     Tls,
 }
 
-/// The HTTP methods. None of them is a valid command with two arguments.
+/// The HTTP methods. None of them is a valid Redis command when followed by two arguments, as it is
+/// in an HTTP request line.
 const METHODS: &[&str] =
     &["CONNECT", "DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PRI", "PUT", "TRACE"];
 

@@ -55,8 +55,8 @@ pub(in crate::server) fn slots(node: &NodeInfo) -> Reply {
             Reply::bulk(member.host.to_owned()),
             Reply::Integer(i64::from(member.port)),
             Reply::bulk(member.id.clone()),
-            // The map for an additional host name stays empty, because the config has either a name
-            // or an IP address.
+            // Redis lists an additional host name in this map. It stays empty, because the config
+            // gives each node either a name or an IP address, not both.
             Reply::Map(Vec::new()),
         ])
     };

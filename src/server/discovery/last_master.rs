@@ -1,5 +1,5 @@
-//! Remembers the last master that this node knew. The discovery commands keep naming it while there
-//! is no master.
+//! Remembers the last master that this node knew. ROLE, INFO, CLUSTER and SENTINEL keep reporting
+//! that node while there is no master.
 
 use parking_lot::Mutex;
 

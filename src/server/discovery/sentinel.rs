@@ -54,8 +54,9 @@ pub(in crate::server) fn check_name(node: &NodeInfo, name: &[u8]) -> Result<(), 
     }
 }
 
-/// SENTINEL GET-MASTER-ADDR-BY-NAME. It names a master even if that one is down. Nil would mean an
-/// unknown name and make the client give up, whereas an unreachable address makes it ask again.
+/// SENTINEL GET-MASTER-ADDR-BY-NAME. Returns an address even if the master is down. A nil reply
+/// would mean that the name is unknown and make the client give up, whereas an unreachable address
+/// makes the client ask again.
 pub(in crate::server) fn master_address(node: &NodeInfo, name: &[u8]) -> Reply {
     if check_name(node, name).is_err() {
         return Reply::NullArray;
@@ -65,8 +66,9 @@ pub(in crate::server) fn master_address(node: &NodeInfo, name: &[u8]) -> Reply {
     Reply::Array(vec![text(master.host), text(&master.port.to_string())])
 }
 
-/// Returns the current or last master. Before the first election it returns the member with the
-/// lowest id, so that all nodes name the same one, like Sentinels with a configured initial master.
+/// Returns the current or last master. Before the first election, returns the member with the
+/// lowest id, so that all nodes report the same master, like Sentinels with a configured initial
+/// master.
 fn named_master<'a, 'b>(topology: &'b Topology<'a>) -> &'b Member<'a> {
     let first = || topology.members.iter().min_by(|a, b| a.id.cmp(&b.id));
     topology.shown_master().or_else(first).expect("the replying node is a member")
@@ -138,7 +140,8 @@ pub(in crate::server) fn replicas(node: &NodeInfo, name: &[u8]) -> Reply {
     Reply::Array(topology.replicas().map(describe).collect())
 }
 
-/// SENTINEL SENTINELS. Every node is a Sentinel, and as in Redis the replying one is omitted.
+/// SENTINEL SENTINELS. Every node acts as a Sentinel. As in Redis, the list omits the node that
+/// replies.
 pub(in crate::server) fn sentinels(node: &NodeInfo, name: &[u8]) -> Reply {
     if let Err(unknown) = check_name(node, name) {
         return unknown;

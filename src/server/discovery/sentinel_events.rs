@@ -49,9 +49,9 @@ enum Subject<'a> {
 type Step<'a> = (&'static str, Subject<'a>);
 
 impl Observer {
-    /// Returns the events since the last call. Each is repeated for every name under which Sentinel
-    /// clients know the master. `lost` means that there is no master and no leadership transfer is
-    /// about to provide one.
+    /// Returns the events since the last call. Each event is repeated for every name under which
+    /// Sentinel clients know the master. `lost` means that there is no master and no leadership
+    /// transfer is in progress.
     pub fn poll(&mut self, node: &NodeInfo, lost: bool) -> Vec<Event> {
         let topology = Topology::of(node);
         let Some(master) = topology.shown_master() else { return Vec::new() };
@@ -175,7 +175,8 @@ mod tests {
     use super::*;
     use crate::server::PeerInfo;
 
-    /// Returns the view of node a. The cluster's id is `mymaster`, so the master has only one name.
+    /// Returns the status as node `a` sees it. The cluster's id is `mymaster`, so the master has
+    /// only one name.
     fn seen(master: Option<&str>, last: &str, reachable: [bool; 2]) -> NodeInfo {
         let peer = |name: &str, reachable| PeerInfo {
             name: name.to_owned(),
@@ -229,7 +230,7 @@ mod tests {
     fn the_new_master_publishes_the_events_of_the_leading_sentinel() {
         let mut observer = Observer::default();
         observer.poll(&seen(Some("b"), "b", [true, true]), false);
-        // This is a handover, so no node is reported as down.
+        // This is a planned leadership transfer, so no node is reported as down.
         assert_eq!(observer.poll(&seen(None, "b", [true, true]), false), []);
         let events = observer.poll(&seen(Some("a"), "a", [true, true]), false);
         let channels = channels(&events);

@@ -7,7 +7,7 @@
 use crate::server::NodeInfo;
 use crate::server::status::hello::host_and_port;
 
-/// One node.
+/// One node of the cluster, as it is presented to Redis clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member<'a> {
     /// The node's id of 40 hexadecimal digits, which never changes.
@@ -36,7 +36,7 @@ impl Member<'_> {
 /// The nodes of the cluster, as one node sees them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topology<'a> {
-    /// All nodes, with the replying one first.
+    /// All nodes, with the local node first.
     pub members: Vec<Member<'a>>,
     /// The index of the current master in `members`, if there is one.
     pub master: Option<usize>,
@@ -75,7 +75,8 @@ impl<'a> Topology<'a> {
         Topology { members: std::iter::once(own).chain(others).collect(), master, last_master }
     }
 
-    /// Returns the master that replies list: the current one, or else the last one.
+    /// Returns the node that is reported to clients as the master: the current master, or else the
+    /// last one.
     pub fn shown_master(&self) -> Option<&Member<'a>> {
         self.last_master.map(|at| &self.members[at])
     }
@@ -85,7 +86,7 @@ impl<'a> Topology<'a> {
         self.master.map(|at| &self.members[at])
     }
 
-    /// Returns all nodes except the listed master.
+    /// Returns all nodes except the one that is reported as the master.
     pub fn replicas(&self) -> impl Iterator<Item = &Member<'a>> {
         let members = self.members.iter().enumerate();
         members.filter(|(at, _)| Some(*at) != self.last_master).map(|(_, member)| member)

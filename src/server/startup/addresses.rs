@@ -18,7 +18,7 @@ pub async fn listen(address: &str, purpose: &str) -> anyhow::Result<TcpListener>
     listen_within(address, purpose, ADDRESS_TIMEOUT).await
 }
 
-/// Listens for clients, with an accept backlog that holds all of them.
+/// Listens for clients, with an accept backlog large enough for `clients_max` connections.
 ///
 /// After a failover all clients connect to the new master at once. The default backlog of 128 would
 /// drop most of them, and they would retry only after a second. The kernel caps the backlog at

@@ -69,8 +69,8 @@ pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fa
 
 /// Turns changes of the master into Sentinel events.
 ///
-/// The driver starts, and may report a master, before the backend can be created. Until the backend
-/// is attached, only the latest master is remembered.
+/// The consensus loop starts, and may report a master, before the `NodeBackend` can be created.
+/// Until `attach` is called, only the latest master is remembered.
 #[derive(Default)]
 pub(super) struct MasterEvents(Mutex<State>);
 
@@ -106,8 +106,8 @@ impl MasterEvents {
         let state = self.0.lock();
         let Some((backend, shared)) = state.target.clone() else { return };
         events::publish_sentinel_events(&shared, backend.events());
-        // The driver's thread also takes this lock. Release it before waiting for any other lock,
-        // so that the driver is not delayed.
+        // The consensus thread also takes this lock. Release it before waiting for any other lock,
+        // so that consensus is not delayed.
         drop(state);
         if backend.follows().is_err() {
             // Without a master, no log entry will arrive to wake the clients in blocking reads, so

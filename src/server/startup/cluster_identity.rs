@@ -1,6 +1,6 @@
 //! The file `cluster`, which records the cluster that a data directory belongs to. A node reads it
 //! before opening anything else. The authoritative copy is `keyspace::ClusterRecord` in the
-//! replicated state, from which a lost file is rewritten.
+//! replicated state, from which the file is rewritten if it is lost.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

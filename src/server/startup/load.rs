@@ -22,14 +22,15 @@ use crate::server::threads::io_threads::{self, IoThreads};
 pub enum LoadOutcome {
     /// The node can be started.
     Ready(Box<LoadedNode>),
-    /// A stop was requested, and the progress of the store's rebuild is saved.
+    /// A shutdown was requested during loading. The progress made in rebuilding the store has been
+    /// saved.
     Stopped,
     /// The recovered state orders the members differently than the config. The `cluster` file now
     /// has that order, and the node must restart to use it.
     MemberOrderChanged,
 }
 
-/// A node whose state is recovered, and which does not run yet.
+/// A node whose state has been recovered, but which is not running yet.
 pub struct LoadedNode {
     /// The options, with the nodes in the order of their member ids.
     pub(super) options: ServerOptions,
@@ -51,8 +52,8 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let node = options.node();
 
     if !options.standalone {
-        // Test the peer address now, so that an unusable one is reported before the recovery, which
-        // can take long.
+        // Check now that the peer address can be bound, so that a failure is reported before
+        // recovery, which can take a long time.
         drop(addresses::listen(&node.peer, "the other nodes").await?);
     }
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;

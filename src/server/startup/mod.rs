@@ -55,7 +55,8 @@ pub struct ServerOptions {
     pub membership: Arc<Membership>,
     /// The node runs without a config file, and does not listen for peers.
     pub standalone: bool,
-    /// Lets the cluster continue without commands that panic on a majority of its nodes.
+    /// Lets the cluster skip commands that panic on a majority of its nodes, so that it can
+    /// continue.
     pub skip_failed_commands: bool,
 }
 
@@ -110,7 +111,8 @@ pub struct Server {
     node: Node,
     peers: Arc<PeerOutbox>,
     member_order: Arc<MemberOrderChanged>,
-    /// Set before the store is closed. From then on a failed read does not mean a failed disk.
+    /// Set before the store is closed. From then on, a failed read from the store is not treated as
+    /// a disk failure.
     closing: Arc<AtomicBool>,
     _threads: Arc<IoThreads>,
     /// The lock on the data directory. It is the last field, so that it is released last.
@@ -198,7 +200,8 @@ impl Server {
     }
 }
 
-/// Creates the state that all sessions share, and starts its relay thread.
+/// Creates the state that all sessions share, and starts the relay thread, which does
+/// client-related work on behalf of the consensus thread.
 fn start_shared(
     config: &Config,
     incarnation: Incarnation,
@@ -213,8 +216,8 @@ fn start_shared(
     Ok(Arc::new(shared))
 }
 
-/// Starts the tasks on each I/O thread that wake the driver for submissions and deliver their
-/// outcomes.
+/// Starts two tasks on each I/O thread: one wakes the consensus loop when clients have submitted
+/// writes, and the other delivers the results to the connections.
 fn start_services(
     handle: &Handle,
     snapshots: SnapshotDirectory,

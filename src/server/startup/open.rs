@@ -40,7 +40,8 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
         return open_with(&stored.members);
     }
     match open_on(disk, options, Incarnation(0), &EarlyStop::default()) {
-        // Cluster version 0 stores only the number of members, so the other names are placeholders.
+        // Data written at cluster version 0 records only the number of members, so make up
+        // placeholder names for the other members.
         Err(error) => match error.downcast_ref() {
             Some(StartError::OtherMembers { known, .. }) => {
                 let others = (1..*known).map(|number| format!("{}.{number}", own.name));
@@ -52,7 +53,8 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
     }
 }
 
-/// Prepares the directory for a restart, by recording an incarnation number higher than `above`.
+/// Prepares the directory for a restart, by recording an incarnation number (the number that
+/// identifies one lifetime of the node's data) higher than `above`.
 ///
 /// A node restarts in two cases: the cluster knows a higher incarnation number for it, which
 /// happens if the node's clock was set back; or the cluster orders the members differently than the
@@ -73,7 +75,7 @@ pub(super) fn in_member_order(
     }
 }
 
-/// Recovers the node's state. Its incarnation will be higher than `above`.
+/// Recovers the node's state. The node's incarnation number will be higher than `above`.
 pub(super) fn open(
     options: &ServerOptions,
     above: Incarnation,

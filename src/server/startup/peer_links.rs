@@ -48,7 +48,7 @@ pub(super) fn config(membership: Arc<Membership>, identity: Option<Identity>) ->
     }
 }
 
-/// Listens for peers and dials them. It must run on the driver's thread.
+/// Listens for peers and dials them. It must run on the consensus (driver) thread.
 pub(super) async fn start(
     config: PeersConfig,
     incarnation: Incarnation,
@@ -78,8 +78,8 @@ pub(super) fn order_handler(
     })
 }
 
-/// Returns the handler of incoming frames. Pub/sub messages go to the relay thread, and all others
-/// to the driver.
+/// Returns the handler for frames from peers. Pub/sub messages go to the relay thread, which
+/// delivers them to subscribers. All other messages go to the consensus loop.
 pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
     Arc::new(move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
         Some(message) if message.is_for_subscribers() => {
@@ -88,7 +88,9 @@ pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
             shared.relay.run_for_message(frame.len(), deliver);
         }
         Some(message) => inbox.push(Input::Message { from, incarnation, message }),
-        None => tracing::warn!(%from, bytes = frame.len(), "dropped an undecodable peer message"),
+        None => {
+            tracing::warn!(%from, bytes = frame.len(), "dropped a peer message that cannot be decoded; check which release that peer runs")
+        }
     })
 }
 

@@ -4,8 +4,8 @@
 //!
 //! Logs are compared by *rank*: first by ballot, then by last index. A running node reports the
 //! rank of its log in INFO. The directory of a stopped node is read if it is on this machine. An
-//! unreachable node on another machine may also be a survivor, unless the survivors found so far
-//! are already as many as a lost majority can leave.
+//! unreachable node on another machine may also be a survivor, unless the number of survivors found
+//! is already the most that can remain after a majority is lost.
 
 use std::sync::Arc;
 
@@ -65,8 +65,8 @@ pub fn rank_text(rank: Rank) -> String {
 }
 
 impl Others {
-    /// Inspects every node of the config that was a member. `reports` has the status of each
-    /// node of the config, or `None` if it is unreachable.
+    /// Inspects every other node in the config that was a member of the old cluster. `reports` has
+    /// the status of each node in the config, or `None` if that node is unreachable.
     pub fn find(
         options: &ServerOptions,
         reports: Vec<Option<NodeInfo>>,
@@ -140,8 +140,8 @@ impl Others {
                  recover anyway, stop them first"
             ));
         }
-        // Recovery assumes that a majority is lost, so at most half of the nodes are left. An
-        // unreachable node can be a survivor only if fewer than that were found.
+        // Recovery assumes that a majority is lost, so at most half of the nodes still have data.
+        // An unreachable node can be among them only if fewer such nodes have been found so far.
         let may_be_more = survivors < self.member_count / 2;
         let unknown = self.nodes.iter().filter(|(_, found)| match found {
             Found::Unreachable => may_be_more,
@@ -176,7 +176,8 @@ fn nothing(reason: &str) -> Found {
     Found::Nothing(reason.to_owned())
 }
 
-/// Returns what a running node holds, and the identity of its cluster.
+/// Returns the state of a running node's log according to its status, and the identity of its
+/// cluster.
 fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
     let found = match report.log_rank {
         Some(rank) if rank.index > Index(0) => Found::Log(rank),
@@ -189,7 +190,8 @@ fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
     (found, report.cluster_identity.clone())
 }
 
-/// Returns what a stopped node holds, and the identity of its cluster.
+/// Returns the state of a stopped node's log according to its data directory, and the identity of
+/// its cluster.
 fn read_directory(
     node: &NodeConfig,
     here: &NodeConfig,
@@ -240,7 +242,8 @@ mod tests {
         Found::Log(Rank { ballot: Ballot { round, ..Ballot::ZERO }, index: Index(index) })
     }
 
-    /// Returns the objection to recovering n1, which has 10 entries in round 2.
+    /// Returns the reason, if any, not to recover from n1, whose log ends at index 10 in ballot
+    /// round 2.
     fn objection(others: &[Found]) -> Option<String> {
         let Found::Log(own) = log(2, 10) else { unreachable!("`log` returns a log") };
         let nodes = (2..).zip(others).map(|(number, found)| (format!("n{number}"), found.clone()));

@@ -14,10 +14,10 @@ const SEARCHED_ENTRIES_MAX: usize = 10;
 /// A longer user name is truncated to this many bytes.
 const USER_BYTES_MAX: usize = 1024;
 
-/// One failed attempt.
+/// One failed authentication attempt.
 #[derive(Debug)]
 pub(in crate::server) struct Denied {
-    /// `toplevel` or `multi`.
+    /// Where the attempt was made, as ACL LOG shows it: `toplevel` or `multi`.
     pub context: &'static str,
     /// The command's name, as the client sent it.
     pub command: String,

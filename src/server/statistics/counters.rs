@@ -32,7 +32,7 @@ struct CommandCounters {
 pub struct CommandCount {
     /// The number of calls.
     pub calls: u64,
-    /// Their total duration in microseconds.
+    /// The total duration of the calls, in microseconds.
     pub us: u64,
     /// The number of calls that were rejected before they ran.
     pub rejected: u64,

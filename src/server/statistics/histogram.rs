@@ -66,7 +66,8 @@ impl Histogram {
     }
 
     /// Returns the cumulative distribution as pairs of a bound in microseconds and the number of
-    /// calls faster than it. The bounds are powers of two, and one that adds no calls is omitted.
+    /// calls faster than that bound. The bounds are powers of two. A bound is omitted if its count
+    /// equals that of the previous bound.
     pub fn powers(&self) -> Vec<(u64, u64)> {
         let (mut powers, mut below, mut last) = (Vec::new(), 0, 0);
         for (bucket, count) in self.counts().enumerate() {

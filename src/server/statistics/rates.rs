@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 /// The number of samples over which a rate is averaged.
 const SAMPLES: usize = 16;
 
-/// The totals at one moment.
+/// The cumulative command and traffic counters at one moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::server) struct Totals {
     pub(in crate::server) commands: u64,

@@ -55,11 +55,11 @@ type Add<'a> = &'a mut dyn FnMut(&str, &dyn Display);
 /// Which INFO arguments, besides a section's own name, select that section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shown {
-    /// `default`, `all` and `everything`.
+    /// The section is included in INFO `default`, `all` and `everything`.
     Default,
-    /// `all` and `everything`.
+    /// The section is included in INFO `all` and `everything`.
     All,
-    /// `everything`.
+    /// The section is included only in INFO `everything`.
     Everything,
 }
 
@@ -230,8 +230,8 @@ fn persistence(facts: &Facts, add: Add) {
     add("aof_last_bgrewrite_status", &status);
     // A failed write to the log ends the process, so this is never an error.
     add("aof_last_write_status", &"ok");
-    // The log is compacted automatically, so it is reported as not having grown since its last
-    // rewrite.
+    // The log is compacted automatically, so report the same current and base size, which tells
+    // monitoring tools that no AOF rewrite is due.
     add("aof_current_size", &node.disk_used_bytes);
     add("aof_base_size", &node.disk_used_bytes);
     if node.loading {

@@ -1,8 +1,8 @@
 //! Encodes a [`NodeInfo`] as the section `arakoon` of INFO, and decodes it again.
 //!
-//! One table names each field for both directions. Names and formats are a released interface.
-//! Decoding ignores unknown and malformed fields and leaves missing ones at their default, so it
-//! reads older and newer releases, too.
+//! One table defines each field for both encoding and decoding. Field names and formats are a
+//! public interface and must not change. Decoding ignores unknown and malformed fields and leaves
+//! missing ones at their default, so it also reads the output of older and newer releases.
 
 use std::collections::BTreeMap;
 
@@ -41,8 +41,8 @@ macro_rules! field {
     };
 }
 
-/// The fields of a running node, in the order of the reply. The members and followers come after
-/// them.
+/// The INFO fields of a running node, in the order of the reply. The `member` and `follower_` lines
+/// are appended after these fields.
 const FIELDS: &[Field] = &[
     field!("cluster_id", cluster_id),
     field!("node", name),
@@ -120,7 +120,7 @@ pub fn split(text: &str) -> RawFields {
 pub fn decode(fields: &RawFields) -> NodeInfo {
     let mut node = NodeInfo::default();
     // The releases with cluster versions 0 and 1 do not report the highest version that they
-    // support. They are told apart by `cluster_identity`, which only the second one reports.
+    // support. Of the two, only the version 1 release reports `cluster_identity`.
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }

@@ -1,9 +1,9 @@
 //! The status of a node, and the replies that are built from it.
 //!
-//! [`NodeInfo`] is the one description of a node that leaves the process. The backend collects it,
-//! and INFO, HELLO, ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section
-//! `arakoon` of INFO, and decodes that section into the same type for `arakoon status`, `recover`,
-//! `dev` and `bench`.
+//! All status that a node reports comes from [`NodeInfo`]. The backend collects it, and INFO,
+//! HELLO, ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section `arakoon`
+//! of INFO, and decodes that section into the same type for `arakoon status`, `recover`, `dev` and
+//! `bench`.
 
 mod absent_fields;
 pub mod hello;
@@ -31,7 +31,7 @@ pub struct NodeInfo {
     pub name: String,
     /// The `host:port` that this node advertises to clients.
     pub address: String,
-    /// The number of this node's current incarnation, in hexadecimal.
+    /// This node's incarnation number, which identifies one lifetime of its data, in hexadecimal.
     pub incarnation: String,
     /// The role that Redis clients see.
     pub role: NodeRole,
@@ -59,7 +59,7 @@ pub struct NodeInfo {
     /// The highest ballot that this node has promised. It is empty until the node has opened its
     /// log.
     pub ballot: String,
-    /// The round of that ballot, which grows with each election.
+    /// The round number of `ballot`, which grows with each election.
     pub epoch: u64,
     /// The configured length of the master's lease, in ms.
     pub lease_ms: u64,
@@ -93,14 +93,14 @@ pub struct NodeInfo {
     /// log. Releases before 0.2.0 do not report it.
     #[serde(serialize_with = "serialize_as_text")]
     pub log_rank: Option<Rank>,
-    /// The number of submissions that wait to be proposed.
+    /// The number of submitted write requests that are waiting to be proposed.
     pub queued_submissions: u64,
     /// The progress of a snapshot that the node is fetching because it is far behind.
     pub catch_up: Option<SnapshotTransfer>,
 
     /// The index of the newest verified snapshot.
     pub snapshot_index: u64,
-    /// The first digits of that snapshot's hash.
+    /// The first digits of the hash of the newest verified snapshot.
     pub snapshot_hash: Option<String>,
     /// The time of the newest snapshot, in ms since the epoch, or 0 if there is no snapshot.
     pub snapshot_stamp_ms: u64,
@@ -124,12 +124,12 @@ pub struct NodeInfo {
     pub directory: String,
     /// The size of the data directory, in bytes.
     pub disk_used_bytes: u64,
-    /// The free space on its file system, in bytes.
+    /// The free space on the data directory's file system, in bytes.
     pub disk_free_bytes: u64,
 
     /// When the process started, in ms since the epoch.
     pub started_ms: u64,
-    /// The time since then, in ms.
+    /// The time since the process started, in ms.
     pub uptime_ms: u64,
     /// The resident memory of the process, in bytes.
     pub memory_bytes: u64,
@@ -215,7 +215,7 @@ impl NodeRole {
     }
 }
 
-/// The state of a node, as operators see it. INFO calls it `part`.
+/// The state of a node, as operators see it. INFO shows it in the field `part`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeState {
     /// The node is recovering its log and store.
@@ -231,9 +231,9 @@ pub enum NodeState {
     /// The node won an election, but has not started to serve clients yet, or has stopped serving
     /// them.
     Leader,
-    /// The node serves clients.
+    /// The node is the leader, holds the lease and serves clients.
     Master,
-    /// A state that only a later release knows.
+    /// A state that was reported by a newer release and is unknown to this one.
     Other(String),
 }
 
@@ -264,8 +264,8 @@ pub struct Health {
     pub snapshot_mismatch: Option<String>,
     /// The index at which the master's log contradicts an entry that this node knows to be chosen.
     pub history_conflict: Option<u64>,
-    /// The difference between this node's wall clock and the log clock, in ms. Small differences
-    /// are reported as 0.
+    /// The difference between this node's wall clock and the replicated clock that timestamps log
+    /// entries, in ms. Small differences are reported as 0.
     pub clock_off_ms: i64,
 }
 
@@ -303,7 +303,7 @@ pub struct SnapshotTransfer {
 /// The name and addresses of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct MemberInfo {
-    /// Its name in the config file.
+    /// The member's name in the config file.
     pub name: String,
     /// The `host:port` for clients.
     pub client: String,
@@ -323,35 +323,35 @@ impl MemberInfo {
     }
 }
 
-/// Another member, as any node sees it.
+/// The status of another member. Every node reports this, not only the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PeerInfo {
-    /// Its name in the config file.
+    /// The member's name in the config file.
     pub name: String,
     /// The `host:port` for clients.
     pub address: String,
-    /// This node can reach it.
+    /// Whether this node can reach the member.
     pub reachable: bool,
-    /// The index of the last entry that it is known to have.
+    /// The index of the last log entry that the member is known to have.
     pub applied_index: u64,
     /// The time since the last message from this member, in ms. It is also 0 if that time is
     /// unknown.
     pub silent_ms: u64,
-    /// The number of chosen entries that are not in its log yet.
+    /// The number of chosen entries that are not in the member's log yet.
     pub lag_entries: u64,
 }
 
 /// Another member, as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct FollowerInfo {
-    /// Its name in the config file.
+    /// The follower's name in the config file.
     pub name: String,
-    /// The index up to which its log durably matches the leader's.
+    /// The index up to which the follower's log is on disk and matches the leader's.
     pub matched_index: u64,
-    /// It has a vote.
+    /// Whether the follower is a voting member.
     pub votes: bool,
-    /// The time since its last reply, in ms.
+    /// The time since the follower's last reply, in ms.
     pub silent_ms: u64,
-    /// It lacks entries that the leader has compacted, so it needs a snapshot.
+    /// The follower lacks entries that the leader has compacted, so it needs a snapshot.
     pub needs_snapshot: bool,
 }

@@ -5,8 +5,8 @@ use super::NodeInfo;
 /// Adds the process's usage to a status. Values that the kernel does not report are 0.
 pub(in crate::server) fn with_process(node: NodeInfo) -> NodeInfo {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // The fields after the name in parentheses start at number 3. utime is field 14, stime 15 and
-    // rss 24.
+    // In `/proc/self/stat`, the first field after the parenthesized process name is field 3.
+    // `utime` is field 14, `stime` is 15 and `rss` is 24.
     let fields: Vec<u64> = stat
         .rsplit_once(')')
         .map_or("", |(_, rest)| rest)

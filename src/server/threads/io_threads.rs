@@ -1,8 +1,8 @@
 //! The I/O threads. Each runs its own Tokio runtime, and a connection stays on one of them until it
 //! closes.
 //!
-//! The driver and the peer connections always have a dedicated thread, however few processors there
-//! are. Heartbeats are therefore scheduled alongside client work instead of queueing behind it.
+//! The consensus loop (the driver) and the peer connections always have a dedicated thread, however
+//! few processors there are. Heartbeats therefore never queue behind client work.
 
 use std::io;
 use std::sync::Arc;
@@ -14,23 +14,23 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
 
 /// The most blocking threads per I/O thread. They run the requests that would block the I/O thread,
-/// such as long reads. Further such requests wait, because many runnable threads would starve the
-/// driver.
+/// such as expensive reads. Further such requests wait, because many runnable threads would starve
+/// the consensus thread.
 pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
 /// The upper bound of the default thread count. It has not been benchmarked on more than two
 /// processors.
 const THREADS_MAX: usize = 8;
-/// How long reads that are still running at shutdown may take.
+/// How long shutdown waits for read commands that are still running.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Returns the default number of threads, including the driver's.
+/// Returns the default number of I/O threads, including the consensus (driver) thread.
 pub fn default_count() -> usize {
     // One processor is left for the threads that write to disk.
     (thread::available_parallelism().map_or(1, usize::from) - 1).min(THREADS_MAX)
 }
 
-/// The driver's thread and the clients' threads. Dropping this ends them and all their tasks
-/// shortly afterwards.
+/// The consensus (driver) thread and the threads that serve clients. Dropping this value ends the
+/// threads and all their tasks shortly afterwards.
 pub struct IoThreads {
     driver: Handle,
     clients: Vec<Handle>,
@@ -40,7 +40,7 @@ pub struct IoThreads {
 }
 
 impl IoThreads {
-    /// Starts `count` threads: one for the driver and at least one for clients.
+    /// Starts `count` threads: one for the consensus loop and at least one for clients.
     ///
     /// # Errors
     /// The operating system cannot create a thread.
@@ -68,7 +68,7 @@ impl IoThreads {
         }
     }
 
-    /// Returns the runtime of the driver and the peer connections.
+    /// Returns the runtime of the consensus loop and the peer connections.
     pub fn driver(&self) -> &Handle {
         &self.driver
     }
@@ -84,7 +84,7 @@ impl IoThreads {
     }
 }
 
-/// Starts a thread with a runtime, which ends when it is notified.
+/// Starts a thread that runs a Tokio runtime until the returned `Notify` is signalled.
 fn spawn(name: String, builder: &mut Builder) -> io::Result<(Handle, Arc<Notify>)> {
     let runtime = builder.enable_all().build()?;
     let (handle, stop) = (runtime.handle().clone(), Arc::<Notify>::default());

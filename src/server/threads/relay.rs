@@ -1,8 +1,8 @@
-//! A thread that runs client-related jobs on behalf of the driver's thread.
+//! The relay thread, which runs client-related jobs on behalf of the consensus (driver) thread.
 //!
-//! Waking sessions and delivering messages need locks that client work can hold for long, and take
-//! time in proportion to the number of clients. The driver's thread therefore only queues such jobs
-//! here. They run in the order in which they were queued.
+//! Waking sessions and delivering messages need locks that client requests can hold for a long
+//! time, and take time in proportion to the number of clients. The consensus thread therefore only
+//! queues such jobs here. They run in the order in which they were queued.
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -66,8 +66,8 @@ impl Relay {
     }
 }
 
-/// Wraps `respond` so that it runs on the relay thread if the submission is refused. Refusals are
-/// reported on the driver's thread, which must not do work for clients.
+/// Wraps `respond` so that it runs on the relay thread if the write is refused. Refusals are
+/// reported on the consensus thread, which must not be delayed by work for clients.
 pub fn refusals(shared: Weak<Shared>, respond: Respond) -> Respond {
     Box::new(move |outcome| match shared.upgrade().filter(|_| outcome.is_err()) {
         Some(shared) => shared.relay.run(move || respond(outcome)),
