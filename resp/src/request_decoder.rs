@@ -123,8 +123,8 @@ enum Expect {
     Start,
     /// An argument's header. `remaining` counts the arguments still to come and is at least 1.
     Length { remaining: usize },
-    /// `length` bytes and a line break. `remaining` counts the arguments still to come, including
-    /// this one.
+    /// The decoder expects `length` bytes of an argument and a line break. `remaining` counts the
+    /// arguments still to come, including this one.
     Argument { remaining: usize, length: usize },
 }
 

@@ -21,10 +21,9 @@ pub const V2: u16 = 2;
 
 /// The highest cluster version that this program supports.
 ///
-/// A change needs a new version if it gives an existing log entry another effect: other rows,
-/// another reply inside a script, or another amount of work charged to its budget. The cluster row
-/// says from which entry on the new behaviour applies, so an old entry always replays as it first
-/// ran.
+/// A change needs a new version if it alters the effect of an existing log entry: the rows written,
+/// a reply that a script sees, or the work charged against the command's limits. The cluster
+/// version is itself raised through the log, so an old entry always replays as it first ran.
 pub const CLUSTER_VERSION: u16 = V2;
 
 /// Data of a cluster version that this program does not support.
@@ -55,7 +54,7 @@ impl fmt::Display for Identity {
     }
 }
 
-/// The content of the cluster row.
+/// The cluster's version, identity and members, which are stored in one replicated row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterRecord {
     /// The cluster version, which every node supports. See [`CLUSTER_VERSION`].

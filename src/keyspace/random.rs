@@ -28,7 +28,7 @@ impl Random {
         self.below_from_bits(bound, 64)
     }
 
-    /// Returns a uniform byte in `low..=high`. It uses the lower 32 bits of each draw.
+    /// Returns a uniform byte in `low..=high`. It uses the lower 32 bits of each generated number.
     pub fn byte(&mut self, low: u8, high: u8) -> u8 {
         match high.saturating_sub(low).checked_add(1) {
             Some(bound) => low + self.below_from_bits(u64::from(bound), 32) as u8,

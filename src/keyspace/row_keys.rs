@@ -5,8 +5,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 pub(super) const TAG_KEY: u8 = crate::store::BULK_TAG;
 pub(super) const TAG_DEADLINE: u8 = b'D';
 pub(super) const TAG_FIELD_DEADLINE: u8 = b'H';
-/// The length of the prefix of a row key: the database's space number and the tag for the kind of
-/// row.
+/// The length of a row key's prefix: four bytes that identify the database, and one tag byte for
+/// the kind of row.
 pub(super) const PREFIX_BYTES: usize = 5;
 
 pub(super) fn prefix(space: u32, tag: u8) -> [u8; PREFIX_BYTES] {

@@ -1,8 +1,8 @@
 //! The record of commands that panicked on this node and were skipped, kept until the cluster
 //! confirms or rejects the skips.
 //!
-//! The row is part of the state so that it survives exactly as long as the state that lacks those
-//! commands. The driver in `node` implements the protocol.
+//! The record is stored with the data, so it exists exactly as long as the data that lacks the
+//! effects of those commands. The driver in `node` implements the confirmation protocol.
 //!
 //! ```text
 //! row:    space 0, tag `P`; absent while the state is confirmed
@@ -21,14 +21,15 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skipped {
     /// The log index of the first skipped command. It is 0 if this node has diverged, because the
-    /// cluster confirmed a different set of skips.
+    /// cluster agreed to skip a different set of commands.
     pub first_index: u64,
     /// A digest that is equal on nodes that skipped the same commands.
     pub digest: u64,
 }
 
 impl Skipped {
-    /// Reads the record. Returns `None` if this node has no unconfirmed skips.
+    /// Reads the record. Returns `None` unless this node has skipped commands that the cluster has
+    /// not confirmed, or has diverged.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<Skipped>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let ([first_index, digest], []) = row.as_chunks::<8>() else {
@@ -38,14 +39,14 @@ impl Skipped {
         Ok(Some(Skipped { first_index, digest }))
     }
 
-    /// Deletes the record, so that a new cluster that starts from this data treats the skips as
-    /// confirmed.
+    /// Deletes the record, so that a new cluster that starts from this data accepts the skipped
+    /// commands without confirming them.
     pub fn forget(rows: &mut (impl RowsMut + ?Sized)) {
         rows.delete(&ROW);
     }
 
-    /// Returns the record with one more skip or mismatched confirmation hashed into its digest.
-    /// `event` identifies that skip or confirmation.
+    /// Returns the record `before` with `event` hashed into its digest. The event is either a
+    /// skipped command or a confirmation from the cluster that did not match this node's digest.
     fn extended(before: Option<Skipped>, first_index: u64, event: [u64; 2]) -> Skipped {
         let numbers = [before.map_or(0, |it| it.digest), event[0], event[1]];
         Skipped { first_index, digest: xxh3_64(&numbers.map(u64::to_be_bytes).concat()) }
@@ -53,7 +54,8 @@ impl Skipped {
 }
 
 impl Keyspace<'_> {
-    /// Records that the command or transaction at this position of the log entry was skipped.
+    /// Records that the command or transaction at this position of the log entry panicked and was
+    /// skipped.
     pub fn skip_item(&mut self, position: usize) -> Result<(), StoreError> {
         let (before, index) = (Skipped::read(&self.rows)?, self.version.index);
         let first_index = before.map_or(index, |it| it.first_index);
@@ -61,8 +63,8 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// Applies the cluster's confirmation of the skips with this digest. A node that skipped other
-    /// commands, or none, has diverged from the cluster and is marked accordingly.
+    /// Applies the cluster's decision to skip the panicking commands that this digest identifies. A
+    /// node that skipped other commands, or none, is marked as diverged.
     pub fn confirm_skips(&mut self, digest: u64) -> Result<(), StoreError> {
         match Skipped::read(&self.rows)? {
             Some(own) if own.digest == digest => self.rows.delete(&ROW),

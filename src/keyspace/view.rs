@@ -23,34 +23,35 @@ use crate::store::{RowList, Rows, StoreError};
 /// hidden by a range deletion.
 type VisitRow<'a> = dyn FnMut(&[u8], Option<(&Header, &Bytes)>) -> bool + 'a;
 
-/// One database as of some log entry.
+/// A read-only view of one database as of some log entry.
 ///
-/// The log clock can lag behind `now_ms`, the timestamp that the next entry would get. A key whose
-/// expiry time is between the two is *due*: it may or may not have expired. The view treats a due
-/// key as existing and records that it met one ([`View::saw_due_key`]). The caller must then
-/// discard the result, have the log clock advanced, and read again.
+/// Keys expire by the log clock, the replicated time that log entries advance. It can lag behind
+/// the current time, `now_ms`. A key whose expiry time is between the two is *due*: it may or may
+/// not have expired. The view treats a due key as existing and sets a flag ([`View::saw_due_key`]).
+/// The caller must then discard the result, wait for a log entry to advance the clock, and read
+/// again.
 pub struct View<'a> {
     pub(super) rows: &'a dyn Rows,
     pub(super) database: Database,
     clock_ms: u64,
-    /// The offset by which the log clock is ahead of real time.
+    /// The offset by which the log clock (the replicated time) is ahead of real time.
     ahead_ms: i64,
     now_ms: u64,
     seed: Cell<u64>,
-    /// The result of [`View::latest`], or `None` if it has to be read from the rows.
+    /// A fixed result for [`View::latest`], or `None` if it has to be read from the store.
     latest: Option<Option<Version>>,
     /// See [`View::is_at_least`].
     cluster_version: u16,
-    /// Set while a log entry is applied: its current metadata and range deletions. The stored meta
-    /// row is outdated until the entry ends.
+    /// Set while a log entry is applied: its in-memory metadata and range deletions. The stored
+    /// metadata is outdated until the entry has been fully applied.
     entry: Option<(&'a Meta, &'a [Removal])>,
     /// The unfinished range deletions of this database, which hide keys whose rows still exist.
     removals: Vec<Removal>,
     due: Cell<bool>,
     left: Cell<ReadQuota>,
-    /// Within an entry, the budget that reads are charged to.
+    /// While a log entry is applied, the work and memory budget that reads are charged to.
     budget: Option<&'a Budget>,
-    /// Reads fail once this flag is true.
+    /// A cancellation flag. Reads fail once it is true.
     stop: Option<&'a AtomicBool>,
     exceeded: Cell<Option<Exceeded>>,
     hits: Cell<u64>,
@@ -65,7 +66,8 @@ pub struct View<'a> {
 /// The state of the script that is running on a view.
 #[derive(Default)]
 pub(super) struct ScriptState {
-    /// The number of the script's running command, starting at 1, or 0 if none is running.
+    /// Counts the commands that the script calls, starting at 1. It is 0 while no such command is
+    /// running.
     pub command: Cell<u64>,
     pub killed: RefCell<Option<Arc<AtomicBool>>>,
     /// See [`View::note_write`].
@@ -126,8 +128,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Reads another database in the same state. Its cost and any due keys are attributed to this
-    /// view.
+    /// Calls `read` with a view of another database at the same log position. Its work is charged
+    /// to this view, which also inherits its flag for keys that may have just expired.
     pub fn in_database<T>(
         &self,
         database: u8,
@@ -151,7 +153,7 @@ impl<'a> View<'a> {
         Ok(result)
     }
 
-    /// Returns the log clock as of the last entry.
+    /// Returns the log clock (the replicated time) as of the last applied log entry.
     pub fn clock(&self) -> LogClock {
         LogClock { now_ms: self.clock_ms, ahead_ms: self.ahead_ms }
     }
@@ -178,8 +180,8 @@ impl<'a> View<'a> {
         self.left.get()
     }
 
-    /// Returns the part of the quota that a read exceeded, if any. The reply of that read must not
-    /// be used.
+    /// Returns which limit of the quota a read exceeded, if any. The reply of that read must not be
+    /// used.
     pub fn exceeded(&self) -> Option<Exceeded> {
         self.exceeded.get()
     }
@@ -189,8 +191,8 @@ impl<'a> View<'a> {
         self.exceeded.take()
     }
 
-    /// Charges units of work (steps) to the read quota, and within a log entry also to the
-    /// command's budget.
+    /// Charges work (about one step per row read) to the read quota. While a log entry is applied,
+    /// the work is also charged to the command's budget.
     pub fn spend(&self, steps: u64) -> Result<(), ReadError> {
         let left = self.left.get();
         let stopped = self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
@@ -210,9 +212,9 @@ impl<'a> View<'a> {
         if self.is_at_least(V2) { self.spend(steps) } else { Ok(()) }
     }
 
-    /// Returns the budget of the logged command or transaction that reads this view, from cluster
-    /// version 2 on. The cost of such a read decides whether the command is rolled back, so it must
-    /// be the same on every node.
+    /// Returns the work and memory budget of the write command or transaction that uses this view,
+    /// from cluster version 2 on. Exceeding the budget rolls the command back, so its reads must be
+    /// charged identically on every node.
     pub fn item_budget(&self) -> Option<&'a Budget> {
         self.budget.filter(|_| self.is_at_least(V2))
     }
@@ -229,8 +231,8 @@ impl<'a> View<'a> {
         Ok(())
     }
 
-    /// Resets the remaining reply quota to `reply_bytes`, and then charges a reply of `bytes`. This
-    /// replaces the charges for the reply's parts with its actual size.
+    /// Replaces the estimated charges for a reply's elements with the reply's actual size: resets
+    /// the remaining reply quota to `reply_bytes`, and then charges `bytes`.
     pub fn settle(&self, reply_bytes: u64, bytes: usize) -> Result<(), ReadError> {
         self.left.set(ReadQuota { reply_bytes, ..self.left.get() });
         self.answer(bytes)
@@ -242,7 +244,8 @@ impl<'a> View<'a> {
         ReadError::Exceeded(what)
     }
 
-    /// Returns the view with a fixed result for [`View::latest`], for use within an entry.
+    /// Returns the view with a fixed result for [`View::latest`], for use while a log entry is
+    /// applied.
     pub(super) fn with_latest(self, latest: Option<Version>) -> View<'a> {
         View { latest: Some(latest), ..self }
     }
@@ -259,14 +262,14 @@ impl<'a> View<'a> {
         self.cluster_version >= version
     }
 
-    /// Returns the view with the metadata of an unfinished entry, which [`View::in_database`] then
-    /// uses.
+    /// Returns the view with the in-memory metadata of the log entry being applied, which
+    /// [`View::in_database`] then uses.
     pub(super) fn with_entry_meta(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
 
-    /// Returns the view with its steps charged to the budget, and its results limited to what the
-    /// budget can hold.
+    /// Returns the view with its work charged to `budget`, and its reply size limited to the memory
+    /// that remains in `budget`.
     pub(super) fn with_budget(self, budget: &'a Budget) -> View<'a> {
         self.allow(ReadQuota { reply_bytes: budget.bytes_left(), ..self.left() });
         View { budget: Some(budget), ..self }
@@ -289,13 +292,14 @@ impl<'a> View<'a> {
         Ok(upgraded.then_some(Version { index, place: u32::MAX }))
     }
 
-    /// Returns the seed for random choices. Within an entry, it is the same on every node.
+    /// Returns the seed for random choices. While a log entry is applied, the seed is the same on
+    /// every node.
     pub fn seed(&self) -> u64 {
         self.seed.get() ^ (self.script.command.get() << 32)
     }
 
-    /// Returns the current time on the log clock's scale, in ms since the epoch. Remaining TTLs are
-    /// measured from it.
+    /// Returns the current time in ms since the epoch, including the log clock's offset from real
+    /// time. Remaining TTLs are measured from it.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
@@ -306,8 +310,8 @@ impl<'a> View<'a> {
         self.database.keys
     }
 
-    /// Returns whether a read met a key or field that has expired at [`View::now_ms`] but not yet
-    /// on the log clock.
+    /// Returns whether a read found a key or field that has expired by the current time
+    /// ([`View::now_ms`]), but not yet by the replicated log clock. Such a read must be repeated.
     pub fn saw_due_key(&self) -> bool {
         self.due.get()
     }
@@ -368,8 +372,9 @@ impl<'a> View<'a> {
         self.scan_rows(range, reverse, visit)
     }
 
-    /// Like an ascending [`View::scan`], but examines at most `rows_max` rows, including those of
-    /// deleted, expired and hidden keys. Returns the last examined key if more rows follow.
+    /// Like an ascending [`View::scan`], but examines at most `rows_max` rows, including tombstones
+    /// and the rows of expired or range-deleted keys. Returns the last examined key if more rows
+    /// follow.
     pub fn scan_some(
         &self,
         range: &KeyRange,
@@ -403,7 +408,8 @@ impl<'a> View<'a> {
         Ok(last)
     }
 
-    /// Visits the rows of a range, including those of deleted, expired and hidden keys.
+    /// Visits the rows of a range, including tombstones and the rows of expired or range-deleted
+    /// keys.
     fn scan_rows(
         &self,
         range: &KeyRange,
@@ -441,8 +447,8 @@ impl<'a> View<'a> {
         !hidden && !self.has_expired(header.gone_ms())
     }
 
-    /// Returns whether the log clock has reached an expiry time. If only [`View::now_ms`] has
-    /// reached it, the view records a due key.
+    /// Returns whether the replicated log clock has reached an expiry time. If only the current
+    /// time ([`View::now_ms`]) has reached it, the read is flagged to be repeated.
     pub(super) fn has_expired(&self, deadline_ms: u64) -> bool {
         if is_past(deadline_ms, self.clock_ms) {
             return true;
@@ -456,7 +462,8 @@ impl<'a> View<'a> {
         false
     }
 
-    /// Records that a read met a due key or field. See [`View::saw_due_key`].
+    /// Flags the read to be repeated, because a key or field has expired by the current time but
+    /// not yet by the log clock. See [`View::saw_due_key`].
     pub(super) fn note_due(&self) {
         self.due.set(true);
     }

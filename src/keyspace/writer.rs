@@ -21,23 +21,23 @@ use crate::store::{RowList, Rows, RowsMut, StoreError};
 /// caches, and larger batches are no faster.
 const PREFETCHED_KEYS: usize = 64;
 
-/// The keyspace while one log entry is applied. The counts and the clock are buffered until
-/// [`Keyspace::finish`], which must be called at the end.
+/// Write access to the keyspace while one log entry is applied. The key counts and the log clock
+/// are buffered until [`Keyspace::finish`], which must be called at the end.
 pub struct Keyspace<'a> {
     pub(super) rows: MeteredRows<'a>,
     pub(super) meta: Meta,
     pub(super) database: usize,
     pub(super) version: Version,
     pub(super) changes: u64,
-    /// The range deletions that are unfinished or still keep their key count in an `R` row, oldest
-    /// first.
+    /// The background range deletions, oldest first. A finished deletion stays here as long as its
+    /// record holds the number of deleted keys for the client.
     pub(super) removals: Vec<Removal>,
     /// See [`Keyspace::reply_later`].
     pub(super) replies_later: Option<Version>,
     /// The open savepoints, innermost last.
     parts: Vec<Savepoint>,
-    /// Whether new range deletions use format 2, which limits the work of each log entry
-    /// (`keys/removal_record.rs`).
+    /// Whether new range deletions use record format 2, which limits the rows and bytes that each
+    /// background round reads (`keys/removal_record.rs`).
     pub(super) bounded: bool,
     /// The cluster version before this entry.
     cluster_version: u16,
@@ -51,7 +51,7 @@ pub struct Keyspace<'a> {
     pub(super) buffer: BytesMut,
     /// The number of collection ids that this entry has allocated.
     pub(super) collections: u32,
-    /// The garbage queue as it was before the entry.
+    /// The bounds of the queue of tree nodes awaiting deletion, as they were before this log entry.
     garbage_before: GarbageQueue,
     /// See [`Keyspace::take_ready_keys`].
     ready_keys: Vec<ReadyKey>,
@@ -92,8 +92,8 @@ pub struct ReadyKey {
 }
 
 impl<'a> Keyspace<'a> {
-    /// Begins the entry at `index` with the timestamp `stamp_ms`. The log clock never goes back.
-    /// All random choices are derived from `seed`.
+    /// Starts to apply the log entry at `index`, and advances the log clock to its timestamp
+    /// `stamp_ms` if that is later. All random choices are derived from `seed`.
     pub fn begin(
         rows: &'a mut dyn RowsMut,
         index: u64,
@@ -133,7 +133,8 @@ impl<'a> Keyspace<'a> {
         })
     }
 
-    /// Writes the counts and the clock, and returns the metadata after the entry.
+    /// Writes the buffered key counts and log clock, and returns the metadata as of the end of the
+    /// log entry.
     pub fn finish(mut self) -> Meta {
         assert!(self.parts.is_empty(), "the entry ended with an open savepoint");
         self.meta.garbage.write(&mut self.rows, self.garbage_before);
@@ -156,18 +157,19 @@ impl<'a> Keyspace<'a> {
         record.adopt(&mut self.rows)
     }
 
-    /// Sets the offset by which the log clock is ahead of real time.
+    /// Sets the offset by which the log clock (the replicated time) is ahead of real time.
     pub fn correct_clock(&mut self, ahead_ms: i64) {
         self.meta.ahead_ms = ahead_ms;
     }
 
-    /// Returns the log clock, which expiry times refer to.
+    /// Returns the log clock: the replicated time that expiry times refer to.
     pub fn clock(&self) -> LogClock {
         LogClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
     }
 
-    /// Sets whether new range deletions use format 2, which limits the work of each log entry. This
-    /// depends on the format level at which the command was logged (`command::batch`).
+    /// Sets whether new range deletions use record format 2, which limits the rows and bytes that
+    /// each background round reads. This depends on the log format that the command was written in
+    /// (`command::batch`).
     pub fn bound(&mut self, bounded: bool) {
         self.bounded = bounded;
     }
@@ -228,7 +230,7 @@ impl<'a> Keyspace<'a> {
         self.database as u8
     }
 
-    /// Returns the log clock, in ms since the epoch.
+    /// Returns the log clock (the replicated time), in ms since the epoch.
     pub fn clock_ms(&self) -> u64 {
         self.meta.clock_ms
     }
@@ -244,8 +246,8 @@ impl<'a> Keyspace<'a> {
         self.changes -= 1;
     }
 
-    /// Adds a key's row to a list that [`Keyspace::expect`] will prefetch. The row key uses the
-    /// database's current prefix (its space).
+    /// Adds the row key of `key` in this database to a list that [`Keyspace::expect`] will
+    /// prefetch.
     pub fn add_to_prefetch(&self, rows: &mut RowList, database: u8, key: &[u8]) {
         let space = self.meta.databases[usize::from(database)].space;
         rows.add(&[&prefix(space, TAG_KEY), key]);
@@ -296,19 +298,21 @@ impl<'a> Keyspace<'a> {
             .with_budget(&self.rows.budget)
     }
 
-    /// Returns the budget that all reads and writes of the entry are charged to.
+    /// Returns the work and memory budget that all reads and writes of the log entry are charged
+    /// to.
     pub fn budget(&self) -> &Budget {
         &self.rows.budget
     }
 
-    /// Starts a client's command or transaction, with its own savepoint and budget.
+    /// Starts a client's command or transaction, with its own savepoint and its own limits on work
+    /// and memory.
     pub fn begin_item(&mut self) {
         self.rows.budget.begin_item();
         self.begin_savepoint();
     }
 
-    /// Marks the work since `begin_item` as a transaction. `scans` says whether one of its commands
-    /// scans keys.
+    /// Marks the work since `begin_item` as a MULTI/EXEC transaction. `scans` says whether any of
+    /// its commands scans keys.
     pub fn begin_transaction(&mut self, scans: bool) {
         self.rows.budget.begin_transaction(scans);
     }
@@ -358,8 +362,8 @@ impl<'a> Keyspace<'a> {
         Ok(!gone)
     }
 
-    /// Sets a string. A `deadline_ms` of 0 means no expiry, and one that the log clock has reached
-    /// deletes the key. `old` is the current result of [`Keyspace::find`].
+    /// Sets a string. A `deadline_ms` of 0 means no expiry, and an expiry time in the past deletes
+    /// the key. `old` is the current result of [`Keyspace::find`].
     pub fn put_string(
         &mut self,
         key: &[u8],
@@ -374,8 +378,7 @@ impl<'a> Keyspace<'a> {
         self.put(key, header, value, old)
     }
 
-    /// Sets a key's expiry time. 0 clears it, and a time that the log clock has reached deletes the
-    /// key.
+    /// Sets a key's expiry time. 0 clears it, and a time in the past deletes the key.
     pub fn set_deadline(
         &mut self,
         key: &[u8],
@@ -428,7 +431,8 @@ impl<'a> Keyspace<'a> {
         }
     }
 
-    /// Copies all tree nodes of a collection, and returns the content that refers to the copies.
+    /// Copies all tree nodes of a collection, and returns the encoded tree roots that refer to the
+    /// copies.
     fn copy_nodes(&mut self, from: u8, source: &Stored) -> Result<Bytes, StoreError> {
         let mut content = Content::decode(&source.content())?;
         let Some(allocation) = &mut content.allocation else { return Ok(source.content()) };

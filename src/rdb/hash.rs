@@ -111,7 +111,8 @@ pub(super) fn packed_with_min_deadline(rest: &mut Reader) -> Fields {
 
 pub(super) fn packed_with_name_list(rest: &mut Reader) -> Fields {
     let names = names(rest)?;
-    // The first element is the id of the name list in the server that wrote the dump.
+    // The first element is skipped: it is the id under which the source server stored the shared
+    // list of field names.
     let mut values = rest.unpacked(listpack::unpack)?.into_iter().skip(1);
     if values.len() != names.len() {
         return Err(Format);

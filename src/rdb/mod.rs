@@ -117,15 +117,16 @@ pub enum DecodeError {
 /// The decoder's limits and features, which depend on the cluster version.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
-    /// The maximum number of elements in a value. Each string and integer in a packed encoding
-    /// counts as one.
+    /// The maximum number of elements in a value. Each string and integer inside a listpack or
+    /// similar encoding counts as one element.
     pub elements_max: u64,
     /// Whether the stream types of Redis 8.6 and 8.8 are accepted.
     pub reads_new_streams: bool,
 }
 
 impl Rules {
-    /// The rules of the newest cluster version. A decoded element has about 40 bytes of overhead.
+    /// The decoder settings of the newest cluster version. The element limit bounds memory, because
+    /// a decoded element has about 40 bytes of overhead.
     pub const NEWEST: Rules = Rules { elements_max: 10_000_000, reads_new_streams: true };
 }
 

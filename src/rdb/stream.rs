@@ -77,9 +77,9 @@ pub struct Group {
 pub struct Consumer {
     /// The consumer's name.
     pub name: Bytes,
-    /// The time of its last attempted read, in milliseconds since the epoch.
+    /// The time of the consumer's last attempted read, in milliseconds since the epoch.
     pub seen_ms: u64,
-    /// The time of its last successful read, if any, in milliseconds since the epoch.
+    /// The time of the consumer's last successful read, if any, in milliseconds since the epoch.
     pub active_ms: Option<u64>,
     /// The pending entries that this consumer owns.
     pub pending: Vec<Pending>,
@@ -311,8 +311,8 @@ fn time_ms(rest: &mut Reader) -> Result<Option<u64>, DecodeError> {
     }
 }
 
-/// Returns the oldest encoding that loses no data. If an encoding has no active time, readers use
-/// the seen time instead.
+/// Returns the oldest stream encoding that loses no data. Older encodings do not store a consumer's
+/// active time, and Redis substitutes its seen time when it loads them.
 pub(super) fn form_of(stream: &Stream) -> Form {
     let mut consumers = stream.groups.iter().flat_map(|group| &group.consumers);
     match consumers.all(|consumer| consumer.active_ms == Some(consumer.seen_ms)) {

@@ -42,14 +42,14 @@ pub fn string_bytes_max(dump: &[u8]) -> usize {
 /// A cursor over encoded bytes. Returned strings share its buffer.
 pub(super) struct Reader {
     rest: Bytes,
-    /// The remaining budget for decompressed bytes.
+    /// How many more bytes decompression may produce for this value.
     inflatable: usize,
     /// The number of elements counted so far.
     elements: u64,
     elements_max: u64,
 }
 
-/// A callback that receives each element of a packed encoding.
+/// A callback that receives each element of a compact encoding, such as a listpack.
 pub(super) type Visit<'f> = dyn FnMut(Bytes) -> Result<(), DecodeError> + 'f;
 /// A decoder for a packed encoding, such as a listpack.
 pub(super) type Unpack = fn(Reader, &mut Visit) -> Result<(), DecodeError>;
@@ -162,15 +162,15 @@ impl Reader {
         self.string_up_to(TEXT_BYTES_MAX)
     }
 
-    /// Reads a string that holds a packed encoding, and counts its elements. It may exceed the
-    /// length limit of a single string.
+    /// Reads a string that holds a compact encoding such as a listpack, and counts its elements.
+    /// This string may be longer than the limit for a single value.
     pub fn packed(&mut self, unpack: Unpack) -> Result<Packed, DecodeError> {
         let (bytes, before) = (self.string_up_to(usize::MAX)?, self.elements);
         unpack(Reader::new(bytes.clone()), &mut |_| self.count(1))?;
         Ok(Packed { bytes, unpack, count: (self.elements - before) as usize })
     }
 
-    /// Reads a string that holds a packed encoding, and returns its elements.
+    /// Reads a string that holds a compact encoding such as a listpack, and returns its elements.
     pub fn unpacked(&mut self, unpack: Unpack) -> Result<Vec<Bytes>, DecodeError> {
         Packed::elements(&[self.packed(unpack)?])
     }
@@ -264,7 +264,7 @@ pub(super) fn put_length(out: &mut BytesMut, length: u64) {
             out.put_u8(0x80);
             out.put_u32(length as u32);
         }
-        // This form needs Redis 4.0. Only large counters, ids and TTLs use it.
+        // The 64-bit length encoding needs Redis 4.0. Only large counters, ids and TTLs use it.
         _ => {
             out.put_u8(0x81);
             out.put_u64(length);

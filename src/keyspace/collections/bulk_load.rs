@@ -2,9 +2,9 @@
 //!
 //! The `load_` methods require an empty collection, such as one from
 //! [`crate::keyspace::Keyspace::replacement`]. The result has the same elements as inserting them
-//! one by one, so the last of several equal names wins. Two cases do insert one by one: cluster
-//! versions below 2, whose trees must keep that shape, and few elements, which keep their insertion
-//! order in a small set or hash.
+//! one by one, so the last of several equal names wins. Elements are still inserted one by one in
+//! two cases: below cluster version 2, where the tree shape must not change, and when there are few
+//! elements, because a small set or hash keeps its insertion order.
 
 use bytes::Bytes;
 
@@ -23,12 +23,12 @@ pub struct HashField<'a> {
     pub name: &'a [u8],
     /// The field's value.
     pub value: &'a [u8],
-    /// The field's expiry time on the log clock, or 0 if it has none.
+    /// The field's expiry time in ms on the replicated log clock, or 0 if it has none.
     pub deadline_ms: u64,
 }
 
-/// Up to this many elements are inserted one by one. More never fit in one leaf, because every
-/// element except the empty string takes at least two bytes.
+/// Up to this many elements are inserted one by one. A larger number never fits in one leaf,
+/// because every element except the empty string takes at least two bytes.
 const ONE_BY_ONE_MAX: usize = NODE_BYTES_MAX / 2;
 
 impl Collection<'_, '_> {
@@ -36,8 +36,8 @@ impl Collection<'_, '_> {
         self.is_at_least(V2) && self.count == 0 && elements > ONE_BY_ONE_MAX
     }
 
-    /// Builds one of the trees, which must be empty or missing, from the elements that `fill`
-    /// pushes.
+    /// Builds one of the collection's B+ trees, which must be empty or missing, from the elements
+    /// that `fill` pushes.
     pub(in crate::keyspace) fn build(
         &mut self,
         tree: usize,

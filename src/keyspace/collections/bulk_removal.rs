@@ -15,20 +15,20 @@ use crate::keyspace::V2;
 use crate::keyspace::tree::{Action, Keep, Layout, NodeList, Seek, hash_order};
 use crate::store::StoreError;
 
-/// Up to this many elements are removed one by one, which also merges short nodes and counts bytes
-/// exactly.
+/// Up to this many elements are removed one by one. Unlike bulk removal, that merges underfull tree
+/// nodes and keeps the collection's byte size exact.
 const ONE_BY_ONE_MAX: u64 = 16;
 /// After a range of members is removed, a sorted set rebuilds its member-to-score index if at most
 /// one member in this many remains.
 const REBUILD_RATIO: u64 = 8;
-/// The member index is rebuilt only if the remaining elements of both trees take at most this many
-/// bytes.
+/// A sorted set's member-to-score index is rebuilt only if the remaining members take at most this
+/// many bytes in the index and the score tree together.
 const REBUILT_BYTES_MAX: u64 = 64 << 20;
-/// Up to this many removed members are deleted from the member index immediately. If there are
-/// more, their index entries are left stale and purged later.
+/// Up to this many removed members are deleted from a sorted set's member-to-score index
+/// immediately. If there are more, their index entries are left stale and purged later.
 const EAGER_MEMBERS_MAX: u64 = 256;
-/// Removed members are deleted from the member index immediately only if they take at most this
-/// many bytes in both trees together.
+/// Removed members are deleted from the member-to-score index immediately only if they take at most
+/// this many bytes in the index and the score tree together.
 const EAGER_BYTES_MAX: u64 = 1 << 20;
 
 impl Collection<'_, '_> {
@@ -63,8 +63,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Removes those elements at these ranks of a tree that `keep` rejects, and returns their
-    /// number.
+    /// Removes the elements in this range of ranks for which `keep` returns false, and returns how
+    /// many were removed.
     pub(in crate::keyspace) fn retain(
         &mut self,
         tree: usize,
@@ -76,7 +76,8 @@ impl Collection<'_, '_> {
         let bytes_max = rows.budget.bytes_left();
         let changed =
             self.trees[tree].retain(layout, ranks, keep, rows, &mut self.cache, bytes_max);
-        // If the pass stopped because it used too much memory, this marks the budget as exceeded.
+        // If `retain` stopped early because it used too much memory, this call marks the command's
+        // budget as exceeded and fails.
         self.reserve(0)?;
         let changed = changed?;
         let removed = changed.elements.unsigned_abs();
@@ -103,8 +104,8 @@ impl Collection<'_, '_> {
 
     /// Removes the members at these ranks of a sorted set. The range must not be empty.
     ///
-    /// A large removal leaves stale entries in the member index (`stale_members.rs`), unless the
-    /// remaining members are few enough to rebuild it.
+    /// Removing many members leaves stale entries in the member-to-score index
+    /// (`stale_members.rs`), unless so few members remain that the index is rebuilt.
     pub fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let (count, removed, bytes) = (self.count, ranks.end - ranks.start, self.bytes);
         let (remaining, member_bytes) = (count - removed, bytes / count);
@@ -119,8 +120,9 @@ impl Collection<'_, '_> {
                 self.mark_stale(ranks.clone())?;
             }
         }
-        // Both trees hold the same bytes, so `remove_range` reduces the size estimate for both. Any
-        // reduction made above is undone, so that it does not count twice.
+        // The score tree and the member index hold the same bytes, so `remove_range` reduces the
+        // size estimate for both. Any reduction made above is undone, so that it does not count
+        // twice.
         self.bytes = bytes;
         self.remove_range(0, SORTED_NAMES, ranks)?;
         if self.trees.len() > 1 && (rebuilds || self.trees[0].level == 0) {

@@ -31,7 +31,7 @@ pub struct Collection<'k, 'a> {
     changed: bool,
     /// Whether this collection replaces the key's old value instead of editing it.
     replaces: bool,
-    /// The number of entries appended to a stream, which blocked clients are signalled about.
+    /// The number of entries appended to a stream, used to wake blocked clients.
     pub(in crate::keyspace) appended: u64,
     /// The keyspace events to emit if the collection has changed.
     events: Vec<&'static str>,
@@ -103,9 +103,9 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.keyspace.is_at_least(version)
     }
 
-    /// Fails unless the command's budget can hold this many more bytes, in addition to the changed
-    /// tree nodes. These are added here because they stay in the cache until `finish`, so the
-    /// budget has not counted them yet.
+    /// Fails unless the command's memory budget has room for `bytes` plus the changed tree nodes.
+    /// The nodes are included because they stay in the cache until `finish`, so the budget has not
+    /// counted them yet.
     pub fn reserve(&self, bytes: u64) -> Result<(), StoreError> {
         let budget = &self.keyspace.rows.budget;
         budget.reserve(self.cache.bytes() as u64 + bytes);
@@ -192,7 +192,8 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// Returns the old value.
     pub fn set(&mut self, name: &[u8], value: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if self.is_expired(name)? {
-            // An expired field is set like a new one, so it comes last in a small hash.
+            // An expired field is removed first, so that it is added at the end of a small hash
+            // like any new field.
             self.remove_stored(name)?;
         }
         self.put_deadline(name, 0)?;
@@ -273,7 +274,8 @@ impl<'k, 'a> Collection<'k, 'a> {
             let value = score_bytes(score);
             let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
             if old.is_none() && replaced.is_some() {
-                // The replaced entry was stale, so the size estimate did not include it.
+                // The replaced index entry was left over from a removed member, so the size
+                // estimate did not include it.
                 self.bytes += entry_bytes(member, &value, HASHED_PAIRS) as u64;
                 self.reduce_stale(1);
             } else if old.is_none() {
@@ -352,7 +354,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.finish()
     }
 
-    /// Writes the changed nodes, and returns the content for the key's row.
+    /// Writes the changed tree nodes, and returns the tree roots and metadata to store in the key's
+    /// row.
     pub(super) fn write_nodes(self) -> (&'k mut Keyspace<'a>, Content) {
         let Collection { keyspace, bytes, stale, trees, cache, .. } = self;
         let allocation = Allocation { id: cache.location().id, next_node: cache.next_node() };

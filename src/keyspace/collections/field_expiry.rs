@@ -27,7 +27,8 @@ use crate::keyspace::tree::{Action, Found, Root, Seek};
 use crate::keyspace::{FieldDeadlines, Header, ReadError, Stored, Type, Version, View};
 use crate::store::StoreError;
 
-/// The indexes of the two expiry trees among a hash's trees.
+/// The positions of a hash's two expiry trees in its list of trees: by field name, and by expiry
+/// time.
 pub(super) const DEADLINES: usize = 1;
 pub(super) const BY_DEADLINE: usize = 2;
 
@@ -60,8 +61,8 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the number of stored fields that have expired. Call this only if the reply depends
-    /// on all fields: if a field has expired by the current time but not yet on the log clock, the
-    /// call forces the read to be repeated.
+    /// on all fields: if a field has expired by the current time but not yet by the replicated log
+    /// clock, the call forces the read to be repeated.
     pub(in crate::keyspace) fn gone(&self) -> u64 {
         if self.expired.due {
             self.view().note_due();
@@ -140,8 +141,9 @@ impl View<'_> {
     }
 }
 
-/// Returns the version after this many fields have expired. No write to the hash can have that
-/// version, because any write after their expiry belongs to a later entry.
+/// Returns the version that a hash has after `expired` of its fields have expired. It cannot
+/// collide with the version of a write, because any write after their expiry belongs to a later log
+/// entry.
 fn later(version: Version, expired: u64) -> Version {
     let expired = u32::try_from(expired).unwrap_or(u32::MAX);
     Version { place: version.place.saturating_add(expired), ..version }
@@ -166,8 +168,8 @@ impl Collection<'_, '_> {
         Ok(is_past(self.deadline_ms(field)?, self.keyspace.clock_ms()))
     }
 
-    /// Sets the expiry time of an existing field. 0 clears it, and a time that the log clock has
-    /// reached deletes the field.
+    /// Sets the expiry time of an existing field. 0 clears it, and a time in the past deletes the
+    /// field.
     pub fn set_deadline(&mut self, field: &[u8], deadline_ms: u64) -> Result<(), StoreError> {
         match is_past(deadline_ms, self.keyspace.clock_ms()) {
             true => self.remove(field).map(drop),

@@ -16,16 +16,16 @@ use crate::keyspace::{Keyspace, Stored};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// Up to this many leaves are deleted at once instead of being queued. The value is part of the log
-/// format.
+/// Up to this many leaves are deleted at once instead of being queued for garbage collection.
+/// Changing the value would change how old log entries replay.
 const AT_ONCE_MAX: usize = 32;
 /// The most tree nodes that one round of garbage collection deletes, about a millisecond of work.
-/// The value is part of the log format.
+/// Changing the value would change how old log entries replay.
 const DELETED_PER_CLOCK_MAX: usize = 1000;
 
 impl Keyspace<'_> {
-    /// Deletes or queues the tree nodes of a collection whose key is about to be deleted or
-    /// overwritten.
+    /// Deletes the tree nodes of a collection whose key is about to be deleted or overwritten, or
+    /// queues them for garbage collection.
     pub(in crate::keyspace) fn free_collection(
         &mut self,
         database: usize,
@@ -36,14 +36,14 @@ impl Keyspace<'_> {
         self.free_nodes(space, &Content::decode(&Stored::decode(row)?.content())?)
     }
 
-    /// Deletes or queues the tree nodes that this content refers to.
+    /// Deletes all tree nodes below a collection's roots, or queues them for garbage collection.
     pub(super) fn free_nodes(&mut self, space: u32, content: &Content) -> Result<(), StoreError> {
         let Some(allocation) = content.allocation else { return Ok(()) };
         self.free_subtrees(Location { space, id: allocation.id }, &content.root_children()?);
         Ok(())
     }
 
-    /// Deletes or queues these tree nodes and their subtrees.
+    /// Deletes these tree nodes and their subtrees, or queues them for garbage collection.
     pub(super) fn free_subtrees(&mut self, location: Location, nodes: &NodeList) {
         if nodes.0.len() <= AT_ONCE_MAX && nodes.0.iter().all(|(level, _)| *level == 0) {
             nodes.0.iter().for_each(|(_, node)| self.rows.delete(&location.row(*node)));
@@ -52,8 +52,8 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Queues a task that purges the stale index entries of the sorted set at this key, and returns
-    /// the task's number.
+    /// Queues a background task that purges removed members from the index of the sorted set at
+    /// this key, and returns the task's number.
     pub(super) fn queue_purge(&mut self, space: u32, key: &[u8]) -> u64 {
         let task = Task::Purge { space, key: Bytes::copy_from_slice(key) };
         self.meta.garbage.push(&mut self.rows, &task)

@@ -21,7 +21,8 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'G'];
 const QUEUE_BYTES: usize = 24;
 const LOCATION_BYTES: usize = 4 + 8 + 4;
 
-/// The range of task numbers in the garbage queue, and when the queue was last processed.
+/// The state of the garbage collection queue: the range of its task numbers, and when it was last
+/// processed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GarbageQueue {
     pub(super) first: u64,
@@ -30,11 +31,12 @@ pub struct GarbageQueue {
     pub(super) stepped_ms: u64,
 }
 
-/// One entry of the queue.
+/// A task in the garbage collection queue.
 pub(super) enum Task {
     /// Deletes these nodes and their subtrees.
     Delete(Location, NodeList),
-    /// Purges stale entries from the member index of the sorted set at this key.
+    /// Purges the entries of removed members from the member-to-score index of the sorted set at
+    /// this key.
     Purge { space: u32, key: Bytes },
 }
 
@@ -124,7 +126,7 @@ impl GarbageQueue {
         Ok(all)
     }
 
-    /// Returns whether the task with this number purges the sorted set at `key`.
+    /// Returns whether the task with this number purges the index of the sorted set at `key`.
     pub(in crate::keyspace) fn purges(
         &self,
         rows: &dyn Rows,
@@ -147,7 +149,8 @@ impl GarbageQueue {
         }
         let space = value.get_u32();
         let id = Id { index: value.get_u64(), number: value.get_u32() };
-        // The id 0 marks a purge task. No collection has that id, because they are numbered from 1.
+        // The collection id 0 marks a task that purges a sorted set's index. Real collections are
+        // numbered from 1.
         if id == Id::default() {
             return Ok(Task::Purge { space, key: value });
         }

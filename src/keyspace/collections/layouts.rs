@@ -10,7 +10,7 @@ use crate::store::StoreError;
 pub(super) const SEQUENCE: Layout = Layout { order: Order::Position, pairs: false };
 /// Strings in hash order: the members of a set.
 pub(in crate::keyspace) const HASHED_NAMES: Layout = Layout { order: Order::Hash, pairs: false };
-/// Pairs in hash order: the fields of a hash, or the member index of a sorted set.
+/// Pairs in hash order: the fields of a hash, or the member-to-score index of a sorted set.
 pub(super) const HASHED_PAIRS: Layout = Layout { order: Order::Hash, pairs: true };
 /// Strings in byte order, such as the score tree of a sorted set.
 pub(super) const SORTED_NAMES: Layout = Layout { order: Order::Bytes, pairs: false };
@@ -19,7 +19,7 @@ pub(in crate::keyspace) const SORTED_PAIRS: Layout = Layout { order: Order::Byte
 /// The length of an encoded score.
 pub(super) const SCORE_BYTES: usize = 8;
 
-/// Returns the layout of a collection's first tree.
+/// Returns the layout of a collection's first tree, which holds its elements.
 pub(super) fn layout_of(kind: Type) -> Layout {
     match kind {
         Type::List => SEQUENCE,
@@ -69,8 +69,9 @@ pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> 
     Ok((score, element.slice(SCORE_BYTES..)))
 }
 
-/// Returns whether an entry of the member index belongs to a current member, rather than being left
-/// over from a removed one. `scores` reads the score tree.
+/// Returns whether an entry of a sorted set's member-to-score index belongs to a current member,
+/// rather than being left over from a removed one. `scores` reads the tree that is ordered by
+/// score.
 pub(super) fn is_valid<N: Nodes>(
     stale: Option<&StaleMembers>,
     entry: &Found,

@@ -22,12 +22,14 @@ pub struct Elements<'v, 'a> {
     pub(in crate::keyspace) expired: Expired,
 }
 
-/// The stored fields of a hash that have expired for a view.
+/// The hash fields that have expired but are still stored.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::keyspace) struct Expired {
-    /// The number of fields that have expired on the log clock, and are therefore absent.
+    /// The number of fields that have expired by the replicated log clock, and are therefore
+    /// absent.
     pub gone: u64,
-    /// Whether further fields have expired at the view's current time. See [`View::saw_due_key`].
+    /// Whether further fields have expired by the current time but not yet by the log clock. See
+    /// [`View::saw_due_key`].
     pub due: bool,
 }
 
@@ -81,8 +83,8 @@ impl<'v, 'a> Elements<'v, 'a> {
         self.content.bytes
     }
 
-    /// Returns whether this is a sorted set whose member index still has entries of removed
-    /// members.
+    /// Returns whether this is a sorted set whose member-to-score index still has entries of
+    /// removed members.
     pub fn has_stale_entries(&self) -> bool {
         self.content.stale.is_some()
     }

@@ -22,19 +22,23 @@ use crate::keyspace::tree::{Content, StaleMembers};
 use crate::keyspace::{Keyspace, Stored, Type};
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// Purge work is counted in index entries. A long entry counts once more per this many bytes.
+/// The work of purging a sorted set's index is measured in entries examined. A long entry counts as
+/// one more for each this many bytes.
 const BYTES_PER_WORK: usize = 32;
-/// The work of one lookup in the score tree.
+/// The cost of one lookup in a sorted set's score tree, measured in index entries examined.
 const LOOKUP_WORK: usize = 32;
-/// The amount of purge work that takes about as long as deleting one tree node.
+/// Examining this many index entries takes about as long as deleting one tree node.
 const WORK_PER_NODE: usize = 16;
-/// The index entries that an insertion examines while more than half of the index is stale.
+/// The number of index entries that each insertion checks for removed members, while such stale
+/// entries are more than half of the index.
 const ENTRIES_PER_INSERTION: usize = 4;
-/// The most purge work that one insertion does.
+/// The most work that one insertion spends on purging stale index entries, measured in entries
+/// examined.
 const WORK_PER_INSERTION_MAX: usize = 1 << 16;
 
 impl Collection<'_, '_> {
-    /// Records that the index entries of the members at these ranks are about to become stale.
+    /// Records that the members at these ranks are about to be removed from the score tree only,
+    /// which leaves stale entries in the member-to-score index.
     pub(super) fn mark_stale(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let bound = |rank| match self.at(rank)? {
             Some(element) => Ok(StaleMembers::bound(&element.name, &[])),
@@ -50,7 +54,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Records that this many stale entries were removed or overwritten.
+    /// Records that this many stale index entries (left over from removed members) were deleted or
+    /// overwritten.
     pub(super) fn reduce_stale(&mut self, entries: u64) {
         self.stale = self
             .stale
@@ -58,7 +63,8 @@ impl Collection<'_, '_> {
             .map(|stale| StaleMembers { count: stale.count - entries, ..stale });
     }
 
-    /// Purges a few entries after an insertion, if more than half of the index is stale.
+    /// Purges a few index entries of removed members after an insertion, if such entries are more
+    /// than half of the index.
     pub(super) fn limit_stale(&mut self) -> Result<(), StoreError> {
         if self.stale.is_some_and(|stale| stale.count > self.count) {
             self.purge(ENTRIES_PER_INSERTION, WORK_PER_INSERTION_MAX)?;
@@ -66,9 +72,11 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Examines the next index entries and removes the stale ones. Returns the work done.
+    /// Examines the next entries of the member-to-score index and deletes the entries of removed
+    /// members. Returns the work done.
     ///
-    /// Other writes shift the ranks, so a pass can miss entries. Passes repeat until none is left.
+    /// Other writes shift the ranks, so a pass over the index can miss stale entries. Passes repeat
+    /// until no stale entry is left.
     fn purge(&mut self, entries_max: usize, work_max: usize) -> Result<usize, StoreError> {
         let Some(stale) = self.stale else { return Ok(0) };
         let entries = self.count + stale.count;
@@ -101,7 +109,8 @@ impl Collection<'_, '_> {
         Ok(work)
     }
 
-    /// Returns whether the stale range covers an element of the score tree.
+    /// Returns whether any current member lies in the score range from which members were removed
+    /// in bulk.
     fn has_members_in(&self, stale: &StaleMembers) -> Result<bool, StoreError> {
         // The lower bound's zero padding is stripped, because an element that is shorter than the
         // bound would sort before the padded form and be missed.
@@ -112,8 +121,9 @@ impl Collection<'_, '_> {
 }
 
 impl Keyspace<'_> {
-    /// Returns the content to store at the destination `key` of a rename or copy. Purge tasks find
-    /// a sorted set by its key, so a set with stale index entries gets a new task for that key.
+    /// Returns the content to store at the destination `key` of a rename or copy. The background
+    /// task that purges stale index entries finds a sorted set by its key, so a set with such
+    /// entries needs a new task.
     pub(in crate::keyspace) fn requeue_purge(
         &mut self,
         key: &[u8],

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-/// The most memory for the read keys of one entry or view. Beyond it, tracking clients must
-/// invalidate their whole cache.
+/// The most memory used to record the keys that one log entry or read-only script reads. Beyond it,
+/// tracking clients must invalidate their whole cache.
 const READ_BYTES_MAX: usize = 16 << 20;
 
 /// The memory used by the keys that have been recorded as read.
@@ -33,7 +33,7 @@ pub struct KeyAccess {
     pub read: bool,
 }
 
-/// The key accesses of one entry. They can include changes that were rolled back.
+/// The key accesses of one log entry. They can include changes that were rolled back.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changed {
     /// The accesses in order. A key can occur several times.

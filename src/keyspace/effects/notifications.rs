@@ -54,8 +54,8 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Records the event for a key's new expiry time, where 0 means none. A time in the past has
-    /// deleted the key, which has already emitted its own event.
+    /// Records the event for a key's new expiry time, where 0 means none. Nothing is recorded for a
+    /// time in the past, because deleting the key has already emitted an event.
     pub fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
         if !is_past(deadline_ms, self.meta.clock_ms) {
             self.notify(Generic, if deadline_ms == 0 { "persist" } else { "expire" }, key);

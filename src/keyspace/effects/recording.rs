@@ -20,7 +20,7 @@ impl Keyspace<'_> {
         std::mem::take(&mut self.published)
     }
 
-    /// Sets whether reads are recorded from now on.
+    /// Sets whether the keys that commands read are recorded from now on, for CLIENT TRACKING.
     pub fn note_reads(&mut self, wanted: bool) {
         self.accesses.notes_reads = wanted;
     }
@@ -58,7 +58,8 @@ impl Keyspace<'_> {
 }
 
 impl View<'_> {
-    /// Buffers a message. It is published once the result of this read is known to be valid.
+    /// Buffers a pub/sub message from a read-only script. It is published once it is certain that
+    /// the script will not be run again.
     pub fn publish(&self, message: ChannelMessage) {
         self.published.borrow_mut().push(message);
     }

@@ -1,5 +1,5 @@
-//! Active expiry: each clock entry (a log entry for background work) deletes a bounded number of
-//! expired keys and hash fields.
+//! Active expiry: log entries for background work each delete a bounded number of expired keys and
+//! hash fields.
 //!
 //! Two indexes avoid a scan of all keys. One orders keys by expiry time, and the other orders
 //! hashes by the earliest expiry time of a field.
@@ -15,8 +15,8 @@ use crate::keyspace::row_keys::{
 };
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// Deleting a field counts as deleting this many keys, because it changes three trees. The value is
-/// an estimate, and is part of the log format.
+/// Deleting a hash field counts as deleting this many keys, because it changes three trees. The
+/// value is an estimate, but changing it would change how old log entries replay.
 const KEYS_PER_FIELD: usize = 4;
 
 /// The result of scanning an expiry index.
@@ -28,7 +28,7 @@ struct IndexScan {
 }
 
 impl Keyspace<'_> {
-    /// Deletes at most `limit` expired keys, or fewer keys and some expired fields, and updates
+    /// Deletes expired keys and hash fields, up to the work of deleting `limit` keys, and updates
     /// each database's earliest expiry time. Returns the number of deleted keys.
     pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.meta.clock_ms;
@@ -80,7 +80,7 @@ impl Keyspace<'_> {
             self.remove_gone(database, key, &header)?;
         }
         if let Some((deadline_ms, key)) = expired.last() {
-            // The expiry index stays empty up to this row: new expiry times are later than this
+            // The expiry index stays empty up to this row: new expiry times are later than this log
             // entry's timestamp, and timestamps never decrease.
             let last = deadline_row(space, *deadline_ms, key);
             self.rows.declare_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
@@ -118,13 +118,14 @@ impl Keyspace<'_> {
                 self.delete_fields_of(database, &key, &stored, left)?
             };
         }
-        // A hash may have more expired fields than were deleted. It is then still first in the
-        // index.
+        // The limit may have left some expired fields in a hash. That hash is then still first in
+        // the index.
         let next_ms = self.first_ms(space, TAG_FIELD_DEADLINE, from_ms)?;
         Ok((limit - left, next_ms))
     }
 
-    /// Deletes expired fields of one hash, without counting that as a change.
+    /// Deletes expired fields of one hash, without increasing the log entry's count of changed
+    /// keys.
     fn delete_fields_of(
         &mut self,
         database: usize,

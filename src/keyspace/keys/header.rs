@@ -109,7 +109,7 @@ pub struct Header {
     /// `version`. In rows written under cluster version 0, it equals `version`.
     pub created: Version,
     /// The expiry time in ms since the epoch, or 0 for none. The key is absent once the log clock
-    /// reaches it.
+    /// (the replicated time) reaches it.
     pub deadline_ms: u64,
     /// The length of a string, or the number of elements of a collection. Expired fields count
     /// while they are stored.
@@ -245,7 +245,8 @@ impl Stored {
         }
     }
 
-    /// Returns the bytes after the header: a string's value, or the roots of a collection.
+    /// Returns the bytes after the header: a string's value, or the roots of a collection's B+
+    /// trees.
     pub fn content(&self) -> Bytes {
         self.row.slice(self.header.bytes()..)
     }

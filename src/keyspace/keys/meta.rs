@@ -1,8 +1,8 @@
-//! The meta row, which holds the log clock and each database's row key prefix (its space) and
-//! counts.
+//! The meta row, which holds the log clock (the replicated time), and each database's row key
+//! prefix and key counts.
 //!
-//! They share one row because every entry advances the clock anyway, and a read then needs only one
-//! row in addition to the key's own.
+//! They share one row because every log entry advances the clock anyway, and a read then needs only
+//! one row in addition to the key's own.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -14,23 +14,25 @@ use crate::store::{Rows, StoreError};
 pub const DATABASES: usize = 16;
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
-/// The base format, written while there are no range deletions. Every release can read it.
+/// The base format of the meta row, written while there are no background range deletions. Every
+/// release can read it.
 const FORMAT: u8 = 1;
 /// The base format followed by the number of range deletions and the time when their next work is
 /// due. It is written only while such deletions exist.
 const FORMAT_REMOVALS: u8 = 2;
 const REMOVALS_BYTES: usize = 4 + 8;
 /// Like `FORMAT_REMOVALS`, followed by the version of each range deletion. It is written only while
-/// a deletion of format 2 (`removal_record.rs`) exists. Reads can then fetch the deletions by row
-/// key, whereas a scan would go to the engine each time and wait there for a running flush.
+/// a deletion of record format 2 (`removal_record.rs`) exists. Reads can then fetch the deletion
+/// records with point lookups, whereas a scan would go to the storage engine each time and wait for
+/// any running flush.
 const FORMAT_LISTED: u8 = 3;
 const VERSION_BYTES: usize = 8 + 4;
 /// Like `FORMAT_LISTED`, followed by the offset of the log clock from real time. It is written only
 /// while that offset is not 0.
 const FORMAT_AHEAD: u8 = 4;
 const AHEAD_BYTES: usize = 8;
-/// A flag on any format, set while hashes have expiring fields. The row then ends with the number
-/// of such hashes in each database.
+/// A flag in the meta row's format byte, set while hashes have expiring fields. The row then ends
+/// with the number of such hashes in each database.
 const WITH_EXPIRING_HASHES: u8 = 0x80;
 const EXPIRING_HASHES_BYTES: usize = DATABASES * 8;
 const DATABASE_BYTES: usize = 4 + 8 + 8 + 8;
@@ -104,12 +106,12 @@ impl LogClock {
 pub struct Meta {
     /// The log clock: the highest timestamp of any applied entry, in ms since the epoch.
     pub clock_ms: u64,
-    /// The row key prefix (space) that the next flushed database gets.
+    /// The row key prefix that the next FLUSHDB assigns to the emptied database.
     pub next_space: u32,
     /// The databases.
     pub databases: [Database; DATABASES],
-    /// The number of range deletions that are unfinished or still keep their key count in an `R`
-    /// row.
+    /// The number of background range deletions, including finished ones whose record still holds
+    /// the number of deleted keys for the client.
     pub removals: u32,
     /// When the next background work on a range deletion is due, in ms since the epoch. It is
     /// unused if `removals` is 0.
@@ -117,7 +119,7 @@ pub struct Meta {
     /// The offset by which the log clock is ahead of real time. The log clock cannot go back, so a
     /// wrong clock is corrected through this offset. Expiry times stay on the log clock.
     pub ahead_ms: i64,
-    /// The bounds of the garbage queue, which are stored in a separate row.
+    /// The bounds of the garbage collection queue, which are stored in a separate row.
     pub garbage: GarbageQueue,
 }
 
@@ -137,8 +139,8 @@ impl Meta {
         Ok(Meta { clock_ms, next_space, databases, removals, removals_due_ms, ahead_ms, garbage })
     }
 
-    /// Decodes only what a view needs: the log clock with its offset, one database, and how to find
-    /// the range removals.
+    /// Decodes only what a read needs: the log clock with its offset, one database's metadata, and
+    /// how to find the records of range deletions.
     pub(in crate::keyspace) fn read_for_view(
         rows: &(impl Rows + ?Sized),
         database: u8,
@@ -155,7 +157,7 @@ impl Meta {
         }
     }
 
-    /// Returns how to find the range removals.
+    /// Returns how to find the records of background range deletions.
     pub(in crate::keyspace) fn read_removals(
         rows: &(impl Rows + ?Sized),
     ) -> Result<RemovalRows, StoreError> {
@@ -175,8 +177,8 @@ impl Meta {
         Bytes::from_static(&ROW)
     }
 
-    /// Encodes the row. `listed` holds the versions of all range removals if the row should list
-    /// them, which it must while the clock has an offset.
+    /// Encodes the meta row. `listed` holds the versions of all range deletions if the row should
+    /// list them. The list is required while the log clock has an offset from real time.
     pub(in crate::keyspace) fn encode(&self, listed: Option<&[Version]>) -> Bytes {
         let is_ahead = self.ahead_ms != 0;
         let with_hashes = self.databases.iter().any(|database| database.expiring_hashes > 0);
@@ -213,7 +215,7 @@ impl Meta {
         row.freeze()
     }
 
-    /// Allocates a row key prefix (space) that has never been used.
+    /// Allocates a database prefix for row keys that has never been used.
     pub(in crate::keyspace) fn take_space(&mut self) -> u32 {
         let space = self.next_space;
         assert!(space < u32::MAX, "space {space} is reserved for the store");
@@ -234,9 +236,9 @@ impl Meta {
 /// A meta row whose format and length have been validated.
 struct Checked<'a> {
     format: u8,
-    /// The row without the numbers of expiring hashes.
+    /// The meta row without its trailing counts of hashes with expiring fields.
     row: &'a [u8],
-    /// The number of expiring hashes in each database. Empty if there are none.
+    /// The number of hashes with expiring fields in each database. Empty if there are none.
     expiring_hashes: &'a [u8],
 }
 
@@ -317,6 +319,6 @@ pub(in crate::keyspace) enum RemovalRows {
     None,
     /// The rows have to be found by a scan.
     Unlisted,
-    /// The meta row lists the versions of the range deletions, from which their row keys follow.
+    /// The meta row lists the versions of the range deletions, which determine their row keys.
     Listed(Vec<Version>),
 }

@@ -13,8 +13,8 @@ use crate::store::{Rows, RowsMut, StoreError};
 /// The result of deleting a range of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removed {
-    /// Nothing was deleted, because the range has many rows and a bound is longer than
-    /// [`BOUND_BYTES_MAX`].
+    /// Nothing was deleted, because the range is too large to delete at once and its start or end
+    /// key is longer than [`BOUND_BYTES_MAX`].
     BoundTooLong,
     /// This many keys were deleted at once.
     Now(u64),
@@ -32,12 +32,12 @@ struct FoundRows {
     next: Option<Vec<u8>>,
 }
 
-/// The most bytes that one scan reads for a range deletion of format 2 (`removal_record.rs`). The
-/// value is part of the log format.
+/// The most bytes that one scan reads for a range deletion of record format 2
+/// (`removal_record.rs`). Changing the value would change how old log entries replay.
 const BYTES_AT_ONCE_MAX: usize = 4 << 20;
-/// For each row that one round of a format 2 range deletion may delete, it may examine this many
-/// rows. New keys would have to arrive at that rate to keep the deletion from finishing. The value
-/// is part of the log format.
+/// One background round of a range deletion (record format 2) may examine this many times as many
+/// rows as it may delete, so that it skips newly written keys faster than clients add them.
+/// Changing the value would change how old log entries replay.
 const EXAMINED_PER_DELETED: usize = 10;
 
 /// The limits of one scan.
@@ -102,8 +102,8 @@ impl Keyspace<'_> {
         Ok(Removed::Later(version))
     }
 
-    /// Records that the current command must wait for this range deletion, whose key count will be
-    /// its reply.
+    /// Records that the current command must wait for this range deletion to finish, and then reply
+    /// with the number of deleted keys.
     pub fn reply_later(&mut self, removal: Version) {
         self.replies_later = Some(removal);
     }
@@ -113,8 +113,8 @@ impl Keyspace<'_> {
         self.replies_later.take()
     }
 
-    /// Deletes at most `limit` rows of the oldest unfinished range deletion, and drops the records
-    /// of those that finished long ago. Returns whether this call finished the deletion.
+    /// Deletes at most `limit` rows for the oldest unfinished range deletion, and drops the records
+    /// of deletions that finished long ago. Returns whether this call finished the deletion.
     pub fn continue_removals(&mut self, limit: usize) -> Result<bool, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let is_obsolete = |removal: &mut Removal| {
@@ -126,8 +126,8 @@ impl Keyspace<'_> {
         let unfinished = self.removals.iter().position(|removal| removal.finished_ms == 0);
         let Some(position) = unfinished else { return Ok(false) };
         let mut removal = self.removals[position].clone();
-        // This also runs for log entries that were proposed for other background work, so the next
-        // round may not be due yet.
+        // This function also runs for log entries that were proposed for other background work, so
+        // the next round of deleting may not be due yet.
         if clock_ms < removal.due_ms() {
             return Ok(false);
         }
@@ -151,7 +151,7 @@ impl Keyspace<'_> {
         let finished = found.next.is_none();
         match found.next {
             Some(next) => removal.range.first = next,
-            // 0 would mean that the removal is unfinished.
+            // A `finished_ms` of 0 would mean that the deletion is unfinished.
             None => removal.finished_ms = clock_ms.max(1),
         }
         let space = removal.space;
@@ -160,7 +160,7 @@ impl Keyspace<'_> {
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
             // Waiting clients detect progress by the latest `stepped_ms` among the unfinished range
-            // deletions, so the next deletion inherits this one's time.
+            // deletions. Updating it on the next deletion keeps that time from going back.
             let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
             if let Some(next) = next.filter(|_| self.is_at_least(V2)) {
                 self.removals[next].stepped_ms = clock_ms;
@@ -191,8 +191,8 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Adds a key whose row is about to be deleted to the count of the range deletion that hides
-    /// it, if there is one.
+    /// If a range deletion covers this key, whose row is about to be deleted, adds the key to that
+    /// deletion's count of deleted keys.
     pub(in crate::keyspace) fn count_hidden(&mut self, space: u32, key: &[u8], header: &Header) {
         let Some(position) = hiding_removal(&self.removals, space, key, header) else { return };
         if !header.gone_at(self.removals[position].clock_ms) {
@@ -227,8 +227,8 @@ impl Keyspace<'_> {
         Ok(KeyRange { first: range.first, end })
     }
 
-    /// Returns the first rows of a range that `wanted` accepts, including those of expired and
-    /// hidden keys.
+    /// Returns the first rows of a range that `wanted` accepts, including the rows of expired and
+    /// range-deleted keys.
     fn scan_portion(
         &self,
         space: u32,

@@ -46,35 +46,39 @@ const FORMAT_FINISHED: u8 = 1;
 /// The most range deletions that may be in progress at a time. Every read checks its keys against
 /// all of them.
 pub const REMOVALS_MAX: usize = 64;
-/// The longest start or end key of a range that is deleted in the background. Both are stored in a
-/// row, and the rows of a snapshot have a limited size. The value is part of the log format.
+/// The longest start or end key of a range that is deleted in the background. Both keys are stored
+/// in one row, and the rows of a snapshot have a limited size. Changing the value would change how
+/// old log entries replay.
 pub const BOUND_BYTES_MAX: usize = 64 << 10;
 /// The interval between rounds of range deletion or garbage collection, which leaves most of the
 /// time to client writes.
 pub const STEP_EVERY_MS: u64 = 10;
-/// How long the key count of a finished range deletion of format 1 is kept for the waiting client.
+/// How long a finished range deletion of record format 1 keeps its count of deleted keys for the
+/// waiting client.
 pub const KEPT_MS: u64 = 60_000;
-/// The number of finished range deletions whose key counts (`F` rows) are kept. Each deletion takes
-/// at least [`STEP_EVERY_MS`], so a client that checks every second finds its count. The value is
-/// part of the log format.
+/// The number of finished range deletions whose counts of deleted keys are kept. Each deletion
+/// takes at least [`STEP_EVERY_MS`], so a client that checks every second still finds its count.
+/// Changing the value would change how old log entries replay.
 pub const FINISHED_MAX: usize = 256;
 
-/// The stored state (`R` row) of a key range that is deleted in the background.
+/// A range tombstone: the stored state of a key range that is being deleted in the background.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// Keys last changed before this version are hidden. It also identifies the removal.
+    /// Keys in the range that were last changed before this version count as deleted. The version
+    /// also identifies the range deletion.
     pub version: Version,
     /// The row key prefix of the database that holds the keys.
     pub space: u32,
     /// The keys that remain to be processed. The lower bound advances as rows are deleted.
     pub range: KeyRange,
-    /// The log clock when the removal began. Keys that had expired by then are not counted.
+    /// The log clock when the range deletion began. Keys that had expired by then are not counted
+    /// as deleted.
     pub clock_ms: u64,
     /// The log clock at the latest round of deleting rows.
     pub stepped_ms: u64,
-    /// The number of keys counted so far.
+    /// The number of keys deleted so far.
     pub removed: u64,
-    /// The log clock when the removal finished, or 0 while it is unfinished.
+    /// The log clock when the range deletion finished, or 0 while it is unfinished.
     pub finished_ms: u64,
     /// Whether the record has format 2, which also limits the bytes and rows that each round reads.
     pub bounded: bool,
@@ -145,7 +149,7 @@ impl Removal {
         Some(removal)
     }
 
-    /// Reads all removals, oldest first.
+    /// Reads the records of all range deletions, oldest first.
     pub(in crate::keyspace) fn read_all(
         rows: &(impl Rows + ?Sized),
         location: RemovalRows,
@@ -186,8 +190,9 @@ impl Removal {
         Ok((unfinished.count(), stepped_ms.unwrap_or(0)))
     }
 
-    /// Returns the key count of a finished removal as `Some(Some(count))`, and `Some(None)` while
-    /// it is unfinished. Returns `None` if the removal is unknown or its count is no longer kept.
+    /// Returns `Some(Some(count))` with the number of deleted keys if this range deletion has
+    /// finished, and `Some(None)` while it is running. Returns `None` if the deletion is unknown or
+    /// its count is no longer kept.
     pub fn finished(rows: &dyn Rows, version: Version) -> Result<Option<Option<u64>>, StoreError> {
         if let Some(mut value) = rows.get(&row_of(&FINISHED, version))? {
             if value.len() != 9 || value.get_u8() != FORMAT_FINISHED {
@@ -212,7 +217,8 @@ fn row_of(prefix: &[u8; 5], version: Version) -> Bytes {
     row.freeze()
 }
 
-/// Stores the count of a finished removal, and deletes the oldest counts beyond [`FINISHED_MAX`].
+/// Stores how many keys a finished range deletion deleted, and drops the oldest counts beyond
+/// [`FINISHED_MAX`].
 pub(super) fn put_finished(rows: &mut dyn RowsMut, removal: &Removal) -> Result<(), StoreError> {
     let mut value = BytesMut::with_capacity(9);
     value.put_u8(FORMAT_FINISHED);
@@ -229,8 +235,8 @@ pub(super) fn put_finished(rows: &mut dyn RowsMut, removal: &Removal) -> Result<
     Ok(())
 }
 
-/// Returns the index of the removal that hides a key: the first matching one after the key's last
-/// change.
+/// Returns the index of the range deletion that makes a key invisible: the first one that covers
+/// the key and began after the key's last change.
 pub(in crate::keyspace) fn hiding_removal(
     removals: &[Removal],
     space: u32,

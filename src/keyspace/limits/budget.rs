@@ -27,21 +27,23 @@ pub const ITEM_BYTES_MAX: u64 = 512 << 20;
 /// headers.
 pub const ROW_BYTES_MAX: usize = 20 << 20;
 
-/// Memory that the entry needs for a changed row, in addition to its bytes.
+/// The memory that a changed row takes until its log entry is fully applied, in addition to its key
+/// and value.
 const ROW_OVERHEAD_BYTES: u64 = 64;
 /// Written rows are tracked individually only once a command or transaction holds more than this
-/// many bytes, so that small ones need no hash table. Until then, a row that is written twice
+/// many bytes, so that small commands need no hash table. Until then, a row that is written twice
 /// counts twice.
 const UNTRACKED_BYTES_MAX: u64 = 1 << 20;
 
 /// The limit that a command or transaction exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
-    /// It needs more than this many units of work (steps).
+    /// The command needs more than this many steps of work, where a step is about one row read or
+    /// written.
     Steps(u64),
-    /// It holds more than this many bytes in memory.
+    /// The command holds more than this many bytes in memory.
     Bytes(u64),
-    /// It wrote a row of this many bytes, which is above [`ROW_BYTES_MAX`].
+    /// The command wrote a row of this many bytes, which is above [`ROW_BYTES_MAX`].
     RowSize(usize),
 }
 
@@ -58,11 +60,12 @@ struct Usage {
 /// Counts the work of a log entry, and enforces the limits of its running command or transaction.
 #[derive(Default)]
 pub struct Budget {
-    /// The units of work since the log entry began. In every cluster version, a script is charged
-    /// for the amount by which each of its commands increases this count.
+    /// The work since the log entry began, about one step per row read or written. In every cluster
+    /// version, a script is charged for the amount by which each of its commands increases this
+    /// count.
     steps: Cell<u64>,
-    /// `None` if no limits apply: below cluster version 2, and for work that comes from the master
-    /// rather than from a client.
+    /// `None` if no limits apply: below cluster version 2, and for background work that the master
+    /// proposes itself.
     usage: Cell<Option<Usage>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
@@ -71,12 +74,13 @@ pub struct Budget {
     /// The rows that the running transaction has deleted, so that its scans can be charged for
     /// skipping them. They are recorded only if it scans keys.
     deleted_rows: Option<BTreeSet<Vec<u8>>>,
-    /// The size of the latest write to each row, by the row's hash. The entry keeps only that write
-    /// in memory.
+    /// The size of the latest write to each row, by the hash of the row key. Earlier writes to the
+    /// same row no longer take memory.
     row_bytes: foldhash::HashMap<u64, u64>,
 }
 
-/// The state of a budget before work whose amount may differ between nodes.
+/// The saved counters of a budget, used to undo the charges of a script attempt, which may differ
+/// between nodes.
 pub struct Checkpoint {
     steps: u64,
     usage: Option<Usage>,
@@ -101,8 +105,8 @@ impl Budget {
         self.usage.take().map_or(0, |usage| usage.bytes)
     }
 
-    /// Marks the work since `begin_item` as a transaction. `scans` says whether one of its commands
-    /// scans keys.
+    /// Marks the work since `begin_item` as a MULTI/EXEC transaction. `scans` says whether any of
+    /// its commands scans keys.
     pub(in crate::keyspace) fn begin_transaction(&mut self, scans: bool) {
         (self.is_transaction, self.deleted_rows) = (true, scans.then(BTreeSet::new));
     }
@@ -132,7 +136,7 @@ impl Budget {
         self.usage.get().is_some()
     }
 
-    /// Returns the units of work (steps) used since the log entry began.
+    /// Returns the work done since the log entry began, about one step per row read or written.
     pub fn steps(&self) -> u64 {
         self.steps.get()
     }
@@ -167,7 +171,8 @@ impl Budget {
         self.exceeded.set(self.exceeded().or(Some(limit)));
     }
 
-    /// Charges units of work (steps), and records whether that exceeds the limit.
+    /// Charges work (about one step per row read or written), and records whether that exceeds the
+    /// limit.
     pub fn spend(&self, steps: u64) {
         self.steps.set(self.steps().saturating_add(steps));
         if let Some(usage) = self.usage.get()
@@ -177,9 +182,9 @@ impl Budget {
         }
     }
 
-    /// Charges a scan of `from..to` one step for each row in that range that the transaction has
-    /// deleted, because the scan has to skip it. Scripts are exempt, because they pay for that in
-    /// instructions.
+    /// Charges a scan of `from..to` one unit of work for each row in that range that the
+    /// transaction has deleted, because the scan has to skip these tombstones. Scripts are exempt,
+    /// because this work counts against their instruction limit.
     pub(in crate::keyspace) fn spend_for_scan(&self, from: &[u8], to: &[u8]) {
         if let Some(deleted) = &self.deleted_rows
             && !self.is_in_script.get()
@@ -189,7 +194,7 @@ impl Budget {
         }
     }
 
-    /// Counts bytes that stay in memory until the entry ends.
+    /// Charges bytes that stay in memory until the log entry is fully applied.
     pub fn hold(&self, bytes: u64) {
         self.replace(0, bytes);
     }
@@ -213,9 +218,9 @@ impl Budget {
         }
     }
 
-    /// Counts a row that is set to a value of `value_bytes`, or deleted. This is the one guard on
-    /// the size of rows. A deletion always passes it, because earlier cluster versions could write
-    /// larger rows.
+    /// Charges the memory for a row that is set to a value of `value_bytes`, or deleted. This is
+    /// the only place that checks the row size limit. Deletions are exempt from that limit, because
+    /// earlier cluster versions could write larger rows.
     pub(super) fn write_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
         let Some(usage) = self.usage.get() else { return };
         if let (Some(deleted), None) = (&mut self.deleted_rows, value_bytes) {
@@ -231,25 +236,26 @@ impl Budget {
         self.replace(old.unwrap_or(0), bytes);
     }
 
-    /// Returns the state that [`Budget::restore`] goes back to.
+    /// Saves the work and memory counters, so that [`Budget::restore`] can reset them.
     pub fn checkpoint(&self) -> Checkpoint {
         Checkpoint { steps: self.steps(), usage: self.usage.get() }
     }
 
-    /// Forgets the steps and bytes since the checkpoint. A limit that was exceeded stays exceeded.
+    /// Resets the work and memory counters to their saved values. A limit that was exceeded stays
+    /// exceeded.
     pub fn restore(&self, checkpoint: &Checkpoint) {
         self.steps.set(checkpoint.steps);
         self.usage.set(checkpoint.usage);
     }
 
-    /// Starts a separate record of written rows, so that a script attempt can be undone without
-    /// affecting later charges. Returns the record so far.
+    /// Sets aside and returns the table of written row sizes, and starts an empty one. A script
+    /// attempt can then be undone without affecting later charges.
     pub(in crate::keyspace) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
         std::mem::take(&mut self.row_bytes)
     }
 
-    /// Continues with the record from [`Budget::suspend_rows`], and adds the rows written meanwhile
-    /// if they were `kept`.
+    /// Restores the table of written row sizes from [`Budget::suspend_rows`]. If the rows written
+    /// meanwhile were `kept`, they are merged into it.
     pub(in crate::keyspace) fn resume_rows(
         &mut self,
         earlier: foldhash::HashMap<u64, u64>,

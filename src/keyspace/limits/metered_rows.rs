@@ -1,5 +1,5 @@
-//! Charges every row that an entry reads or writes to the budget. Scans count only rows that exist,
-//! so all nodes arrive at the same numbers.
+//! Charges every row that a log entry reads or writes to the work and memory budget. Scans do not
+//! count tombstones, so all nodes arrive at the same numbers.
 
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
@@ -8,18 +8,19 @@ use super::budget::Budget;
 use super::read_quota::steps_of;
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// The shortest value that counts towards a script's written bytes. The total of shorter values is
-/// already bounded by the arguments and the work needed to write them.
+/// The shortest value that counts towards a script's limit on written bytes. Shorter values need no
+/// tracking, because the limits on arguments and work already bound their total size.
 const TRACKED_BYTES_MIN: usize = 256;
 
-/// The long values that a script has written. The entry keeps the latest value of each row in
-/// memory.
+/// Tracks the size of the long values that a script has written. The latest value of each row stays
+/// in memory until the log entry is fully applied.
 #[derive(Default)]
 pub(in crate::keyspace) struct ScriptWrites {
     /// The length of each value, by the hash of its row key.
     lengths: foldhash::HashMap<u64, usize>,
     pub bytes: usize,
-    /// The number of deleted rows, which the entry also keeps in memory.
+    /// The number of deleted rows, whose tombstones also stay in memory until the log entry is
+    /// fully applied.
     pub deletions: u64,
 }
 
@@ -33,9 +34,10 @@ impl ScriptWrites {
     }
 }
 
-/// The rows of an entry, with the budget that their use is charged to.
+/// Row access for one log entry, which charges each read and write to a work and memory budget.
 pub(in crate::keyspace) struct MeteredRows<'a> {
-    /// The rows without charging. Views use them, because they charge their own reads.
+    /// Direct row access that bypasses the budget. A `View` uses it, because a view charges its own
+    /// reads.
     pub unmetered: &'a mut dyn RowsMut,
     pub budget: Budget,
     /// `None` unless a script is running.

@@ -9,8 +9,8 @@ use crate::store::StoreError;
 /// The work and reply bytes that reads on a view may still use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadQuota {
-    /// A step is one row read and takes about a microsecond. A long value, pattern or table counts
-    /// as several steps.
+    /// The remaining work. A step is one row read and takes about a microsecond. Processing a long
+    /// value or pattern, or a large table, counts as several steps.
     pub steps: u64,
     /// The approximate memory that replies may take.
     pub reply_bytes: u64,
@@ -66,7 +66,8 @@ impl ReadError {
 /// This many bytes of a value count as one step, the unit of work in quotas and budgets.
 pub(in crate::keyspace) const STEP_BYTES: usize = 8 << 10;
 
-/// Returns the units of work (steps) charged for reading a row with this value.
+/// Returns the work charged for reading a row with this value: one step, plus one for each
+/// `STEP_BYTES` of the value.
 pub(in crate::keyspace) fn steps_of(value: &[u8]) -> u64 {
     1 + (value.len() / STEP_BYTES) as u64
 }

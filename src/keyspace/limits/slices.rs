@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-/// A value of up to this size may be kept in memory by a small slice of it.
+/// Values up to this size are always sliced rather than copied, although a slice keeps the whole
+/// value in memory.
 const SHARED_BYTES_MAX: usize = 4 << 10;
 
 /// Returns a part of a value. A small part of a large value is copied: a slice would keep the whole

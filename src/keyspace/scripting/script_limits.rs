@@ -36,12 +36,13 @@ impl Default for ScriptLimits {
 }
 
 impl ScriptLimits {
-    /// The valid instruction limits. A higher one could block all writes for a minute, and a lower
-    /// one is too small to load a library.
+    /// The valid range of the instruction limit. A higher limit could block all writes for a
+    /// minute, and a lower limit is too small to load a function library.
     pub const INSTRUCTIONS: RangeInclusive<u64> = 10_000_000..=10_000_000_000;
-    /// The valid memory limits. A lower one is too small to load a library.
+    /// The valid range of the memory limit. A lower limit is too small to load a function library.
     pub const MEMORY_BYTES: RangeInclusive<u64> = 64 * MIB..=4096 * MIB;
-    /// The valid write limits. All changes of an entry have to fit in memory.
+    /// The valid range of the limit on written bytes. All changes of a log entry have to fit in
+    /// memory.
     pub const WRITTEN_BYTES: RangeInclusive<u64> = MIB..=512 * MIB;
 
     /// Reads the current limits, or returns the defaults if none were set.

@@ -32,8 +32,8 @@ fn row(name: &[u8]) -> Vec<u8> {
 }
 
 impl View<'_> {
-    /// Calls `run` as a script's command number `command`, counted from 1. Each number gives a
-    /// different [`View::seed`].
+    /// Calls `run` on behalf of a script. `command` numbers the script's commands from 1, and gives
+    /// each of them a different [`View::seed`].
     pub fn for_script<T>(&self, command: u64, run: impl FnOnce() -> T) -> T {
         self.script.command.set(command);
         let result = run();
@@ -46,8 +46,8 @@ impl View<'_> {
         self.script.command.get() > 0
     }
 
-    /// Records that a script tried a write command on this view. Its result must then not be based
-    /// on stale data.
+    /// Records that a script tried a write command on this read-only view. The script's result must
+    /// then not be based on stale data.
     pub fn note_write(&self) {
         self.script.saw_write.set(true);
     }
@@ -57,7 +57,8 @@ impl View<'_> {
         self.script.saw_write.get()
     }
 
-    /// Sets the flag that stops the next script on this view once it is true.
+    /// Sets the kill flag for the next script that runs on this view. The script stops once the
+    /// flag is true.
     pub fn set_kill_flag(&self, killed: Arc<AtomicBool>) {
         self.script.killed.replace(Some(killed));
     }
@@ -101,8 +102,8 @@ impl Keyspace<'_> {
         result
     }
 
-    /// Returns the units of work (steps) that the log entry has used so far. A script that may
-    /// write adds the same number on every node.
+    /// Returns the work that the log entry has done so far, about one step per row read or written.
+    /// A script that may write is charged the same amount on every node.
     pub fn steps(&self) -> u64 {
         self.rows.budget.steps()
     }
@@ -119,8 +120,8 @@ impl Keyspace<'_> {
         self.rows.script_writes.as_ref().map_or(0, |script_writes| script_writes.deletions)
     }
 
-    /// Records bytes that a script has written or published. They stay in memory until the entry
-    /// ends.
+    /// Records bytes that a script has written or published. They stay in memory until the log
+    /// entry is fully applied.
     pub fn add_script_bytes(&mut self, bytes: u64) {
         self.script_bytes += bytes;
     }

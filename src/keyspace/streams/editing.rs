@@ -12,12 +12,13 @@ use crate::keyspace::{Collection, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// One pass over a group's pending entries is faster than individual lookups if at least one entry
-/// in this many is removed.
+/// Pending entries are removed in one pass over the group's whole list, rather than by individual
+/// lookups, if at least one entry in this many is removed.
 const PASS_RATIO: u64 = 32;
 /// Up to this many pending entries are written one by one.
 const ONE_BY_ONE_MAX: usize = 16;
-/// Larger numbers of pending entries are merged into the tree in batches of about this size.
+/// When many pending entries are added, they are merged into the tree in batches of about this many
+/// bytes.
 const MERGED_BYTES: usize = 256 << 10;
 
 impl Collection<'_, '_> {
@@ -49,8 +50,8 @@ impl Collection<'_, '_> {
         self.cut_records(self.ranks_of(prefix)?)
     }
 
-    /// Cuts adjacent records of one kind out of the tree of groups. The stream's size estimate is
-    /// reduced as if each record were as large as the first.
+    /// Removes a range of records of the same kind from the tree that holds the consumer groups.
+    /// The stream's size estimate is reduced as if each record were as large as the first.
     pub(super) fn cut_records(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         if self.is_at_least(V2) && !ranks.is_empty() {
             let mut each = 0;
@@ -75,8 +76,8 @@ impl Collection<'_, '_> {
         self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
     }
 
-    /// Fills a stream that has no entries. Each entry is given by its [`StreamId::number`], and
-    /// these must ascend.
+    /// Fills a stream that has no entries. The ids are given as [`StreamId::number`], and must be
+    /// in ascending order.
     pub fn load_entries(&mut self, entries: &[(u128, Vec<Bytes>)]) -> Result<(), StoreError> {
         let mut all = entries.iter().map(|(id, fields)| (StreamId::of_number(*id), fields));
         if !self.loads_in_bulk(entries.len()) {

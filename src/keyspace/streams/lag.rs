@@ -25,7 +25,7 @@ impl Counters {
         Some(self.state.added.saturating_sub(read))
     }
 
-    /// Returns the group's `entries-read` after it has read `id`, its next entry.
+    /// Returns the group's `entries-read` after the next entry, `id`, is delivered to it.
     pub fn read_with(&self, group: StreamGroup, id: StreamId) -> Option<u64> {
         // If the group's last delivered id is before the first entry, trimming may have removed
         // entries that it never read, so its stored count cannot be used.

@@ -18,7 +18,7 @@ pub type Entry = (StreamId, Vec<Bytes>);
 /// A visitor's result: whether to continue.
 type Go<E> = Result<bool, E>;
 
-/// A callback that receives an element's name without the prefix, and its value.
+/// A callback that receives a tree element's name, with the scanned prefix stripped, and its value.
 type VisitRest<'f, E> = dyn FnMut(&[u8], Bytes) -> Go<E> + 'f;
 
 /// Reads a stream, either through a view or while a log entry changes it.
@@ -98,7 +98,7 @@ pub trait ReadStream {
         Ok(edge)
     }
 
-    /// Visits the records of the group tree that have this prefix, in order, starting at the name
+    /// Visits the consumer group records that have this prefix, in order, starting at the name
     /// `from`.
     fn walk_from(
         &self,
@@ -114,7 +114,7 @@ pub trait ReadStream {
         })
     }
 
-    /// Returns how many records of the group tree have this prefix.
+    /// Returns how many consumer group records have this prefix.
     fn count_of(&self, prefix: &[u8]) -> Result<u64, Self::Error> {
         Ok(self.rank(GROUPS, &after_all(prefix))? - self.rank(GROUPS, prefix)?)
     }
@@ -240,8 +240,8 @@ pub trait ReadStream {
         Ok(read.map(|read| state.added.saturating_sub(read)))
     }
 
-    /// Returns the group's `entries-read` after it has read `id`, its next entry. These are the
-    /// rules of cluster version 1. Later versions use [`Counters::read_with`].
+    /// Returns the group's `entries-read` after the next entry, `id`, is delivered to it. This
+    /// follows the rules of cluster version 1. Later versions use [`Counters::read_with`].
     fn read_with(
         &self,
         state: &StreamState,

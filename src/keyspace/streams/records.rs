@@ -79,7 +79,7 @@ pub struct StreamState {
     pub deleted: StreamId,
     /// The number of entries ever added.
     pub added: u64,
-    /// The number that the next group gets.
+    /// The number that will identify the next consumer group to be created.
     pub next_group: u32,
 }
 
@@ -100,7 +100,7 @@ pub struct Consumer {
     /// The time of the consumer's last attempt to read or claim, in ms of real time since the
     /// epoch.
     pub seen_ms: u64,
-    /// The time of its last successful attempt, if there was one.
+    /// The time of the consumer's last successful read or claim, if there was one.
     pub active_ms: Option<u64>,
 }
 

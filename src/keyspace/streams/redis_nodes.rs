@@ -26,7 +26,7 @@ impl Collection<'_, '_> {
     pub fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
         let trimmed = added.saturating_sub(self.entries()) % NODE_ENTRIES_MAX;
         let Some(mut end) = self.node_length(0, most, trimmed)? else { return Ok(0) };
-        // The following nodes are assumed to be as long as the second.
+        // The following Redis stream nodes are assumed to have as many entries as the second node.
         if let Some(length) = self.node_length(end, most - end, 0)? {
             end += (most - end) / length * length;
             while let Some(length) = self.node_length(end, most - end, 0)? {
@@ -36,10 +36,10 @@ impl Collection<'_, '_> {
         Ok(end)
     }
 
-    /// Returns the number of entries in the Redis node that starts at rank `start`, or `None` if
-    /// there are none or more than `most`. If the entries are so small that the node is limited by
-    /// their count rather than their size, it is shortened by the `trimmed` entries that it has
-    /// already lost.
+    /// Returns the number of entries in the Redis stream node that would start at rank `start`, or
+    /// `None` if there are none or more than `most`. If the node is limited by its entry count
+    /// rather than its size, the `trimmed` entries that were already removed from it count towards
+    /// that limit.
     fn node_length(&self, start: u64, most: u64, trimmed: u64) -> Result<Option<u64>, StoreError> {
         if most == 0 {
             return Ok(None);
@@ -70,14 +70,14 @@ impl Collection<'_, '_> {
     }
 }
 
-/// Returns the fields and values of a stored entry, in turn.
+/// Returns the alternating field names and values of a stored entry.
 fn strings(fields: &[u8]) -> impl Iterator<Item = &[u8]> {
     let ranges = std::iter::successors(string_at(fields, 0), |last| string_at(fields, last.end));
     ranges.map(|range| &fields[range])
 }
 
-/// Returns an entry's size in a listpack. Its field names are left out if they are those of the
-/// node's first entry.
+/// Returns an entry's size in a listpack. Its field names are left out if they equal the field
+/// names of the node's first entry.
 fn entry_bytes(id: StreamId, fields: &[u8], first_id: StreamId, first_fields: &[u8]) -> usize {
     let names = |fields| strings(fields).step_by(2);
     let body: usize = match names(fields).eq(names(first_fields)) {

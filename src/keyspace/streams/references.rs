@@ -12,14 +12,16 @@ use crate::store::StoreError;
 
 /// The most pending ids per group that trimming keeps in memory at a time.
 const BATCH_MAX: usize = 16_384;
-/// If groups still need at least one entry in this many, one pass over the leaves is faster than
-/// cutting out each range between the needed entries.
+/// If at least one stream entry in this many must be kept because it is unacknowledged, one pass
+/// over the leaves is faster than removing each range between the kept entries.
 const PASS_RATIO: u64 = 256;
-/// Up to this many adjacent entries are deleted one by one, which is faster than cutting the tree.
+/// Up to this many adjacent stream entries are deleted one by one, which is faster than removing
+/// them from the tree as a range.
 const ONE_BY_ONE_MAX: u64 = 8;
 
-/// A summary of a stream's groups, with which one command checks whether an entry is still unread
-/// or pending before deleting it. It stays usable if the command acknowledges entries.
+/// A summary of a stream's consumer groups, which a command uses to check whether an entry is still
+/// undelivered or pending before deleting it. The summary stays valid if the command acknowledges
+/// entries.
 #[derive(Clone, Debug, Default)]
 pub struct Readers {
     /// The highest id that has been delivered to every group, or `None` if there are no groups.
@@ -29,7 +31,8 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// Returns the number of groups that have to be checked for each entry.
+    /// Returns the number of consumer groups with pending entries, each of which has to be checked
+    /// before an entry is deleted.
     pub fn busy(&self) -> usize {
         self.busy.len()
     }
@@ -50,7 +53,7 @@ impl Collection<'_, '_> {
         Ok(readers)
     }
 
-    /// Returns whether any group needs this entry.
+    /// Returns whether any consumer group has not yet received or not yet acknowledged this entry.
     pub fn is_needed(&self, readers: &Readers, id: StreamId) -> Result<bool, StoreError> {
         if readers.delivered.is_some_and(|delivered| delivered < id) {
             return Ok(true);
@@ -90,8 +93,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Removes a range of ids from a group's pending entries. The time grows with the number of
-    /// those entries or of the consumers, whichever is smaller.
+    /// Removes a range of ids from a group's pending entries. The running time is proportional to
+    /// the number of removed entries or the number of consumers, whichever is smaller.
     fn release_range(
         &mut self,
         group: StreamGroup,
@@ -101,8 +104,8 @@ impl Collection<'_, '_> {
         let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
         let count = ranks.end - ranks.start;
         if count > self.consumer_count(group)? {
-            // The group's pending entries (`p` records) sort before their index by consumer (`q`
-            // records), so `ranks` stays valid while the index is cut.
+            // The group's pending entries sort before their per-consumer index in the same tree, so
+            // `ranks` stays valid while index records are removed.
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
@@ -120,10 +123,10 @@ impl Collection<'_, '_> {
         all.iter().try_for_each(|pending| self.delete_pending(group, pending))
     }
 
-    /// Deletes at most `most` of the oldest entries below the id `before` that no group needs, and
-    /// returns their number.
+    /// Deletes at most `most` of the oldest entries below the id `before` that every consumer group
+    /// has received and acknowledged, and returns their number.
     ///
-    /// The search ends once it has skipped `passed_over_max` needed entries.
+    /// The search ends once it has skipped `passed_over_max` unacknowledged entries.
     pub fn trim_unneeded(
         &mut self,
         before: StreamId,
@@ -135,7 +138,8 @@ impl Collection<'_, '_> {
             Some(undelivered) => before.min(undelivered),
             None => before,
         };
-        // The first batch is small, because the oldest entries can usually be deleted.
+        // The first batch of pending ids to load is small, because the oldest entries are usually
+        // acknowledged and can be deleted.
         let (mut begin, mut batch) = (StreamId::MIN, 16);
         let (mut rank, mut left, mut passed_over) = (0, most, 0);
         while left > 0 && begin < end && passed_over < passed_over_max {
@@ -164,8 +168,8 @@ impl Collection<'_, '_> {
                 let free = free.min(left);
                 self.remove_ranks(rank..rank + free)?;
                 left -= free;
-                // If nothing could be removed before the next needed entry, then that entry and all
-                // later ones have already been deleted.
+                // If nothing could be removed before the next pending id, then the stream entry
+                // with that id and all later entries have already been deleted.
                 if next.is_none() || free == 0 {
                     break;
                 }

@@ -1,4 +1,4 @@
-//! Compares the trimming of entries that groups need with a model that checks each entry.
+//! Compares stream trimming that keeps unacknowledged entries with a model that checks each entry.
 
 use std::collections::BTreeSet;
 
@@ -100,7 +100,8 @@ fn entries(stream: &Collection) -> BTreeSet<u64> {
     found
 }
 
-/// Returns a group's pending ids, and checks that they equal those of its consumers together.
+/// Returns a group's pending ids, and checks that they equal the union of its consumers' pending
+/// ids.
 fn pending(stream: &Collection, number: usize) -> BTreeSet<u64> {
     let group = stream.group(&[number as u8]).unwrap().expect("the group exists");
     let list = |consumer: Option<&[u8]>| {

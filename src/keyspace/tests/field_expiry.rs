@@ -325,7 +325,8 @@ fn seen(rows: &Map, names: &[Vec<u8>]) -> (Model, Vec<Version>) {
     (model, versions)
 }
 
-/// Checks the counts and indexes against the keys, and the tree nodes against the hashes.
+/// Checks that the key counts and expiry indexes match the stored keys, and that each tree node
+/// belongs to exactly one hash.
 fn check_rows(rows: &Map) {
     let meta = Meta::read(rows).unwrap();
     let (mut expected, mut found) = (BTreeSet::new(), BTreeSet::new());
@@ -391,7 +392,7 @@ fn compare(seed: u64, steps: u64, checks_every: u64, fields_max: u64, deleted_at
             });
         }
         apply_to_model(&mut model, &action, &value, clock_ms);
-        // Expiry runs in a separate entry, which the lazy keyspace does not apply.
+        // Active expiry runs in a separate log entry, which only the `eager` keyspace applies.
         change(&mut eager, index, clock_ms, |keyspace| {
             keyspace.set_cluster_version(CLUSTER_VERSION);
             keyspace.delete_expired(deleted_at_once).unwrap();
@@ -478,7 +479,7 @@ fn rows_use_the_extended_formats_only_while_a_field_has_a_ttl() {
     };
     let hash = 3;
     assert_eq!(expire(&mut rows, 1, 0), [Some(1), Some(hash)]);
-    // The rows are the meta row, the index row and the hash.
+    // The three rows are the keyspace metadata, the expiry index entry and the hash.
     assert_eq!(expire(&mut rows, 2, 20), [Some(0x81), None, Some(hash | 0x40)]);
     assert_eq!(expire(&mut rows, 3, 0), [Some(1), Some(hash)]);
 }

@@ -117,7 +117,8 @@ fn a_removal_ends_while_newer_keys_keep_coming() {
     while Removal::finished(&rows, version).unwrap() == Some(None) {
         let index = 3 + entries;
         change(&mut rows, index, 10 * index, |keyspace| {
-            // Each entry adds more keys inside and after the range than one step removes.
+            // Each log entry adds more keys inside and after the range than one round of the
+            // deletion removes.
             for key in 0..20 {
                 set(keyspace, format!("{key:02}{index:04}").as_bytes(), b"new", 0);
                 set(keyspace, format!("9{index:04}{key:02}").as_bytes(), b"new", 0);
@@ -252,8 +253,8 @@ fn any_action() -> impl Strategy<Value = Action> {
 /// The keys of two databases, with their expiry times or 0.
 type Model = [BTreeMap<u8, u64>; 2];
 
-/// Applies an action to the keyspace and the model. If it starts a range removal, returns its
-/// version and expected key count.
+/// Applies an action to the keyspace and the model. If the action starts a background range
+/// deletion, returns that deletion's version and the number of keys it should delete.
 fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(Version, u64)> {
     match *action {
         Action::Set { db, key, ttl_ms } => {

@@ -1,4 +1,5 @@
-//! Compares sorted sets that have stale index entries with plain maps, under random operations.
+//! Compares sorted sets with plain maps under random operations, including bulk removals that leave
+//! stale entries in the member-to-score index.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -111,8 +112,8 @@ fn operate(
         0..6 => edit(keyspace, key, |set| {
             let members = model.entry(key).or_default();
             for _ in 0..if count < 600 { 2000 } else { random.u64(1..600) } {
-                // Most removed members are added again with the same score as in their stale index
-                // entry.
+                // Most removed members are added again with their old score, which is still in the
+                // leftover index entry.
                 let number = random.u64(..NAMES);
                 let score = ((number + random.u64(..4) / 3) % scores) as f64;
                 let old = set.set_score(&name(number), score).unwrap();
@@ -172,8 +173,8 @@ fn sorted_sets_with_stale_entries_match_a_model() {
     for seed in 0..9 {
         let mut random = fastrand::Rng::with_seed(seed);
         let scores = [1, 40, NAMES][seed as usize % 3];
-        // Some names differ only beyond the bytes that a bound of the stale range stores, and some
-        // only in trailing zeros.
+        // Some names differ only after their first few dozen bytes, and some only in trailing
+        // zeros. The truncated, zero-padded bounds in `StaleMembers` cannot tell them apart.
         let name = |number: u64| match seed / 3 {
             0 => number.to_string().into_bytes(),
             1 => format!("{number:040}").into_bytes(),

@@ -9,10 +9,11 @@ use super::order::{Layout, SortKey};
 use super::{SEPARATOR_BYTES_MAX, U48_BYTES, damaged, read_u48, u48};
 use crate::store::StoreError;
 
-/// Set in a child's node number if its separator is truncated.
+/// A flag in a child's node number, set if the child's separator key (its lower bound) is stored
+/// truncated.
 const TRUNCATED: u64 = 1 << 47;
 
-/// A child of a branch, with its offsets in the branch's bytes.
+/// A child pointer in a B+ tree branch node, with its offsets in the branch's bytes.
 #[derive(Clone, Debug)]
 pub struct Child {
     /// The child's index in the branch, starting at 0.
@@ -23,9 +24,9 @@ pub struct Child {
     pub count: u64,
     /// The offset of `count` in the branch.
     pub count_at: usize,
-    /// The offsets of the separator in the branch.
+    /// The byte range in the branch of the separator key, which is the child's lower bound.
     pub separator: Range<usize>,
-    /// Whether the separator is truncated.
+    /// Whether only a prefix of the separator key (the child's lower bound) is stored.
     pub is_truncated: bool,
 }
 
@@ -47,16 +48,18 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
 
 /// A search by key in one branch.
 pub struct Search<'a, N> {
-    /// The nodes below the branch, which are read only where a separator is truncated.
+    /// The source of the tree nodes below the branch. They are read only if a child's lower bound
+    /// is stored truncated.
     pub nodes: &'a N,
     pub layout: Layout,
-    /// The branch's level.
+    /// The branch's level in the tree, where leaves have level 0.
     pub level: u8,
     pub branch: &'a [u8],
 }
 
 impl<N: Nodes> Search<'_, N> {
-    /// Returns the last child whose separator is not after the key.
+    /// Returns the child that would hold `key`: the last child whose lower bound is not greater
+    /// than the key.
     pub fn child(&self, key: &SortKey) -> Result<Child, N::Error> {
         self.find_child(key, |_| ())
     }
@@ -70,8 +73,8 @@ impl<N: Nodes> Search<'_, N> {
         Ok((child, before))
     }
 
-    /// Finds the child for a key. Calls `pass` with the offset of each child up to and including
-    /// that one.
+    /// Finds the child that would hold `key`. Calls `pass` with the offset of each child up to and
+    /// including the child found.
     fn find_child(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
         let (branch, mut number, mut found_at, mut at) = (self.branch, 0, 0, 0);
         while at < branch.len() {
@@ -89,8 +92,9 @@ impl<N: Nodes> Search<'_, N> {
         Ok(child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))?)
     }
 
-    /// Returns whether the key sorts before the first element of the child at this offset. A
-    /// truncated separator cannot decide that for a key that starts with it.
+    /// Returns whether `key` sorts before the first element of the child at this offset. This needs
+    /// the element itself if the child's separator key (its lower bound) is truncated and is a
+    /// prefix of `key`.
     #[cold]
     fn is_before_truncated(&self, key: &SortKey, at: usize) -> Result<bool, N::Error> {
         let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("malformed branch"))?;
@@ -101,7 +105,8 @@ impl<N: Nodes> Search<'_, N> {
         Ok(key.compare(&first, 0..first.len()).is_lt())
     }
 
-    /// Returns a key that leads to this child and is not after any of its elements.
+    /// Returns a lower bound on this child's elements, such that a search for the bound finds this
+    /// child.
     pub fn lower_bound(&self, child: &Child) -> Result<Vec<u8>, N::Error> {
         if !child.is_truncated {
             return Ok(self.branch[child.separator.clone()].to_vec());
@@ -111,7 +116,8 @@ impl<N: Nodes> Search<'_, N> {
             let first = child_at(&node, 0, 0)?.ok_or_else(|| damaged("branch without children"))?;
             node = self.nodes.node(first.node)?;
         }
-        // A leaf in hash order is not sorted.
+        // In a tree ordered by hash, each leaf keeps its elements in insertion order, so the
+        // minimum has to be searched for.
         let keys = entries(&node, self.layout)?.into_iter();
         let first = keys.map(|entry| SortKey::new(self.layout.order, &node[entry.name])).min();
         Ok(first.ok_or_else(|| damaged("empty leaf"))?.to_vec())
@@ -134,12 +140,13 @@ pub fn by_rank(branch: &[u8], rank: u64, after: bool) -> Result<(Child, u64), St
     Err(damaged("a branch has fewer elements than its count"))
 }
 
-/// The length of a child with an empty separator, which all children in a list have.
+/// The encoded length of a child pointer without a separator key. Lists are indexed by position, so
+/// all their child pointers have this length.
 const LIST_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
 
-/// Skips the children with empty separators that end before this rank. Returns the offset after
-/// them and the remaining rank. These children have a fixed length, so the processor can load them
-/// in parallel.
+/// Skips the leading children that have no separator key (as in a list) and end before this rank.
+/// Returns the offset after them and the remaining rank. These children have a fixed encoded
+/// length, so the processor can load them in parallel.
 pub fn skip_without_separator(branch: &[u8], mut rank: u64) -> (usize, u64) {
     let mut at = 0;
     for child in branch.as_chunks::<LIST_CHILD_BYTES>().0 {
@@ -165,7 +172,7 @@ pub fn children(branch: &[u8]) -> Result<Vec<OwnedChild>, StoreError> {
     Ok(all)
 }
 
-/// The lower bound of a child's elements.
+/// A separator key in a B+ tree branch: the lower bound of a child's elements.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Separator {
     bytes: Vec<u8>,
@@ -181,8 +188,8 @@ impl Separator {
         Separator { bytes, is_truncated: false }
     }
 
-    /// Truncates the separator if it is longer than [`SEPARATOR_BYTES_MAX`], and frees its spare
-    /// memory.
+    /// Truncates this separator key if it is longer than [`SEPARATOR_BYTES_MAX`], and frees its
+    /// spare capacity.
     pub fn truncate(&mut self) {
         self.is_truncated |= self.bytes.len() > SEPARATOR_BYTES_MAX;
         self.bytes.truncate(SEPARATOR_BYTES_MAX);
@@ -204,7 +211,7 @@ impl OwnedChild {
     }
 }
 
-/// Encodes a branch. The first child's separator is omitted.
+/// Encodes a branch node. The first child needs no lower bound, so its separator key is omitted.
 pub fn encode(children: &[OwnedChild]) -> Vec<u8> {
     let mut out = Vec::with_capacity(children.iter().map(OwnedChild::bytes).sum());
     for (at, child) in children.iter().enumerate() {
@@ -216,7 +223,8 @@ pub fn encode(children: &[OwnedChild]) -> Vec<u8> {
     out
 }
 
-/// Concatenates two sibling branches. `separator` is the one that their parent has for the second.
+/// Concatenates two sibling branch nodes. `separator` is the lower bound of the second branch, as
+/// stored in their parent.
 pub fn concatenate(
     first: &[u8],
     second: &[u8],

@@ -16,7 +16,8 @@ pub struct Builder<'c> {
     cache: &'c mut Cache,
     /// The leaves that are complete.
     leaves: Vec<OwnedChild>,
-    /// The leaf that is being filled, with its separator and its number of elements.
+    /// The leaf that is being filled, with its separator key (its lower bound) and its number of
+    /// elements.
     leaf: Vec<u8>,
     separator: Separator,
     leaf_count: u64,
@@ -77,7 +78,7 @@ impl<'c> Builder<'c> {
         });
     }
 
-    /// Returns the root, the number of elements and their bytes.
+    /// Returns the root, the number of elements and their total size in bytes.
     pub fn finish(mut self) -> (Root, u64, u64) {
         if self.leaves.is_empty() && self.leaf.len() <= NODE_BYTES_MAX {
             return (Root { level: 0, node: Data::Owned(self.leaf) }, self.count, self.bytes);
@@ -101,8 +102,8 @@ impl<'c> Builder<'c> {
     }
 }
 
-/// Returns how many of these children go into the next branch. It takes at least two if there are
-/// two, so that each level has fewer nodes than the one below.
+/// Returns how many of these children go into the next branch node. A branch takes at least two
+/// children if available, so that each level has fewer nodes than the level below.
 fn branch_length(members: &[OwnedChild]) -> usize {
     let mut bytes = 0;
     let fitting = members.iter().take_while(|member| {

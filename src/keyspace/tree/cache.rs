@@ -14,8 +14,8 @@ pub struct Cache {
     next_node: u64,
     /// Nodes with this number or a higher one are not in the store yet.
     first_new: u64,
-    /// Whether branches that are split or built get truncated separators, as from cluster version 2
-    /// on.
+    /// Whether long separator keys (the lower bounds of children) are truncated when a branch is
+    /// split or built. This is true from cluster version 2 on.
     pub(super) truncates_separators: bool,
     /// The cached nodes by number. `None` marks a deleted node.
     nodes: BTreeMap<u64, Option<Data>>,
@@ -104,22 +104,22 @@ impl Cache {
     }
 }
 
-/// Reads a tree node from the rows.
+/// Reads a tree node from the store.
 pub fn read(rows: &dyn Rows, location: Location, node: u64) -> Result<Bytes, StoreError> {
     rows.get(&location.row(node))?
         .inspect(|bytes| prefetch(bytes))
         .ok_or_else(|| damaged("a node is missing"))
 }
 
-/// Loads a whole node into the processor's cache. A search finds each element from the length of
-/// the previous one, and would otherwise wait for one cache line after the other.
+/// Loads a whole tree node into the CPU cache. A search finds each element from the length of the
+/// previous element, and would otherwise stall on each cache line in turn.
 fn prefetch(node: &[u8]) {
     const LINE_BYTES: usize = 64;
     let lines = node[..node.len().min(NODE_BYTES_MAX)].as_chunks::<LINE_BYTES>().0;
     std::hint::black_box(lines.iter().fold(0, |all, line| all ^ line[0]));
 }
 
-/// Reads nodes from the cache, or from the rows if they are not cached.
+/// Reads tree nodes from the cache, or from the store if they are not cached.
 pub struct CachedNodes<'a> {
     /// The stored nodes.
     pub rows: &'a dyn Rows,

@@ -13,11 +13,13 @@ use crate::store::{Rows, StoreError};
 const SMALL: u8 = 0;
 const LARGE: u8 = 1;
 const LARGE_WITH_STALE: u8 = 2;
-/// The length of each bound in [`StaleMembers`].
+/// The length of the lower and upper bounds in [`StaleMembers`], which are prefixes of score and
+/// member.
 const BOUND_BYTES: usize = 32;
 const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 
-/// The length of the fixed fields of a large collection.
+/// The length of the fixed fields in the key's row, for a collection that has more than a single
+/// leaf.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
 
 /// A tree's root.
@@ -40,7 +42,8 @@ impl Root {
     }
 }
 
-/// Identifies and numbers the nodes that are stored outside the key's row.
+/// The id under which a collection's non-root tree nodes are stored, and the counter that numbers
+/// them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Allocation {
     /// The collection's id.
@@ -49,26 +52,29 @@ pub struct Allocation {
     pub next_node: u64,
 }
 
-/// Describes the entries of removed members that remain in a sorted set's member index until they
-/// are purged. The fields are stored in this order.
+/// Describes the stale entries in a sorted set's member-to-score index: entries of removed members
+/// that have not been purged yet. The fields are stored in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaleMembers {
-    /// The number of stale entries, at least 1.
+    /// The number of index entries left over from removed members, at least 1.
     pub count: u64,
-    /// The rank in the index at which the purge continues.
+    /// The rank in the member-to-score index at which the background purge of stale entries
+    /// continues.
     pub next_rank: u64,
-    /// The number of the entry in the garbage queue that continues the purge.
+    /// The number of the task in the garbage collection queue that purges the stale index entries.
     pub queue_number: u64,
-    /// No stale entry has a lower [`StaleMembers::bound`].
+    /// A lower bound on the scores and members of all stale index entries, encoded by
+    /// [`StaleMembers::bound`].
     pub low: [u8; BOUND_BYTES],
-    /// No stale entry has a higher [`StaleMembers::bound`].
+    /// An upper bound on the scores and members of all stale index entries, encoded by
+    /// [`StaleMembers::bound`].
     pub high: [u8; BOUND_BYTES],
 }
 
 impl StaleMembers {
-    /// Returns a fixed-length prefix of a score tree element, padded with zeros. The element is
-    /// `front` followed by `back`. The prefixes preserve order: a later element never has a lower
-    /// one.
+    /// Returns a fixed-length, zero-padded prefix of a sorted set element (encoded score, then
+    /// member), which is given as `front` followed by `back`. A later element never has a lower
+    /// prefix.
     pub fn bound(front: &[u8], back: &[u8]) -> [u8; BOUND_BYTES] {
         let mut bound = [0; BOUND_BYTES];
         let middle = front.len().min(BOUND_BYTES);
@@ -78,7 +84,8 @@ impl StaleMembers {
         bound
     }
 
-    /// Returns whether the element made of `front` and `back` may have a stale entry.
+    /// Returns whether the sorted set element `front` + `back` lies in the range that was removed
+    /// in bulk, so that its index entry may be stale.
     pub fn covers(&self, front: &[u8], back: &[u8]) -> bool {
         (self.low..=self.high).contains(&StaleMembers::bound(front, back))
     }
@@ -101,14 +108,15 @@ impl StaleMembers {
     }
 }
 
-/// The content of a collection's row after the header.
+/// The part of a collection's row that follows the key header: its tree roots and their metadata.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
     /// `None` for a small collection, which is a single leaf in the key's row.
     pub allocation: Option<Allocation>,
     /// The size of all elements in bytes.
     pub bytes: u64,
-    /// `None` unless this is a sorted set whose member index has stale entries.
+    /// `None` unless this is a sorted set whose member-to-score index still has entries of removed
+    /// members.
     pub stale: Option<StaleMembers>,
     /// The roots of the trees, at least one.
     pub trees: Vec<Root>,

@@ -90,7 +90,8 @@ impl Root {
         let before = std::mem::take(&mut self.node);
         let parts = edit.node(self.level, before, rank, edge)?;
         match parts {
-            // The leaf is too large for the key's row.
+            // The root is stored inline in the key's row. This leaf is too large for that, so it
+            // moves below a new root.
             Parts::One(node) if self.level == 0 && node.len() > NODE_BYTES_MAX => {
                 let part = Part { separator: Separator::default(), data: node, count: 1 };
                 self.grow(vec![part], edit.cache);
@@ -103,7 +104,8 @@ impl Root {
         Ok(delta)
     }
 
-    /// Adds levels above these nodes, which replace the root, until there is a single root again.
+    /// Replaces the root with the nodes in `parts`, and adds levels above them until there is a
+    /// single root again.
     pub(super) fn grow(&mut self, mut parts: Vec<Part>, cache: &mut Cache) {
         loop {
             let members = parts.into_iter().map(|part| OwnedChild {
@@ -120,8 +122,8 @@ impl Root {
         }
     }
 
-    /// Replaces a root that has only one child with that child, unless the child is too large for
-    /// the key's row.
+    /// Replaces a root that has only one child with that child, unless the child is too large to be
+    /// stored inline in the key's row.
     pub(super) fn shrink(&mut self, cache: &mut Cache, rows: &dyn Rows) -> Result<(), StoreError> {
         while self.level > 0 {
             let Some(child) = child_at(&self.node, 0, 0)? else {
@@ -160,7 +162,7 @@ pub(super) struct Part {
 
 /// The result of editing a node.
 pub(super) enum Parts {
-    /// A single node. It has no bytes if it lost its last element.
+    /// The node was not split. It is empty if its last element was removed.
     One(Data),
     /// The node was split.
     Many(Vec<Part>),
@@ -237,8 +239,8 @@ impl Edit<'_> {
             Parts::Many(parts) => {
                 let mut members = children(&branch)?;
                 let before = members.remove(child.number);
-                // An unchanged part keeps the node's number, so that it does not have to be written
-                // again.
+                // If the split left one of the resulting nodes unchanged, that node keeps the old
+                // node number, so that it does not have to be written again.
                 let same = parts.iter().position(|part| matches!(part.data, Data::Shared(_)));
                 let same = same.unwrap_or(0);
                 for (at, Part { separator, data, count }) in parts.into_iter().enumerate() {
@@ -257,7 +259,7 @@ impl Edit<'_> {
         }
     }
 
-    /// Merges a child that has become short with a sibling, if the result is small enough.
+    /// Merges an underfull child with a sibling, if the result is small enough.
     fn merge_with_sibling(
         &mut self,
         level: u8,
@@ -382,7 +384,8 @@ impl Edit<'_> {
             last: grows && edge.last && pieces.last() == Some(&None),
         };
         let groups = cut(&sizes, 1, edge);
-        // At most one group is the old leaf, unchanged.
+        // Tests whether a group has exactly the old leaf's elements, so that the leaf can be
+        // reused. At most one group does.
         let same = |group: &Range<usize>| {
             range.is_empty()
                 && group.len() + 1 == pieces.len()
@@ -422,7 +425,7 @@ pub(super) fn split_branch(mut members: Vec<OwnedChild>, edge: Edge, cache: &Cac
         members.iter_mut().for_each(|member| member.separator.truncate());
     }
     let sizes: Vec<usize> = members.iter().map(OwnedChild::bytes).collect();
-    // Each branch needs two children, or the next level would have just as many nodes.
+    // Each branch needs at least two children, or the level above would have just as many nodes.
     let groups = cut(&sizes, 2, edge);
     if groups.len() == 1 {
         return Parts::One(Data::Owned(encode(&members)));
@@ -436,9 +439,10 @@ pub(super) fn split_branch(mut members: Vec<OwnedChild>, edge: Edge, cache: &Cac
     Parts::Many(parts.collect())
 }
 
-/// Divides elements or children with these sizes into groups of at least `least`, one group per
-/// node, by halving each group that is too large. A node that grew at an end of the tree (`edge`)
-/// first splits off only `least` of them at that end.
+/// Divides items (leaf elements or branch children) with these sizes into groups of at least
+/// `least` items, one group per node, by halving each group that is too large. If the node grew at
+/// either end of the tree (`edge`), the first split takes only `least` items from that end, so that
+/// appends leave full nodes.
 fn cut(sizes: &[usize], least: usize, edge: Edge) -> Vec<Range<usize>> {
     let mut left: Vec<Range<usize>> = std::iter::once(0..sizes.len()).collect();
     let mut groups = Vec::new();

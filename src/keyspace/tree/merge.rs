@@ -16,8 +16,8 @@ pub type Element = (Vec<u8>, Vec<u8>);
 const LAYOUT: Layout = Layout { order: Order::Bytes, pairs: true };
 
 impl Root {
-    /// Sets these elements in a tree of pairs in byte order. Their names must ascend, and there
-    /// must be at least one.
+    /// Inserts or overwrites these elements in a tree of name-value pairs in byte order. `elements`
+    /// must be sorted by name and must not be empty.
     pub fn merge(
         &mut self,
         elements: &[Element],
@@ -44,8 +44,8 @@ struct Merge<'m> {
 }
 
 impl Merge<'_> {
-    /// Merges the new elements into this tree node and returns the nodes that replace it. The caller
-    /// sets the first one's separator, which is its lower bound in the parent.
+    /// Merges the new elements into this tree node and returns the nodes that replace it. The
+    /// caller sets the first returned node's separator key, which is its lower bound in the parent.
     fn node(&mut self, level: u8, node: &[u8], new: &[Element]) -> Result<Vec<Part>, StoreError> {
         if level == 0 { self.leaf(node, new) } else { self.branch(level, node, new) }
     }
@@ -87,7 +87,7 @@ impl Merge<'_> {
         new: &[Element],
     ) -> Result<Vec<Part>, StoreError> {
         let mut members = children(branch)?;
-        // Going backwards keeps the numbers of the earlier children valid.
+        // Iterating backwards keeps the indexes of earlier children valid when a child is split.
         for (number, share) in self.shares(level, branch, new)?.into_iter().rev() {
             let OwnedChild { node, separator, .. } = members[number].clone();
             let child = self.cache.take(self.rows, node)?;
@@ -109,7 +109,8 @@ impl Merge<'_> {
         })
     }
 
-    /// Divides the elements among the children of a branch, by the children's numbers.
+    /// Partitions the sorted elements among the children of a branch. Returns the index of each
+    /// affected child with its elements.
     fn shares<'e>(
         &self,
         level: u8,

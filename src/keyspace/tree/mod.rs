@@ -75,8 +75,8 @@ const NODE_BYTES_MIN: usize = NODE_BYTES_MAX / 4;
 /// Two nodes are merged only up to this total size, so that the result does not split again soon.
 const MERGED_NODE_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
 
-/// The length at which separators are truncated. A branch holds at most two separators of this
-/// length, so it stays far below the row size limit.
+/// The length at which separator keys (the lower bounds of a branch's children) are truncated. A
+/// branch holds at most two keys of this length, so it stays far below the row size limit.
 pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
 
 /// The tag of the rows that hold tree nodes.
@@ -85,13 +85,13 @@ pub const NODE_TAG: u8 = crate::store::UNSCANNED_TAG;
 /// The length of a node number or an element count.
 const U48_BYTES: usize = 6;
 
-/// Identifies the collection that a node belongs to. A collection gets an id when it outgrows its
-/// key's row, and ids are never reused.
+/// Identifies the collection that a tree node belongs to. A collection gets an id once it is too
+/// large to be stored inline in its key's row. Ids are never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Id {
     /// The index of the log entry that allocated the id.
     pub index: u64,
-    /// The id's number within that entry, starting at 1.
+    /// The sequence number among the ids allocated by the same log entry, starting at 1.
     pub number: u32,
 }
 

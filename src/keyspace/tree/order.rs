@@ -52,14 +52,15 @@ impl<'a> SortKey<'a> {
         }
     }
 
-    /// Wraps bytes that already are a sort key, such as a separator.
+    /// Wraps bytes that already are a sort key, such as a child's lower bound from a branch node.
     pub fn exact(bytes: &'a [u8]) -> SortKey<'a> {
         let first = first_bytes(bytes, 0..bytes.len());
         SortKey { first, hash: [0; HASH_BYTES], hash_bytes: 0, name: bytes }
     }
 
-    /// Compares the key with the separator at these offsets of a branch. A search compares many
-    /// separators, and the first eight bytes decide nearly all of them.
+    /// Compares this key with the separator key (a child's lower bound) at these offsets of a
+    /// branch node. A search makes many such comparisons, and the first eight bytes decide nearly
+    /// all of them.
     #[inline]
     pub fn compare(&self, branch: &[u8], separator: Range<usize>) -> Ordering {
         let by_first = self.first.cmp(&first_bytes(branch, separator.clone()));
@@ -128,7 +129,7 @@ fn first_bytes(within: &[u8], string: Range<usize>) -> u64 {
     }
 }
 
-/// Returns the cursor of the lowest hash that is not before these bytes.
+/// Converts the leading hash bytes of a sort key to a scan cursor. Missing bytes count as zeros.
 pub fn cursor_of(bytes: &[u8]) -> u64 {
     let byte = |at: usize| u64::from(bytes.get(at).copied().unwrap_or(0));
     (0..HASH_BYTES).fold(0, |number, at| number << 8 | byte(at))
@@ -140,7 +141,8 @@ pub fn bytes_of_cursor(cursor: u64) -> [u8; HASH_BYTES] {
     bytes
 }
 
-/// Returns the indexes of `count` names in hash order. Of equal names only the last is kept.
+/// Returns the indexes of `count` names, sorted by the hash of the name. If a name occurs several
+/// times, only its last index is kept.
 pub fn hash_order<'n>(count: usize, name: impl Fn(usize) -> &'n [u8]) -> Vec<usize> {
     let hash = |at| SortKey::new(Order::Hash, name(at)).cursor();
     let mut all: Vec<(u64, usize)> = (0..count).map(|at| (hash(at), at)).collect();

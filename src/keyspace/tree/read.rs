@@ -166,7 +166,8 @@ impl<'a, N: Nodes> Reader<'a, N> {
             }
             let Some(next) = next else { return Ok(0) };
             // Elements with the same hash can span several leaves, and a cursor cannot point
-            // between them.
+            // between them. So a page may end only where the next leaf's lower bound consists of
+            // hash bytes alone.
             let is_clean = next.len() <= bytes_of_cursor(0).len();
             if visited >= count && is_clean {
                 return Ok(cursor_of(&next));

@@ -12,12 +12,13 @@ use super::order::Layout;
 use super::{MERGED_NODE_BYTES_MAX, damaged};
 use crate::store::{Rows, StoreError};
 
-/// Decides by name and value whether an element stays.
+/// A predicate that receives an element's name and value, and returns whether to keep the element.
 pub type Keep<'f> = dyn FnMut(&[u8], &[u8]) -> bool + 'f;
 
 impl Root {
-    /// Offers the elements at these ranks to `keep`, in order, and removes those that it rejects.
-    /// Fails with [`StoreError::OverBudget`] once the cache holds more than `cached_bytes_max`.
+    /// Calls `keep` for the elements at these ranks, in order, and removes those for which it
+    /// returns false. Fails with [`StoreError::OverBudget`] once the cache holds more than
+    /// `cached_bytes_max`.
     pub fn retain(
         &mut self,
         layout: Layout,
@@ -53,7 +54,8 @@ impl Pass<'_, '_> {
     }
 
     fn leaf(&mut self, leaf: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
-        // The elements from `uncopied` up to `at` stay and are not in `kept` yet.
+        // The bytes from `uncopied` up to `at` are retained elements that have not been copied to
+        // `kept` yet.
         let (mut kept, mut uncopied, mut at) = (Vec::new(), 0, 0);
         for rank in 0..ranks.end {
             let entry = entry_at(&leaf, at, self.layout)?;
@@ -78,8 +80,8 @@ impl Pass<'_, '_> {
 
     fn branch(&mut self, level: u8, branch: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         let (mut kept, mut end, at_start) = (Vec::<OwnedChild>::new(), 0, self.delta.elements);
-        // The bytes of the last kept child if it has shrunk, because the next child may be merged
-        // into it.
+        // The size of the last kept child if it has shrunk, because the next child may then be
+        // merged into it.
         let mut shrunk_bytes = None;
         for mut child in children(&branch)? {
             let start = end;
@@ -104,8 +106,8 @@ impl Pass<'_, '_> {
                 shrunk_bytes = Some(self.merge(level - 1, last, child, &node)?);
             } else {
                 shrunk_bytes = (removed > 0).then_some(node.len());
-                // An unchanged node stays out of the cache, so that a pass holds only what it
-                // writes.
+                // An unchanged node is not cached, so that only the nodes to be written take
+                // memory.
                 if matches!(node, Data::Owned(_)) {
                     self.cache.put(child.node, node);
                 }

@@ -366,7 +366,8 @@ fn a_built_tree_survives_passes_and_single_changes() {
 fn long_common_prefixes_do_not_make_large_branches() {
     let mut random = fastrand::Rng::with_seed(8);
     let layout = Layout { order: Order::Bytes, pairs: false };
-    // The names differ before, at and far behind the end of a truncated separator.
+    // The names first differ before, at, or far beyond the length at which branch nodes truncate
+    // their separator keys.
     let name = |number: usize| {
         let shared = [10, SEPARATOR_BYTES_MAX - 1, SEPARATOR_BYTES_MAX, 3 * SEPARATOR_BYTES_MAX];
         [vec![b'5'; shared[number % 4]], number.to_string().into_bytes()].concat()
