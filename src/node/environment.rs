@@ -82,8 +82,8 @@ pub enum Input {
     },
     /// Writes from a client.
     Submission(Submission),
-    /// The commands of a submission that did not fit in their entry's budget, and must be proposed
-    /// again.
+    /// The commands of a submission that were not executed because their log entry reached its work
+    /// limit. They must be proposed again.
     Deferred(Submission),
     /// This save and all earlier ones are durable.
     Saved(SaveId),
@@ -99,8 +99,8 @@ pub enum Input {
         size: SnapshotSize,
     },
     /// The snapshot at this index was not written. Either the disk was full, or a fetched snapshot
-    /// replaced the state, or the state lacks a command that panicked and the cluster has not
-    /// confirmed the skip.
+    /// replaced the state, or this node skipped a command that panicked and the cluster has not yet
+    /// agreed to skip it.
     SnapshotFailed(Index),
     /// This snapshot was found damaged while it was served, and has been removed.
     SnapshotDamaged(SnapshotId),
@@ -121,8 +121,8 @@ pub enum Input {
     DiskNearlyFull(bool),
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
-    /// The operator allows this node to confirm the skipping of commands that may have been
-    /// acknowledged.
+    /// The operator allows the cluster to skip commands that panic, even if an earlier master may
+    /// have acknowledged them.
     SkipFailedCommands,
     /// Requests a graceful stop: hand over leadership, then end the driver.
     Stop,
@@ -148,7 +148,8 @@ pub enum Input {
 pub struct Applied {
     /// The last applied entry.
     pub index: Index,
-    /// The log clock at that entry, in ms since the epoch.
+    /// The log clock (the replicated time by which keys expire) at the last applied entry, in ms
+    /// since the epoch.
     pub stamp_ms: u64,
     /// The earliest expiry time of any key, on the log clock.
     pub earliest_deadline_ms: Option<u64>,
@@ -165,8 +166,8 @@ pub struct Applied {
     pub ahead_ms: i64,
     /// The cluster's identity and its cluster version. `None` until an entry sets them.
     pub cluster: Option<(Identity, u16)>,
-    /// Present while the state is unconfirmed: this node skipped commands that panicked, and does
-    /// not know yet whether the other nodes did too (`driver/skips.rs`).
+    /// Present if this node skipped commands that panicked, and does not know yet whether the other
+    /// nodes skipped them too (`driver/skips.rs`).
     pub skipped: Option<Skipped>,
 }
 
@@ -193,12 +194,12 @@ pub trait Environment {
     /// Returns whether the store's memtables are full. No entries are dispatched while they are.
     /// Must not wait for the store.
     fn is_memory_full(&self) -> bool;
-    /// Returns whether another entry with client writes may be proposed now. It may not while the
-    /// memtables are full, or during the delay that a write stall puts between entries. Must not
-    /// wait for the store.
+    /// Returns whether another entry with client writes may be proposed now. Returns false while
+    /// the memtables are full, or during the delay that a write stall puts between entries. Must
+    /// not wait for the store.
     fn admits_writes(&self) -> bool;
-    /// Returns whether the store is known to be reducing its backlog, so that writes that wait for
-    /// it should not time out.
+    /// Returns whether the store is known to be working off its backlog. If so, writes that are
+    /// waiting for the store should not time out.
     fn store_makes_progress(&mut self) -> bool {
         false
     }
@@ -207,7 +208,7 @@ pub trait Environment {
     /// Returns the highest cluster version that another node supports, or `None` while it is not
     /// connected.
     fn peer_version(&self, node: NodeId) -> Option<u16>;
-    /// Makes the transaction log unreadable for programs that do not support this cluster version.
+    /// Makes the transaction log unreadable for releases that do not support this cluster version.
     fn mark_log(&mut self, cluster_version: u16);
     /// Returns the wall clock in milliseconds since the epoch.
     fn wall_ms(&self) -> u64;
@@ -220,8 +221,8 @@ pub trait Environment {
 pub struct HandOverRequest {
     /// The successor. `None` selects the follower with the longest matching log.
     pub target: Option<NodeId>,
-    /// Hands over at the timeout even if the successor is behind. It then fetches the missing
-    /// entries.
+    /// Hands over at the timeout even if the successor is behind. The successor then fetches the
+    /// missing entries.
     pub force: bool,
     /// How long to wait for the successor to catch up. `None` waits without limit.
     pub timeout_us: Option<u64>,

@@ -1,4 +1,4 @@
-//! Events that the node reports to the server, apart from the outcomes of submissions.
+//! Events that the node reports to the server, other than the results of client writes.
 
 use std::sync::Arc;
 
@@ -6,22 +6,22 @@ use super::tracking::TrackingClients;
 use crate::command::scripting::LuaCall;
 use crate::keyspace::{Changed, Published, ReadyKey};
 
-/// An event that sessions may be waiting for.
+/// An event that client sessions may be waiting for.
 pub enum NodeEvent {
     /// More of the log is durable, on this node or on a follower.
     Synced,
     /// This node has a new snapshot, or failed to write one.
     SnapshotFinished,
-    /// The background deletion of a large range has finished, so a reply that waits for the number
-    /// of deleted elements can be sent.
+    /// The background deletion of a large range has finished, so a reply that needs the number of
+    /// deleted elements can now be sent.
     RemovalEnded,
     /// These keys gained elements that blocked clients may want. The callback sends the entry's
     /// replies, and must be called after the blocked clients have been served.
     ReadyKey(Vec<ReadyKey>, Callback),
     /// Databases were swapped, or a snapshot replaced them.
     Swapped,
-    /// An entry produced these keyspace notifications and pub/sub messages, in order. Only the node
-    /// that proposed the entry reports its messages.
+    /// An entry produced these keyspace notifications and pub/sub messages, in order. The pub/sub
+    /// messages are reported only on the node that proposed the entry.
     Published(Vec<Published>),
     /// An entry changed these keys, so client-side caches must be invalidated. The second field
     /// says which of its commands came from clients with CLIENT TRACKING. The entry's replies are

@@ -16,10 +16,11 @@ use super::submission::Submission;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
 
-/// Returns the boot clock, real or simulated, in monotonic microseconds.
+/// Returns the boot clock (the node's monotonic clock, real or simulated) in microseconds.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// The status that the driver publishes. The values that every read checks are atomics.
+/// The status that the driver publishes. The values that are checked on every client read are
+/// atomics.
 struct Published {
     serving_until_us: AtomicU64,
     serving_from: AtomicU64,
@@ -42,9 +43,9 @@ impl Published {
 
     /// Publishes a status, which is in effect when this returns.
     fn publish(&self, status: &Arc<Status>) {
-        // Store the leadership's first index before its lease, so that a reader of the lease also
-        // sees the index. The index never decreases, so the end of a leadership cannot make an
-        // older view valid.
+        // Store `serving_from` before the lease, so that a thread that sees the lease also sees the
+        // index. The index never decreases, so a stale read view cannot become valid again when
+        // leadership ends.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
         self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
@@ -104,8 +105,8 @@ impl Handle {
         &self.store
     }
 
-    /// Checks that this node is the master, that its lease holds now, and that a view at
-    /// `view_index` belongs to the current leadership. Call it after reading and before replying.
+    /// Checks that this node is the master, that its lease is valid now, and that a read view at
+    /// `view_index` includes this leader's first entry. Call it after reading and before replying.
     pub fn serves(&self, view_index: u64) -> Result<(), Refusal> {
         if self.counts.is_unconfirmed() {
             return Err(Refusal::UNCONFIRMED);
@@ -173,7 +174,7 @@ impl Handle {
         self.inbox.push(Input::RaiseVersion(version));
     }
 
-    /// See [`Input::SkipFailedCommands`].
+    /// Allows the cluster to skip commands that panic; see [`Input::SkipFailedCommands`].
     pub fn skip_failed_commands(&self) {
         self.inbox.push(Input::SkipFailedCommands);
     }

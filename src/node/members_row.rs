@@ -1,4 +1,5 @@
-//! The row of the store that records the incarnation of each member.
+//! The row of the store that records each member's incarnation, a number that identifies one
+//! lifetime of the member's disk.
 
 use bytes::Buf;
 
@@ -16,7 +17,7 @@ pub fn members(rows: &dyn Rows) -> Result<Vec<u64>, StoreError> {
     Ok(row.chunks_exact(8).map(|mut bytes| bytes.get_u64()).collect())
 }
 
-/// Deletes the row. No incarnation of any member has a vote then, as before bootstrap.
+/// Deletes the row of member incarnations. Afterwards no member has a vote, as before bootstrap.
 pub fn forget_members(rows: &mut dyn RowsMut) {
     rows.delete(&MEMBERS_ROW);
 }

@@ -12,7 +12,8 @@ use crate::peers::decode;
 pub enum NodeMessage {
     /// A Paxos message.
     Paxos(paxos::Message),
-    /// The master's log clock, by which the receiver sets its own estimate.
+    /// The master's log clock (the replicated time by which keys expire). The receiver sets its own
+    /// estimate from it.
     Stamp {
         /// The master's ballot. It keeps a delayed message from an earlier master from setting the
         /// receiver's log clock back.
@@ -25,7 +26,8 @@ pub enum NodeMessage {
     },
     /// The sender has written this snapshot. The receiver compares the hash with its own.
     SnapshotDigest(SnapshotId),
-    /// Requests a chunk of `partial`, or the first chunk of the receiver's newest snapshot.
+    /// Requests a chunk of the snapshot `partial`, or else the first chunk of the receiver's newest
+    /// snapshot.
     SnapshotRequest {
         /// The snapshot that the sender has started to fetch.
         partial: Option<SnapshotId>,
@@ -63,14 +65,15 @@ pub enum NodeMessage {
         /// The number of the sender's subscriptions that received it.
         receivers: u64,
     },
-    /// To the leader: the sender skipped commands after a panic (`driver/skips.rs`).
+    /// Tells the leader that the sender skipped commands that panicked (`driver/skips.rs`).
     Skipped {
         /// Identifies the skipped commands.
         digest: u64,
         /// The last entry that the sender has started to apply.
         index: paxos::Index,
     },
-    /// From the leader: the receiver's state is wrong, and must be replaced by a snapshot.
+    /// From the leader: the receiver skipped commands that the leader did not, so the receiver's
+    /// state must be replaced by a snapshot.
     SkipsRejected {
         /// The leader's newest snapshot, if it is ahead of the receiver.
         snapshot: Option<SnapshotId>,
@@ -93,8 +96,9 @@ impl SnapshotId {
     }
 }
 
-/// A chunk of a snapshot file. The files of one snapshot may differ between nodes in their blocks
-/// and footer, so a transfer that changes its source restarts unless the file sizes are equal.
+/// A chunk of a snapshot file. Two nodes' files for the same snapshot may differ in their blocks
+/// and footer, so a transfer that switches to another source node restarts unless the file sizes
+/// are equal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotChunk {
     /// The snapshot's id.

@@ -1,4 +1,4 @@
-//! Contains a panic in a command, so that a bug in one command does not end the process.
+//! Catches panics in commands, so that a bug in one command does not end the process.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,6 +1,7 @@
 //! The reasons why a request has no result. They are part of the documented error contract.
 
-/// Why a request has no result. The write may have been applied only after [`Refusal::Uncertain`].
+/// Why a request has no result. [`Refusal::Uncertain`] is the only case in which the write may have
+/// been applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Refusal {
     /// Not applied: another node is the master.
@@ -23,7 +24,8 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The node skipped a command after a panic, and does not know yet whether the other nodes did.
+    /// The node skipped a command that panicked, and does not know yet whether the other nodes
+    /// skipped it too.
     pub const UNCONFIRMED: Refusal =
         Refusal::TryAgain("this node is recovering from an internal error in a command");
 }

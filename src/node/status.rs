@@ -12,11 +12,13 @@ use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 pub enum Role {
     /// The leader, while its lease holds. It serves clients.
     Master,
-    /// Has won its ballot, but is not yet or no longer the master.
+    /// Has won the election, but does not serve clients: it is not ready yet, or its lease has
+    /// expired.
     Leader,
     /// Votes for a leader's entries.
     Replica,
-    /// Receives entries without voting: a new incarnation that has not been admitted yet.
+    /// Receives entries without voting: a node with a new disk that has not been admitted as a
+    /// voter yet.
     Learner,
     /// Waits to join or bootstrap its cluster.
     Joining,
@@ -76,8 +78,9 @@ pub struct Status {
     /// Reads and writes are served while the boot clock is below this time; 0 if the node does not
     /// serve.
     pub serving_until_us: u64,
-    /// The entry that made this node the master. A read may only use a view that includes it: an
-    /// older view may lack writes that earlier masters acknowledged, even if the lease holds now.
+    /// The index of this master's first entry. A read may only use a view that includes this entry:
+    /// an older view may lack writes that earlier masters acknowledged, even if the lease is valid
+    /// now.
     pub serving_from: Index,
     /// The error for requests that arrive while the node does not serve.
     pub refusal: Refusal,
@@ -86,7 +89,8 @@ pub struct Status {
     /// The lower bound of the log clock, which clients use as the current time until the next
     /// status is published.
     pub stamp_floor: StampFloor,
-    /// The master, if one is known: a node that has reported within the last lease that it serves.
+    /// The master, if one is known: a node that has reported within the last lease period that it
+    /// serves clients.
     pub master: Option<NodeId>,
     /// The microseconds since the last message from the leader; 0 if this node leads or knows no
     /// leader.
@@ -101,8 +105,9 @@ pub struct Status {
     pub rank: Rank,
     /// The last index in the log.
     pub last: Index,
-    /// The log is durable on this node up to this index. The store may flush only up to here: a
-    /// restart treats the engine's contents as chosen, so the log must hold the same entries.
+    /// The log is durable on this node up to this index. The store may flush only up to here: after
+    /// a restart, everything in the storage engine is treated as chosen, so the log must hold those
+    /// entries too.
     pub durable: Index,
     /// The last index that is known to be chosen.
     pub chosen: Index,
@@ -120,7 +125,8 @@ pub struct Status {
     pub snapshot: Option<SnapshotId>,
     /// An index at which two nodes' snapshots differ, and one of these nodes.
     pub snapshot_mismatch: Option<(Index, NodeId)>,
-    /// The leader's log contradicts what this node knows to be chosen at this index.
+    /// The index, if any, at which the leader's log contradicts an entry that this node knows to be
+    /// chosen.
     pub conflict: Option<Index>,
     /// The progress of a snapshot transfer to this node, if there is one.
     pub catch_up: Option<CatchUp>,

@@ -1,4 +1,4 @@
-//! A client's writes on their way into the log, and their outcome.
+//! Submissions: the writes that a client sends to be appended to the log, and their results.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::command::apply::PendingCount;
 pub struct SubmissionReplies {
     /// One reply per item (a command or a transaction).
     pub replies: Vec<Reply>,
-    /// The replies that still wait for the number of elements that a background range deletion
-    /// removes. Each is identified by its index in the submission.
+    /// The replies that are incomplete until a background range deletion has counted the elements
+    /// that it deletes. Each is identified by its index in the submission.
     pub pending_counts: Vec<PendingCount>,
     /// The real time at which the entry ran, in ms since the epoch.
     pub time_ms: u64,
@@ -31,18 +31,18 @@ pub type Respond = Box<dyn FnOnce(Outcome) + Send>;
 /// The commands and transactions, called items, that one client wants appended to the log, in
 /// order. See `command::batch` for their encoding.
 pub struct Submission {
-    /// The concatenated items.
+    /// The encoded commands and transactions, concatenated.
     pub items: Bytes,
-    /// The number of items.
+    /// The number of commands and transactions.
     pub count: u32,
-    /// The size estimate of their results, in bytes; see `command::size_estimate`.
+    /// The estimated size of the commands' results, in bytes; see `command::size_estimate`.
     pub charge: usize,
     /// The boot clock time at which the request was completely read.
     pub read_at_us: u64,
-    /// Present if these items are a piece of a larger submission that did not fit in one entry's
-    /// budget.
+    /// Present if these commands are part of a larger submission that exceeded the work limit of
+    /// one log entry.
     pub remainder: Option<Box<Remainder>>,
-    /// Which of the items come from clients with CLIENT TRACKING.
+    /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
     /// Receives the outcome.
     pub respond: Respond,
@@ -54,15 +54,15 @@ impl std::fmt::Debug for Submission {
     }
 }
 
-/// The rest of a submission that needs several entries. It is attached to the piece that is being
-/// proposed.
+/// The unfinished commands of a submission that is split across several log entries. It is attached
+/// to the part that is currently being proposed.
 pub struct Remainder {
-    /// The commands and transactions that have no reply yet, starting with those of the piece being
+    /// The commands and transactions that have no reply yet, starting with those currently being
     /// proposed.
     pub(super) items: Bytes,
     pub(super) count: u32,
     pub(super) tracking_clients: TrackingClients,
-    /// The replies so far. The submission's callback adds the last outcome to them.
+    /// The replies so far. The submission's callback appends the result of the final part.
     pub(super) answers: Arc<Mutex<SubmissionReplies>>,
     pub(super) held_bytes: usize,
 }
@@ -73,7 +73,8 @@ pub struct Waiter {
     pub count: u32,
     /// See [`Submission::remainder`].
     pub remainder: Option<Box<Remainder>>,
-    /// The encoded commands, kept so that any that exceed the entry's budget can be proposed again.
+    /// The encoded commands. They are kept so that they can be proposed again if the entry reaches
+    /// its work limit before executing them.
     pub items: Bytes,
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,

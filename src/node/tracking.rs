@@ -9,24 +9,24 @@ use std::ops::Range;
 pub struct TrackingClient {
     /// The client id.
     pub client: u64,
-    /// The keys that its transactions and scripts read are tracked.
+    /// Whether the keys read by the client's transactions and scripts are tracked.
     pub reads: bool,
     /// NOLOOP: the client gets no invalidations for its own writes.
     pub no_loop: bool,
 }
 
-/// Maps ascending ranges of item indexes to the clients with CLIENT TRACKING that sent those
+/// Maps ascending ranges of command indexes to the clients with CLIENT TRACKING that sent those
 /// commands. Most commands have no such client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrackingClients(Vec<(Range<u32>, TrackingClient)>);
 
 impl TrackingClients {
-    /// Assigns `count` items, starting at index `before`, to a client.
+    /// Records that a client sent the `count` commands starting at index `before`.
     pub fn push(&mut self, before: u32, count: u32, tracking_client: TrackingClient) {
         self.0.push((before..before + count, tracking_client));
     }
 
-    /// Appends the ranges of `others`, shifted by `before` items.
+    /// Appends the ranges of `others`, adding `before` to their indexes.
     pub fn append(&mut self, before: u32, others: &TrackingClients) {
         let moved = |(items, tracking_client): &(Range<u32>, TrackingClient)| {
             (before + items.start..before + items.end, *tracking_client)
@@ -34,7 +34,7 @@ impl TrackingClients {
         self.0.extend(others.0.iter().map(moved));
     }
 
-    /// Returns the mapping for the items in `range`, renumbered from 0.
+    /// Returns the mapping for the commands in `range`, renumbered from 0.
     pub fn slice(&self, range: Range<u32>) -> TrackingClients {
         let clipped = |(items, tracking_client): &(Range<u32>, TrackingClient)| {
             let (start, end) = (items.start.max(range.start), items.end.min(range.end));
@@ -43,7 +43,7 @@ impl TrackingClients {
         TrackingClients(self.0.iter().filter_map(clipped).collect())
     }
 
-    /// Returns the tracking client that issued an item, if any.
+    /// Returns the tracking client that sent the command at this index, if any.
     pub fn of(&self, item: u32) -> Option<TrackingClient> {
         let at = self.0.partition_point(|(items, _)| items.end <= item);
         self.0
@@ -52,7 +52,7 @@ impl TrackingClients {
             .map(|(_, tracking_client)| *tracking_client)
     }
 
-    /// Returns whether the reads of any item are tracked.
+    /// Returns whether any of the clients has its reads tracked.
     pub fn tracks_any_reads(&self) -> bool {
         self.0.iter().any(|(_, tracking_client)| tracking_client.reads)
     }

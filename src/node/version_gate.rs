@@ -94,7 +94,8 @@ impl VersionGate {
         if agreed != before {
             self.agreed_since_us = now_us;
         }
-        // A request that could not be met must not take effect at some later time.
+        // Drop a client's upgrade request if not all members support the version now, so that it
+        // does not take effect unexpectedly later.
         self.requested = self.requested.min(agreed);
         self.is_new_cluster |= leads_empty_cluster;
         self.is_new_cluster &= !self.members.highest.contains(&Some(0));

@@ -24,7 +24,7 @@ use crate::planted::{Bug, plants};
 
 /// How often a node without a cluster asks the other nodes whether they have one.
 const DISCOVER_EVERY_US: u64 = 50_000;
-/// How often a learner asks whether the cluster knows a later incarnation of it.
+/// How often a learner asks whether the cluster knows a later incarnation of the same member.
 const LEARNER_DISCOVER_EVERY_US: u64 = 500_000;
 
 #[derive(Debug, Default)]
@@ -35,7 +35,8 @@ pub(super) struct Bootstrap {
     discover_at_us: u64,
 }
 
-/// Returns whether `members` belong to a cluster that existed before the recovery at `origin`.
+/// Returns whether `members` belong to the cluster that existed before `arakoon recover` started a
+/// new log at `origin`.
 fn predate_recovery(members: &[Incarnation], origin: Position) -> bool {
     let Ballot { node, incarnation, .. } = origin.ballot;
     members.get(usize::from(node.0)).is_some_and(|member| *member < incarnation)
@@ -50,8 +51,9 @@ impl Replica {
         std::iter::once(self.log.base()).chain(heard).find(|base| base.index > Index(0))
     }
 
-    /// Forgets the members of a cluster that existed before the recovery at `origin`. This applies
-    /// only if this node never had a vote in that cluster and holds none of its entries.
+    /// Forgets the members of the cluster that existed before `arakoon recover` started a new log
+    /// at `origin`. This applies only if this node never had a vote in the old cluster and holds
+    /// none of its entries.
     pub(super) fn leave_cluster_before(&mut self, origin: Position) {
         let last = self.log.last();
         let holds_nothing = last.index == Index(0) || (last == origin && last == self.log.base());
@@ -78,8 +80,8 @@ impl Replica {
         below
     }
 
-    /// Returns the members that have not yet reported that they are empty. The list is empty once
-    /// this node has a cluster.
+    /// Returns the members that have not yet reported that they belong to no cluster. The list is
+    /// empty once this node has a cluster.
     pub fn bootstrap_missing(&self) -> Vec<NodeId> {
         let heard = |node: &NodeId| self.bootstrap.empty.iter().any(|(empty, ..)| empty == node);
         match self.state.members.is_empty() {
@@ -114,8 +116,8 @@ impl Replica {
         // again before it was admitted as a voter. The leader then ignores lower incarnations, so
         // the reply must name the higher one, or the sender would wait forever.
         let newest = self.newest_heard(from);
-        // Reply only once the members are durable. If the first member forgot them in a crash, it
-        // could bootstrap a second cluster.
+        // Reply only once the member list is durable. If the first member lost the list in a crash,
+        // it could bootstrap a second cluster.
         self.after_saves(Deferred::Send(
             from,
             Message::DiscoverReply {
@@ -143,8 +145,8 @@ impl Replica {
             self.leave_cluster_before(base);
         }
         if !self.state.members.is_empty() {
-            // The node through which this one joined may not have known of a later incarnation of
-            // this member, so check every reply for one.
+            // The node through which this node joined may not have known of a later incarnation of
+            // this member, so check every reply for a later incarnation.
             let own_index = usize::from(self.settings.node.0);
             let known = members.get(own_index).copied().unwrap_or_default().max(newest);
             if !self.state.voting && known > self.settings.incarnation {
@@ -193,8 +195,8 @@ impl Replica {
         if known > me {
             return self.event(Event::Superseded { above: known });
         }
-        // If the list names this incarnation, it took part in the bootstrap and may vote. Otherwise
-        // it is a learner.
+        // If the member list names this incarnation, this node took part in the bootstrap and may
+        // vote. Otherwise it is a learner.
         self.state.voting = known == me;
         self.state.members = members;
         if !self.state.voting {
@@ -215,7 +217,8 @@ impl Replica {
             let members = self.state.members.clone();
             self.broadcast(&Message::Bootstrap { members });
         }
-        // Users try the first member first, so it gets a head start in a new cluster's election.
+        // Users usually connect to the first member, so it gets a head start in a new cluster's
+        // election.
         let after_us = if announce { 0 } else { self.settings.lease_us / 2 + self.jitter_us() };
         self.election_at_us = self.now_us + after_us;
         self.event(Event::Joined { voting: self.state.voting });

@@ -24,7 +24,7 @@ pub(super) enum Campaign {
     PreVote { willing: NodeSet },
     /// The candidate has promised its own ballot and collects promises from the others.
     Prepare { ballot: Ballot, promises: Vec<ReceivedPromise>, resend_at_us: u64 },
-    /// A quorum has promised, and the candidate fetches the best log.
+    /// A quorum has promised, and the candidate fetches the most up-to-date log of that quorum.
     Adopt {
         ballot: Ballot,
         promises: Vec<ReceivedPromise>,
@@ -45,13 +45,15 @@ pub(super) struct ReceivedPromise {
     pub chosen: Index,
     /// The ballot of the entry at `chosen`. It is `None` if the sender runs cluster version 0.
     pub chosen_ballot: Option<Ballot>,
-    /// The sender's log clock at `heard_us`, or 0 if the sender did not track it.
+    /// The sender's log clock (the replicated time by which keys expire) at `heard_us`, or 0 if the
+    /// sender's clock was not synchronized.
     pub time_ms: u64,
     pub heard_us: u64,
 }
 
 impl ReceivedPromise {
-    /// Extrapolates the sender's log clock to `now_us`. Returns 0 if the sender did not track it.
+    /// Extrapolates the sender's log clock to `now_us`. Returns 0 if the sender's clock was not
+    /// synchronized.
     pub fn time_now_ms(&self, now_us: u64) -> u64 {
         match self.time_ms {
             0 => 0,
@@ -257,16 +259,17 @@ impl Replica {
             return self.lead_if_promises_still_count(ballot, &promises);
         }
         if best.base > self.chosen {
-            // The best log no longer holds the entries that this node needs. Only a snapshot could
-            // close the gap, and only a leader sends snapshots, so nominate that node instead.
+            // The most up-to-date node has compacted the entries that this node needs. Only a
+            // snapshot could close the gap, and only a leader sends snapshots, so nominate that
+            // node instead.
             self.role = Role::Follower;
             self.election_at_us = self.now_us + 2 * self.settings.lease_us + self.jitter_us();
             return self.send(best.node, Message::Nominate { ballot });
         }
         self.following.matched = self.chosen;
         if best.last.index <= self.chosen {
-            // The best log ranks higher, but it ends within the chosen entries that this node
-            // already has, so there is nothing to fetch.
+            // The other node's log ranks higher, but it ends within the chosen entries that this
+            // node already has, so there is nothing to fetch.
             self.truncate_after(self.chosen);
             return self.lead_if_promises_still_count(ballot, &promises);
         }
@@ -344,13 +347,13 @@ impl Replica {
         self.lead_if_promises_still_count(ballot, &promises);
     }
 
-    /// Becomes the leader if the promises still form a quorum after discarding those from members
-    /// that have since lost their disks.
+    /// Becomes the leader if the promises still form a quorum after discarding promises from
+    /// members that have since lost their disks.
     ///
-    /// The adopted log may hold an Admit entry for a newer incarnation of a member that promised. A
-    /// quorum of other members accepted that entry, so one node of this candidate's quorum knows
-    /// it. The new incarnation knows nothing of the old promise and may have voted for entries
-    /// since, so the promise must not count.
+    /// The log copied during the election may hold an Admit entry, which makes a newer incarnation
+    /// of a promising member a voter. A quorum of other members accepted that entry, so at least
+    /// one node of this candidate's quorum knows it. The new incarnation knows nothing of the old
+    /// promise and may have voted for entries since, so the promise must not count.
     fn lead_if_promises_still_count(&mut self, ballot: Ballot, promises: &[ReceivedPromise]) {
         let is_current = |promise: &&ReceivedPromise| {
             promise.incarnation >= self.latest_incarnation(promise.node)
@@ -370,13 +373,14 @@ impl Replica {
         }
     }
 
-    /// Returns the index up to which the adopted log is known to be chosen. The new leader needs it
-    /// because a member that lost its disk votes only once its Admit entry is known to be chosen.
-    /// Without that member's vote, the leader might never get the entry chosen again.
+    /// Returns the index up to which the log copied during the election is known to be chosen. The
+    /// new leader needs this index because a member that lost its disk votes only once the entry
+    /// that readmits it is known to be chosen. Without that member's vote, the leader might never
+    /// get the entry chosen again.
     ///
-    /// Returns `None` if a promise names a chosen entry that the adopted log lacks. Adoption covers
-    /// everything chosen under lower ballots, so that entry was chosen under a higher ballot and
-    /// reached the sender in a snapshot. This candidate is outdated.
+    /// Returns `None` if a promise names a chosen entry that the copied log lacks. The copied log
+    /// holds everything chosen under lower ballots, so that entry was chosen under a higher ballot
+    /// and reached the sender in a snapshot. This candidate is outdated.
     fn chosen_by_promises(&self, promises: &[ReceivedPromise]) -> Option<Index> {
         let mut chosen = self.chosen;
         for promise in promises {
@@ -384,8 +388,8 @@ impl Replica {
                 Some(ballot) => {
                     self.log.holds(Position { index: promise.chosen, ballot }) == Holds::Yes
                 }
-                // An old node does not send the ballot of its last chosen entry. Its chosen index
-                // is then reliable only if its log is a prefix of this one.
+                // A node of an older release does not send the ballot of its last chosen entry. Its
+                // chosen index is then reliable only if its log is a prefix of this node's log.
                 None if self.log.holds(promise.last) == Holds::Yes => true,
                 None => continue,
             };

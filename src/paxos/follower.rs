@@ -68,8 +68,9 @@ impl Replica {
             return false;
         }
         if ballot > promised {
-            // The sender was elected without this node. Its quorum waited out every older lease
-            // first, so a lease granted by this node can no longer be in force.
+            // The sender was elected without this node's promise. The nodes that elected it waited
+            // for every older lease to expire, so a lease granted by this node can no longer be in
+            // force.
             self.promise(ballot);
         }
         self.role = Role::Follower;
@@ -221,8 +222,9 @@ impl Replica {
             return;
         }
         self.advance_chosen(chosen.min(self.following.matched));
-        // Every leader's log holds all chosen entries. The exception is a delayed heartbeat that
-        // was sent before the leader's own entries were chosen.
+        // Every leader's log holds all chosen entries, so a shorter log is a conflict. The
+        // exception is a delayed heartbeat that was sent before the leader's own entries were
+        // chosen.
         if last < self.chosen && self.log.ballot_at(self.chosen) != Some(ballot) {
             self.note_conflict(ballot, last.next());
         }
@@ -247,16 +249,16 @@ impl Replica {
         }
         self.election_at_us = until_us + self.jitter_us();
         // Every leader's log holds all chosen entries, so report that the logs match at least up to
-        // the chosen index. A restarted follower knows of no longer match, and an idle leader
-        // learns of the match only from this reply.
+        // the chosen index. A restarted follower does not know whether more of its log matches, and
+        // an idle leader learns the match index only from this reply.
         let known_match = if self.following.conflict.is_some() { Index(0) } else { self.chosen };
         let index = self.durable().min(self.following.matched.max(known_match));
         let vote = self.votes_under(ballot);
         let disk_is_healthy = Some(self.disk_stall_us() <= self.settings.lease_us);
         let reply =
             Message::HeartbeatReply { ballot, sent_at_us, granted, index, vote, disk_is_healthy };
-        // Renewing a lease needs no disk write. Only the promise and the lease bound must be
-        // durable.
+        // Renewing a lease needs no disk write. Only the promise and the longest lease duration
+        // ever granted must be durable.
         if self.state_is_durable() {
             self.send(from, reply);
         } else {
@@ -275,9 +277,9 @@ impl Replica {
         }
     }
 
-    /// Reports that a snapshot at `position` is on disk; `members` are the incarnations it lists.
-    /// Returns whether the replica adopted the snapshot. It does not if, for example, the position
-    /// is already known to be chosen.
+    /// Tells the replica that a snapshot at `position` is on disk; `members` are the incarnations
+    /// that the snapshot lists. Returns whether the replica used the snapshot. It does not if, for
+    /// example, the position is already known to be chosen.
     pub fn snapshot_installed(
         &mut self,
         now_us: u64,

@@ -15,13 +15,13 @@ use crate::planted::{Bug, plants};
 /// A leader steps down if a quorum replies to its heartbeats but no entry is chosen for this long,
 /// or for four leases if that is longer.
 const STUCK_US_MIN: u64 = 2_000_000;
-/// The timeout for choosing no entry doubles each time it makes this node step down, at most this
-/// many times. If no leader can get entries chosen, elections should not interrupt reads every few
-/// seconds.
+/// The timeout after which a leader that gets no entry chosen steps down doubles each time it
+/// fires, at most this many times. If no leader can get entries chosen, elections should not
+/// interrupt reads every few seconds.
 const STUCK_DOUBLINGS_MAX: u32 = 5;
 
 /// A learner is admitted as a voter once it lags at most this many chosen entries behind. The lag
-/// is safe, because it votes only for entries that it holds.
+/// is safe, because a node votes only for entries that it holds.
 const CAUGHT_UP_WITHIN: u64 = 1000;
 
 /// The fields of a heartbeat reply that concern the lease and the follower's health.
@@ -46,7 +46,7 @@ pub(super) struct LeaderState {
     grants_from_us: u64,
     heartbeat_at_us: u64,
     elected_at_us: u64,
-    /// The last time that an entry was chosen or that none was pending.
+    /// The last time at which an entry was chosen, or at which no entry was pending.
     chosen_at_us: u64,
     /// The index up to which the leader's own log is durable. The leader's own vote counts up to
     /// here.
@@ -101,8 +101,8 @@ pub struct FollowerStatus {
 }
 
 impl Replica {
-    /// Becomes the leader. A quorum has promised `ballot`, this node has copied the best log of
-    /// that quorum, and all entries up to `chosen` are chosen.
+    /// Becomes the leader. A quorum has promised `ballot`, this node has copied the most up-to-date
+    /// log of that quorum, and all entries up to `chosen` are chosen.
     pub(super) fn lead(
         &mut self,
         ballot: Ballot,
@@ -138,8 +138,9 @@ impl Replica {
         };
         self.role = Role::Leader(Box::new(leading));
         self.advance_chosen(chosen);
-        // Save the accepted ballot in the same record as the last adopted entries. Elections rank
-        // logs by this ballot, so it must not reach the disk before the log is complete.
+        // Save the accepted ballot in the same record as the last entries copied during the
+        // election. Elections rank logs by this ballot, so it must not reach the disk before the
+        // log is complete.
         self.state.accepted = ballot;
         self.save_state();
         let establish = last.index.next();
@@ -294,7 +295,7 @@ impl Replica {
 
     /// Resends entries that were not acknowledged in time, starting with the oldest, one message at
     /// a time. This includes the single Accepts that probe a follower's log, because an idle leader
-    /// sends nothing else that would replace a lost one.
+    /// sends nothing else that would make up for a lost probe.
     fn resend(&mut self) {
         let now_us = self.now_us;
         let Role::Leader(leading) = &mut self.role else { return };
@@ -341,8 +342,8 @@ impl Replica {
         progress.disk_is_healthy = disk_is_healthy;
         progress.votes |= vote;
         progress.note_round_trip(now_us - sent_at_us);
-        // The follower has restarted and no longer knows how far its log matches. An empty Accept
-        // tells it.
+        // If the follower reports a lower index than before, it has restarted and no longer knows
+        // how far its log matches. An empty Accept restores its match index.
         let forgot = index < progress.matched && progress.next > last;
         let matched = (forgot && progress.in_flight.is_empty()).then_some(progress.matched);
         if index > progress.matched {
@@ -363,8 +364,8 @@ impl Replica {
         self.send(to, Message::Accept { ballot, previous, entries, chosen, adopted });
     }
 
-    /// Returns the newest incarnation of a member that this node has heard from or that its log
-    /// admits.
+    /// Returns the newest incarnation of a member that this node has heard from or that is recorded
+    /// in its log.
     pub(super) fn newest_heard(&self, node: NodeId) -> Incarnation {
         let known = self.latest_incarnation(node);
         let Role::Leader(leading) = &self.role else { return known };
@@ -411,8 +412,8 @@ impl Replica {
     /// Drops the lease and asks for a new one. Call this when the clock may have stopped, as in a
     /// paused virtual machine: the grants may then have expired although the clock says otherwise.
     pub fn distrust_lease(&mut self, now_us: u64) {
-        // Move past the send time of every heartbeat so far, so that late replies to them are
-        // ignored.
+        // Advance the time past the send time of every heartbeat so far, so that late replies to
+        // those heartbeats are ignored.
         self.now_us = self.now_us.max(now_us) + 1;
         let now_us = self.now_us;
         let Some(leading) = self.leading() else { return };
@@ -531,7 +532,7 @@ impl Replica {
     fn replicate_to(&mut self, sender: SendContext, progress: &mut Progress) {
         let SendContext { ballot, adopted, proposed_bytes } = sender;
         let last = self.log.last().index;
-        // A follower that has been silent for a lease gets only heartbeats.
+        // A follower that has been silent for a lease period gets only heartbeats.
         if self.now_us > progress.heard_at_us + self.settings.lease_us {
             return;
         }

@@ -54,7 +54,8 @@ impl Log {
         Position { index: self.last, ballot: self.runs.last().map_or(self.base.ballot, |r| r.1) }
     }
 
-    /// Returns the ballot at an index, or `None` if the index is below the base or past the end.
+    /// Returns the ballot at an index, or `None` if the index is below `base` or past the end of
+    /// the log.
     pub fn ballot_at(&self, index: Index) -> Option<Ballot> {
         if index == self.base.index {
             return Some(self.base.ballot);
@@ -72,7 +73,8 @@ impl Log {
     }
 
     pub fn holds(&self, position: Position) -> Holds {
-        // Entries below the base are chosen, and every leader's log holds the chosen entries.
+        // Entries before the start of the log are compacted and therefore chosen, and every
+        // leader's log holds the chosen entries.
         let same = position.index < self.base.index
             || self.ballot_at(position.index) == Some(position.ballot);
         if same { Holds::Yes } else { Holds::No }

@@ -20,8 +20,8 @@ pub enum Message {
     Discover,
     /// The reply to [`Message::Discover`].
     DiscoverReply {
-        /// The incarnation that asked. Later incarnations ignore the reply, because it may be
-        /// outdated.
+        /// The incarnation of the node that asked. Later incarnations of that node ignore the
+        /// reply, because it may be outdated.
         to: Incarnation,
         /// The incarnation of each member. The list is empty if the sender has no cluster either.
         members: Vec<Incarnation>,
@@ -32,7 +32,8 @@ pub enum Message {
         /// non-zero only after `arakoon recover`. Nodes of cluster version 0 send `None`.
         base: Option<Position>,
     },
-    /// Announces that all members were empty and that the cluster has been bootstrapped.
+    /// Announces that the cluster has been bootstrapped, after all members reported that they had
+    /// no cluster.
     Bootstrap {
         /// The incarnation of each member.
         members: Vec<Incarnation>,
@@ -70,7 +71,7 @@ pub enum Message {
         base: Index,
         /// The sender knows that all entries up to this index are chosen.
         chosen: Index,
-        /// See [`super::Replica::set_time`].
+        /// The sender's log clock; see [`super::Replica::set_time`].
         time_ms: u64,
         /// The ballot of the entry at `chosen`. Nodes of cluster version 0 send `None`.
         chosen_ballot: Option<Ballot>,
@@ -82,7 +83,8 @@ pub enum Message {
         /// The ballot that the sender has promised.
         promised: Ballot,
     },
-    /// A candidate asks the node with the best log for the entries that it lacks.
+    /// A candidate asks the node with the most up-to-date log for the entries that the candidate
+    /// lacks.
     Fetch {
         /// The candidate's ballot.
         ballot: Ballot,
@@ -164,7 +166,7 @@ pub enum Message {
     Behind {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The last index of the adopted log, as in [`Message::Accept`].
+        /// The last index of the log that the leader started with, as in [`Message::Accept`].
         adopted: Index,
     },
     /// Releases the lease. The leader has stopped serving and never serves under this ballot again.
@@ -172,8 +174,8 @@ pub enum Message {
         /// The ballot that has ended.
         ballot: Ballot,
     },
-    /// Asks the receiver to campaign immediately, because there is no leader and its log is
-    /// suitable.
+    /// Asks the receiver to campaign immediately, because there is no leader and the receiver's log
+    /// is the most up to date, or the receiver is the designated successor.
     Nominate {
         /// The sender's ballot, which has ended.
         ballot: Ballot,
@@ -195,8 +197,8 @@ pub(super) fn is_plausible_position(position: Position) -> bool {
 }
 
 impl Message {
-    /// Returns whether all numbers are in the range that a correct node can send. Other messages
-    /// are dropped.
+    /// Returns whether all numbers are in the range that a correct node can send. A message that
+    /// fails this check is dropped.
     pub(super) fn is_plausible(&self, member_count: usize) -> bool {
         let index = |index: &Index| is_plausible_index(*index);
         let ballot = |ballot: &Ballot| {

@@ -8,8 +8,8 @@ use crate::planted::{Bug, plants};
 
 /// A lagging follower may be sent this many bytes for each byte that the leader appends.
 const CATCH_UP_FACTOR: u64 = 2;
-/// Each timeout halves the assumed speed of the link, at most this many times: from 32 MB/s to 32
-/// KB/s.
+/// Each resend timeout halves the assumed speed of the link to a follower, at most this many times:
+/// from 32 MB/s to 32 KB/s.
 const SLOWDOWNS_MAX: u32 = 10;
 /// The cap on the measured round-trip time.
 const ROUND_TRIP_US_MAX: u64 = 2_000_000;
@@ -33,8 +33,8 @@ pub(super) struct InFlight {
     pub first: Index,
     pub end: Index,
     pub bytes: usize,
-    /// The total bytes that the leader had proposed when it sent this message. The growth since
-    /// then widens a lagging follower's window.
+    /// The total bytes that the leader had proposed when it sent this message. The more it has
+    /// proposed since, the more bytes may be in flight to a lagging follower.
     pub proposed_bytes: u64,
 }
 
@@ -59,7 +59,8 @@ pub(super) struct Progress {
     /// When the follower last acknowledged new entries, or when sending started. The resend timeout
     /// runs from this time.
     pub moved_at_us: u64,
-    /// The send time of the newest heartbeat that the follower granted, by the leader's clock.
+    /// The send time, by the leader's clock, of the newest heartbeat for which the follower granted
+    /// a lease.
     pub granted_us: Option<u64>,
     /// Whether the follower was told to fetch a snapshot.
     pub behind: bool,
@@ -173,8 +174,8 @@ impl Progress {
     /// Returns how many bytes may be in flight to a lagging follower. No client waits for this
     /// follower, but it may share disk and network with nodes that clients do wait for. It
     /// therefore gets one message of entries per round trip (such messages are at least half full),
-    /// plus twice what the leader proposed during that round trip. This lets it catch up from any
-    /// distance.
+    /// plus twice the bytes that the leader proposed during that round trip. This lets it catch up
+    /// however far behind it is.
     fn catch_up_window_bytes(&self, proposed_bytes: u64, settings: &Settings) -> usize {
         let since_bytes = self.in_flight.front().map_or(0, |it| proposed_bytes - it.proposed_bytes);
         let chunk_bytes = settings.window_bytes_max.min(settings.chunk_bytes_max / 2);

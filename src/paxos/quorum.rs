@@ -97,9 +97,9 @@ impl Quorums {
         self.majority(set)
     }
 
-    /// Returns whether an entry is chosen, given the votes of `voting` and copies on the disks of
-    /// `holding`. A learner's copy counts for its zone. Otherwise the only node of a zone could
-    /// never be admitted again after losing its disk.
+    /// Returns whether an entry is chosen, given that the nodes in `voting` voted for it and the
+    /// nodes in `holding` have it on disk. A learner's copy counts for its zone. Otherwise the only
+    /// node of a zone could never become a voter again after losing its disk.
     pub fn accept(&self, voting: NodeSet, holding: NodeSet) -> bool {
         self.majority(voting)
             && (self.zones.iter().all(|zone| zone.intersects(holding)) || plants(Bug::ZoneIgnored))

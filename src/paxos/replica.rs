@@ -47,21 +47,22 @@ pub struct Recovered {
 /// A change that the driver must act on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// This node was elected. It becomes the master once `establish` is applied and it holds the
-    /// lease.
+    /// This node was elected. It becomes the master once its first entry, at `establish`, is
+    /// applied and it holds the lease.
     Elected {
-        /// The ballot under which it leads.
+        /// The ballot under which this node leads.
         ballot: Ballot,
-        /// The index of its Establish entry.
+        /// The index of the new leader's first entry.
         establish: Index,
-        /// The latest log clock among the nodes that elected it, or 0 if none of them tracked it.
+        /// The latest log clock among the nodes that elected this node, or 0 if none of their
+        /// clocks was synchronized.
         time_ms: u64,
     },
     /// This node is no longer the leader. The outcome of its pending proposals is unknown.
     Deposed {
         /// The ballot that has ended.
         ballot: Ballot,
-        /// The cause, for the log.
+        /// The cause, for log messages.
         reason: &'static str,
     },
     /// This node must fetch a snapshot, because the entries it needs have been compacted.
@@ -69,8 +70,8 @@ pub enum Event {
         /// The node to fetch it from.
         from: NodeId,
     },
-    /// The cluster knows a later incarnation of this member. The node must restart with a higher
-    /// one.
+    /// The cluster knows a later incarnation of this member. The node must restart with an even
+    /// higher incarnation.
     Superseded {
         /// The incarnation that the new one must exceed.
         above: Incarnation,
@@ -89,7 +90,7 @@ pub enum Event {
 pub enum Reader {
     /// A follower that is catching up.
     Follower(NodeId),
-    /// A candidate that is adopting this node's log, with its ballot.
+    /// A candidate that is copying this node's log during its election, and the candidate's ballot.
     Candidate(NodeId, Ballot),
 }
 
@@ -129,13 +130,13 @@ pub(super) enum Role {
     Leader(Box<LeaderState>),
 }
 
-/// An action that waits until a save is durable.
+/// An action that waits until a record of the transaction log is durable.
 #[derive(Debug)]
 pub(super) enum Deferred {
     Send(NodeId, Message),
     /// Counts the leader's own vote up to this index.
     OwnVote(Ballot, Index),
-    /// Counts the candidate's own promise. Other nodes may see the ballot from then on.
+    /// Counts the candidate's own promise. The ballot may be sent to other nodes from then on.
     OwnPromise(Ballot),
     /// Completes bootstrapping or joining the cluster.
     Bootstrapped {
@@ -153,12 +154,12 @@ pub struct NotLeader;
 #[derive(Clone, Copy, Debug)]
 struct PendingSave {
     id: SaveId,
-    /// Once this save is synced, the log is durable up to this index.
+    /// Once this record is synced, the log is durable up to this index.
     end: Index,
-    /// The size of this save's entries, or 0 while entries can still be added to it.
+    /// The size of this record's entries, or 0 while entries can still be added to it.
     bytes: usize,
     opened_us: u64,
-    /// If this save is still not synced at this time, further waiting counts as a disk stall.
+    /// If this record is still not synced at this time, further waiting counts as a disk stall.
     due_us: u64,
 }
 
@@ -198,10 +199,10 @@ pub struct Replica {
 
     /// The transaction log record that collects changes until the next [`Ready`] is taken.
     open_save: Option<Save>,
-    /// The last save that includes the [`DurableState`].
+    /// The id of the last transaction log record that includes the [`DurableState`].
     state_save: SaveId,
     next_save: u64,
-    /// The saves that are not durable yet, oldest first.
+    /// The transaction log records that are not durable yet, oldest first.
     unsaved: VecDeque<PendingSave>,
     deferred: VecDeque<(SaveId, Deferred)>,
     /// The log is durable up to this index.
@@ -298,7 +299,7 @@ impl Replica {
         }
         let is_superseded = incarnation < known && !plants(Bug::WipedNodeVotes);
         if is_superseded && message != Message::Discover {
-            return; // Its messages are ignored, except for the query that tells it to restart.
+            return; // Ignore an outdated incarnation. It learns from Discover that it must restart.
         }
         match message {
             Message::Discover => self.on_discover(from, incarnation),
@@ -356,7 +357,7 @@ impl Replica {
                 self.on_heartbeat_reply(from, incarnation, ballot, grant, index, vote);
             }
             Message::Behind { ballot, adopted } => self.on_behind(from, ballot, adopted),
-            // Only a ballot's owner can end it.
+            // Only the node that owns a ballot can release its lease.
             Message::Release { ballot }
                 if ballot.node == from || plants(Bug::ReleaseFromAnyNode) =>
             {
@@ -368,7 +369,7 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// Reports that this save and all earlier ones are durable.
+    /// Reports that this transaction log record and all earlier records are durable.
     pub fn saved(&mut self, now_us: u64, id: SaveId) {
         self.advance(now_us);
         while let Some(save) = self.unsaved.pop_front_if(|save| save.id <= id) {
@@ -381,8 +382,9 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// Sets the log clock, or 0 if this node does not track it. The protocol does not interpret the
-    /// value; promises carry it to the next leader.
+    /// Sets the log clock (the replicated time by which keys expire), or 0 if this node's clock is
+    /// not synchronized. The protocol does not interpret the value; promises carry it to the next
+    /// leader.
     pub fn set_time(&mut self, time_ms: u64) {
         self.time_ms = time_ms;
     }
@@ -450,8 +452,8 @@ impl Replica {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Returns the current leader: this node, or the node it follows if that was heard within the
-    /// last lease.
+    /// Returns the current leader: this node, or the node that it follows if that node has sent a
+    /// message within the last lease period.
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {
             Role::Leader(_) => Some(self.settings.node),
@@ -531,7 +533,8 @@ impl Replica {
         (0..self.settings.member_count as u8).map(NodeId).filter(move |node| *node != me)
     }
 
-    /// Returns the save for the next [`Ready`], and creates it if necessary.
+    /// Returns the transaction log record that the next [`Ready`] will carry, and creates it if
+    /// necessary.
     pub(super) fn save(&mut self) -> &mut Save {
         let (chosen, now_us, end) = (self.chosen, self.now_us, self.log.last().index);
         if self.open_save.is_none() {
@@ -551,7 +554,7 @@ impl Replica {
         save
     }
 
-    /// Adds the current [`DurableState`] to the open save.
+    /// Adds the current [`DurableState`] to the next transaction log record.
     pub(super) fn save_state(&mut self) {
         let state = self.state.clone();
         let save = self.save();
@@ -564,7 +567,8 @@ impl Replica {
         self.unsaved.front().is_none_or(|oldest| oldest.id > self.state_save)
     }
 
-    /// Performs `deferred` once all saves so far are durable, or immediately if they already are.
+    /// Performs `deferred` once all transaction log records so far are durable, or immediately if
+    /// they already are.
     pub(super) fn after_saves(&mut self, deferred: Deferred) {
         match self.unsaved.back() {
             None => self.perform(deferred),
@@ -572,14 +576,15 @@ impl Replica {
         }
     }
 
-    /// Appends an entry to the log and to the open save.
+    /// Appends an entry to the in-memory log and to the next transaction log record.
     pub(super) fn append(&mut self, entry: Entry) {
         self.log.append(entry.clone());
         self.save().entries.push(entry);
         self.note_log_end();
     }
 
-    /// Removes the entries at and above `from` from the log and from the open save.
+    /// Removes the entries at and above `from` from the in-memory log and from the next transaction
+    /// log record.
     pub(super) fn truncate(&mut self, from: Index) {
         assert!(from > self.chosen, "truncation at {from}, chosen {}", self.chosen);
         if from > self.log.last().index {
@@ -588,7 +593,7 @@ impl Replica {
         self.log.truncate(from);
         self.cap_durable(from.previous());
         // A log record applies its truncation before its appends, so the truncation would miss
-        // entries in the same record. Remove those from the record directly.
+        // entries in the same record. Remove those entries from the record directly.
         let save = self.save();
         save.entries.retain(|entry| entry.index < from);
         if save.entries.is_empty() {
@@ -609,8 +614,8 @@ impl Replica {
         self.note_log_end();
     }
 
-    /// Limits the durable index, and that of pending saves, to `index`, because later entries have
-    /// been replaced.
+    /// Lowers the durable index, and the end index of each unsynced record, to at most `index`,
+    /// because later entries have been replaced.
     fn cap_durable(&mut self, index: Index) {
         self.durable = self.durable.min(index);
         for save in &mut self.unsaved {
@@ -660,8 +665,8 @@ impl Replica {
         }
     }
 
-    /// Returns a member's newest incarnation according to this log, including admissions that are
-    /// not chosen yet. Returns 0 if none is known.
+    /// Returns a member's newest incarnation according to this log, including Admit entries that
+    /// are not chosen yet. Returns 0 if no incarnation is known.
     pub(super) fn latest_incarnation(&self, node: NodeId) -> Incarnation {
         let member = self.state.members.get(usize::from(node.0)).copied().unwrap_or_default();
         self.log
@@ -678,14 +683,15 @@ impl Replica {
         plants(Bug::WipedNodeVotes) || self.state.voting
     }
 
-    /// Returns how long the sync of the oldest pending save is overdue. Large saves are allowed
-    /// extra time.
+    /// Returns how long the sync of the oldest unsynced log record is overdue. Large records are
+    /// allowed extra time.
     pub(super) fn disk_stall_us(&self) -> u64 {
         self.unsaved.front().map_or(0, |save| self.now_us.saturating_sub(save.due_us))
     }
 
-    /// Extends the deadlines of all pending saves if, with `newest`, their total size is large. The
-    /// disk may write them all in one sync, so the oldest may have to wait for the newest.
+    /// Extends the sync deadlines of all unsynced log records if their total size, including
+    /// `newest`, is large. The disk may write them all in one sync, so the oldest record may have
+    /// to wait for the newest.
     fn extend_disk_deadline(&mut self, newest: &Save) {
         let Some(pending) = self.unsaved.back_mut() else { return };
         pending.bytes = newest.entries.iter().map(|entry| entry.value.size_bytes()).sum();

@@ -22,7 +22,8 @@ fn voter(id: u8) -> Replica {
     Replica::new(settings(id), Recovered { state, ..Recovered::default() }, 1, 0)
 }
 
-/// Confirms all saves until none is left, and returns the messages that the replica sent.
+/// Reports every pending log record as synced until none is left, and returns the messages that the
+/// replica sent.
 fn settle(replica: &mut Replica, now_us: u64) -> Vec<(NodeId, Message)> {
     let mut messages = Vec::new();
     loop {
@@ -47,8 +48,8 @@ fn willing(replica: &mut Replica, now_us: u64, from: NodeId) -> Option<bool> {
     })
 }
 
-/// The previous incarnation may have granted a lease just before it lost its disk. The new one must
-/// wait for a whole lease before it promises, even if it never received a heartbeat.
+/// A node may have granted a lease just before it lost its disk. After rejoining, it must wait for
+/// a whole lease period before it promises, even if it never received a heartbeat.
 #[test]
 fn a_wiped_node_waits_out_leases_of_its_previous_incarnation() {
     let own_incarnation = Incarnation(3);
@@ -108,9 +109,9 @@ fn a_chosen_admission_survives_a_restart() {
     assert_eq!(replica.state().members, members, "the second one is not chosen yet");
 }
 
-/// A member loses its disk twice, and the leader has heard from the incarnation in between, which
-/// never became a voter. If the latest incarnation has a lower number than that one, the leader
-/// ignores it, so the member must be told to restart with a higher number.
+/// A member loses its disk twice, and the leader has heard from the intermediate incarnation, which
+/// never became a voter. If the latest incarnation has a lower number than the intermediate one,
+/// the leader ignores it, so the member must be told to restart with a higher number.
 #[test]
 fn an_incarnation_below_an_unadmitted_one_must_restart() {
     let mut leader = voter(0);
@@ -275,7 +276,8 @@ fn only_the_holder_releases_a_lease() {
     assert_eq!(willing(&mut replica, 3_000, NodeId(2)), Some(true));
 }
 
-/// A snapshot reaches a node whose promised ballot is its own, so there is no leader to notify.
+/// A node installs a snapshot while it has promised its own ballot, so there is no leader to
+/// notify.
 #[test]
 fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
     let mut replica = voter(0);

@@ -93,13 +93,13 @@ pub struct Position {
     pub ballot: Ballot,
 }
 
-/// Orders the logs of one cluster. The highest-ranked log holds every acknowledged entry that any
-/// of the others holds. The longest log need not, because a deposed leader's log may end in entries
-/// that were never chosen.
+/// How up to date a log is, for comparing the logs of one cluster. The highest-ranked log holds
+/// every acknowledged entry that any of the other logs holds. That is not true of the longest log,
+/// because a deposed leader's log may end in entries that were never chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// The ballot of the latest leader whose initial log, as adopted in its election, is completely
-    /// contained in this log.
+    /// The ballot of the latest leader for which this log contains every entry that the leader had
+    /// when it was elected.
     pub ballot: Ballot,
     /// The index of the last entry.
     pub index: Index,
@@ -182,8 +182,8 @@ impl Entry {
 pub struct DurableState {
     /// Messages with a lower ballot than this are rejected.
     pub promised: Ballot,
-    /// The ballot of the latest leader whose initial log, as adopted in its election, this node
-    /// holds completely. Elections compare logs by this ballot first.
+    /// The ballot of the latest leader for which this node holds every entry that the leader had
+    /// when it was elected. Elections compare logs by this ballot first.
     pub accepted: Ballot,
     /// The longest lease ever granted, in microseconds. A restarted node waits this long before it
     /// promises, because it does not know when it last granted a lease.
@@ -191,8 +191,8 @@ pub struct DurableState {
     /// The incarnation of each member that may vote, ordered by id. The list is empty until this
     /// node has a cluster.
     pub members: Vec<Incarnation>,
-    /// Whether this incarnation may vote: it took part in the bootstrap, or its log holds a chosen
-    /// Admit entry for it.
+    /// Whether this node may vote: it took part in the bootstrap, or its log holds a chosen Admit
+    /// entry for its current incarnation.
     pub voting: bool,
 }
 

@@ -27,23 +27,24 @@ use crate::paxos::{Entry, Position, Value};
 use crate::planted::{Bug, plants};
 use crate::store::{RowsMut, Store, StoreError};
 
-/// Called with the cluster's record whenever an entry or a snapshot sets it.
+/// Called with the cluster record (identity, version and members) whenever an entry or a snapshot
+/// sets it.
 pub type ClusterListener = Arc<dyn Fn(&ClusterRecord) + Send + Sync>;
 
-/// The only writer of a store.
+/// Applies chosen log entries to a store. It is the store's only writer.
 pub struct Applier {
     store: Store,
     applied: Applied,
     counts: Arc<AppliedCounts>,
     cluster_known: Option<ClusterListener>,
     on_node_event: Option<EventListener>,
-    /// The keyspace notification classes that apply until CONFIG SET stores others through the log.
+    /// The keyspace notification classes that apply until a replicated CONFIG SET overrides them.
     default_event_classes: EventClasses,
     /// The keyspace notification classes in effect.
     events: EventClasses,
     /// The end of the log at startup. Entries up to here are replayed without keyspace
-    /// notifications, because the subscribers of that time have disconnected. An entry of a later
-    /// ballot is new at any index, since it has replaced the end of the log.
+    /// notifications, because their subscribers disconnected at the restart. An entry of a later
+    /// ballot is not a replay, whatever its index, since it has overwritten the end of the log.
     replayed_until: Position,
     deferred: Vec<Submission>,
 }
@@ -89,8 +90,8 @@ impl Applier {
         }
     }
 
-    /// Sets the callback that receives the cluster's record whenever an entry or a snapshot sets
-    /// it.
+    /// Sets the callback that receives the cluster record (identity, version and members) whenever
+    /// an entry or a snapshot sets it.
     pub fn set_cluster_listener(&mut self, known: ClusterListener) {
         self.cluster_known = Some(known);
     }
@@ -179,8 +180,8 @@ impl Applier {
         Ok(Some(snapshot))
     }
 
-    /// Applies the entries. Each one becomes visible atomically before its clients get their
-    /// replies. Returns the frozen state of each entry that requests a snapshot.
+    /// Applies the entries. Each entry becomes visible atomically before its clients get their
+    /// replies. Returns a frozen view of the state for each entry that requests a snapshot.
     ///
     /// # Errors
     /// Every error is fatal: the node must stop.
@@ -196,14 +197,15 @@ impl Applier {
             let mut effects =
                 self.apply_entry(&entry, wanted, tracking_clients.tracks_any_reads())?;
             if self.applied.skipped.is_some() {
-                // After a skipped command, this state may differ from that of the other nodes. It
-                // must not produce replies or events until the cluster confirms it.
+                // This node skipped a command that panicked, so its state may differ from the other
+                // nodes'. It must not send replies or events until the cluster agrees to skip the
+                // command.
                 waiters.iter_mut().for_each(|waiter| waiter.answer(Err(Refusal::Uncertain)));
                 continue;
             }
             if effects.changes_skips {
-                // No events were sent while the skip was unconfirmed, so tell the sessions that
-                // anything may have changed.
+                // No events were sent while this node waited for the cluster to agree on a skipped
+                // command, so tell the sessions that anything may have changed.
                 (effects.changed, effects.swapped, effects.removal_ended) =
                     (Changed::ALL, true, true);
             }
@@ -291,8 +293,8 @@ impl Applier {
         Ok(effects)
     }
 
-    /// Gives each waiter its part of an entry's replies. A waiter whose remaining commands must be
-    /// proposed again is not returned.
+    /// Distributes an entry's replies among the submissions that wait for it. A submission whose
+    /// remaining commands must be proposed again is left out of the result.
     fn distribute(
         &mut self,
         effects: Effects,

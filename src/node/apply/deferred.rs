@@ -1,12 +1,13 @@
-//! Proposes again the commands that did not fit in their entry's budget (see
-//! `command/apply/mod.rs`).
+//! Re-proposes the commands that were not executed because their log entry reached its work limit
+//! (see `command/apply/mod.rs`).
 //!
-//! The deferred items (commands or transactions) are always the end of a submission, and a
-//! connection has one submission at a time, so its commands stay in order. The client gets all
-//! replies together, once the last item has an outcome.
+//! The deferred commands are always the last ones of a submission, and a connection has one
+//! submission at a time, so its commands stay in order. The client gets all replies together, once
+//! the last command has an outcome.
 //!
-//! The rest is proposed in pieces. Each piece has at most twice as many items as the previous entry
-//! applied. The log therefore grows linearly, even if every item uses up the budget of an entry.
+//! The deferred commands are proposed in parts. Each part has at most twice as many commands as the
+//! previous entry executed. The log therefore grows linearly, even if every command uses up the
+//! work limit of an entry.
 
 use std::sync::Arc;
 
@@ -21,13 +22,14 @@ use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
 
-/// The most reply bytes that a submission may buffer while its remainder is proposed. Replies are
-/// sent together, so a short pipeline of commands with large replies could otherwise use unlimited
-/// memory.
+/// The most reply bytes that a submission may buffer while its remaining commands are proposed
+/// again. Replies are sent together, so a short pipeline of commands with large replies could
+/// otherwise use unlimited memory.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
-/// Returns the next piece of an unfinished submission, given the replies `done` of the last piece.
-/// Returns `None` if the client already has its outcome. The driver sets the piece's `read_at_us`.
+/// Returns the next commands to propose for a submission that is split across entries. `done` holds
+/// the replies from the previous entry. Returns `None` if the client already has its outcome. The
+/// driver sets `read_at_us` in the result.
 pub(super) fn next_piece(waiter: Waiter, done: SubmissionReplies) -> Option<Submission> {
     let Waiter { count, items, tracking_clients, remainder, respond } = waiter;
     let (mut rest, mut respond) = match remainder {
@@ -55,7 +57,8 @@ pub(super) fn next_piece(waiter: Waiter, done: SubmissionReplies) -> Option<Subm
     if plants(Bug::DeferredAndRefused) {
         std::mem::replace(&mut respond, Box::new(drop))(Err(Refusal::TryAgain("deferred")));
     }
-    // If other clients used up the entry's budget, this submission's piece need not shrink.
+    // If none of these commands ran, other clients used up the entry's work limit, so retry with
+    // the same number of commands.
     let count = if applied == 0 { count } else { rest.count.min(2 * applied) };
     let length = rest.items.len() - after(&rest.items, rest.count, count).len();
     let (items, tracking_clients) =
@@ -83,8 +86,9 @@ fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 
-/// Returns the callback for the last piece of a submission. It adds that piece's outcome to
-/// `answers`, so that there are `count` replies, and passes them to `respond`.
+/// Returns the callback for the final part of a submission that is split across entries. It adds
+/// that part's outcome to `answers`, so that there are `count` replies, and passes them to
+/// `respond`.
 fn collecting(answers: Arc<Mutex<SubmissionReplies>>, count: usize, respond: Respond) -> Respond {
     Box::new(move |last: Outcome| {
         let mut answers = std::mem::take(&mut *answers.lock());
@@ -133,7 +137,7 @@ mod tests {
         Waiter { count, items, tracking_clients, remainder, respond: Some(respond) }
     }
 
-    /// Applies the waiter's first item, which replies with its own encoding.
+    /// Simulates applying the waiter's first command. The reply is the command's own encoding.
     fn first_reply(waiter: &Waiter) -> SubmissionReplies {
         let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
         SubmissionReplies {

@@ -1,15 +1,16 @@
-//! Measures the offset of the log clock from real time, using the wall clocks of a majority.
+//! Measures the offset of the log clock (the replicated time by which keys expire) from real time,
+//! using the wall clocks of a majority.
 //!
 //! The log clock never goes back, and approaches the master's wall clock by only 10% of the elapsed
-//! time. If the wall clock is wrong at the first start after an outage, the error would therefore
-//! last ten times its size. When a majority of the nodes agree for some seconds on an offset that
-//! is too large for slewing, the master records it in an entry. Absolute times are converted with
-//! that offset from then on.
+//! time. If the wall clock is wrong at the first start after an outage, an error of one hour would
+//! therefore last ten hours. When a majority of the nodes agree for some seconds on an offset that
+//! is too large for slewing, the master records the offset in an entry. Absolute times are
+//! converted with that offset from then on.
 
 use crate::paxos::NodeId;
 
-/// Offsets up to this size need no correction entry. Slewing (running the log clock 10% fast or
-/// slow) removes them in ten times their size.
+/// Offsets up to this size are not corrected by a log entry. Slewing (running the log clock 10%
+/// fast or slow) removes them at one second per ten seconds.
 pub const SLEW_OFFSET_MS_MAX: i64 = 5_000;
 /// Two clocks agree if they differ by at most this.
 const AGREE_WITHIN_MS: i64 = 1_000;
@@ -18,7 +19,8 @@ const AGREED_FOR_US: u64 = 3_000_000;
 /// A node's report is valid for this long.
 const REPORT_VALID_US: u64 = 2_000_000;
 
-/// The wall clock reports that a master has collected. Each leadership starts with none.
+/// The wall clock reports that a master has collected from the other nodes. They are cleared when
+/// the node is elected.
 #[derive(Debug, Default)]
 pub struct WallClockReports {
     /// Each node's latest report: the log clock minus its wall clock, and the time of receipt.
@@ -38,8 +40,8 @@ impl WallClockReports {
     }
 
     /// Returns the offset of the log clock from real time, once a majority of `member_count` has
-    /// agreed for long enough on one that is far from `known_ms`. `own_ms` is the offset from this
-    /// node's wall clock.
+    /// agreed for long enough on an offset that is far from `known_ms`. `own_ms` is the log clock's
+    /// offset from this node's wall clock.
     pub fn look(
         &mut self,
         own_ms: i64,
@@ -82,8 +84,8 @@ mod tests {
     const SECOND_US: u64 = 1_000_000;
     const HOUR_MS: i64 = 3_600_000;
 
-    /// Feeds these reports once per second for ten seconds. Returns the second of the correction,
-    /// its offset, and the master's own error.
+    /// Feeds these reports once per second for ten seconds. Returns the second at which a
+    /// correction was made, the corrected offset, and the error of the master's own wall clock.
     fn found(own_ms: i64, others: &[i64], known_ms: i64) -> Option<(u64, i64, i64)> {
         let mut clocks = WallClockReports::default();
         (0..10).find_map(|second| {

@@ -1,15 +1,15 @@
-//! This node's estimate of the log clock, in milliseconds since the epoch. The timestamps that it
-//! gives to entries never decrease in the log.
+//! This node's estimate of the log clock: the replicated time, in milliseconds since the epoch,
+//! with which entries are timestamped. Timestamps never decrease along the log.
 //!
 //! A single wrong wall clock must not corrupt the log clock. So the log clock advances with the
-//! boot clock, and is slewed towards the wall clock by at most 10% of the elapsed time, even on a
-//! new master. It jumps to the wall clock only after a period without a quorum, that is, when
-//! neither the new leader nor any of its voters has received the time from a leader since it
-//! started. Promises carry the voters' estimates.
+//! monotonic boot clock, and is slewed towards the wall clock by at most 10% of the elapsed time,
+//! even on a new master. It jumps to the wall clock only after a period without a quorum, that is,
+//! when neither the new leader nor any of its voters has received the time from a leader since
+//! starting. Paxos promises carry the voters' estimates.
 
 use crate::planted::{Bug, plants};
 
-/// A node reports a wall clock that differs from the cluster's time by more than this.
+/// A node warns if its wall clock differs from the cluster's time by more than this.
 pub const REPORTED_OFFSET_MS: u64 = 1000;
 
 /// A lower bound of the log clock, which clients use as the current time between two status updates
@@ -28,12 +28,12 @@ impl StampFloor {
     }
 }
 
-/// Returns the boot clock, slowed down as much as [`StampClock::slew`] can.
+/// Returns the boot clock scaled to 90%, the slowest rate that [`StampClock::slew`] can produce.
 fn slowest_us(now_us: u64) -> i64 {
     (now_us - now_us / 10) as i64
 }
 
-/// One node's estimate of the log clock.
+/// One node's estimate of the log clock, the replicated time by which keys expire.
 #[derive(Clone, Copy, Debug)]
 pub struct StampClock {
     stamp_us: u64,

@@ -12,10 +12,11 @@ use std::os::unix::fs::FileExt;
 
 /// The device, if the kernel and the hypervisor provide it. On most systems only root can read it.
 const VMCLOCK: &str = "/dev/vmclock0";
-/// The offset of the 8-byte disruption marker in the device.
+/// The offset in the device of the disruption marker, an 8-byte number that changes when the
+/// machine is paused or migrated.
 const MARKER_OFFSET: u64 = 16;
-/// Time daemons may speed up the wall clock. A gain of up to the elapsed time divided by this value
-/// therefore does not count as a pause.
+/// Time daemons may speed up the wall clock, so it may gain up to `elapsed / SLEW_DIVISOR` on the
+/// boot clock without that counting as a pause.
 const SLEW_DIVISOR: u64 = 8;
 
 /// Detects pauses by comparing successive readings of the boot clock and the wall clock.
@@ -44,7 +45,8 @@ impl PauseDetector {
     }
 }
 
-/// The hypervisor's disruption marker, which changes when the machine is paused or migrated.
+/// The disruption marker: a number in the hypervisor's `vmclock` device that changes when the
+/// machine is paused or migrated.
 #[derive(Debug)]
 pub struct DisruptionMarker {
     file: Option<File>,
@@ -52,7 +54,8 @@ pub struct DisruptionMarker {
 }
 
 impl DisruptionMarker {
-    /// Opens the machine's marker. If this process cannot read one, no change is ever reported.
+    /// Opens the machine's `vmclock` device. If this process cannot read it, no change is ever
+    /// reported.
     pub fn of_machine() -> DisruptionMarker {
         DisruptionMarker::open(VMCLOCK)
     }
@@ -63,7 +66,7 @@ impl DisruptionMarker {
         marker
     }
 
-    /// Returns whether the marker has changed since the last check.
+    /// Returns whether the hypervisor has signalled a pause or migration since the last check.
     pub fn has_changed(&mut self) -> bool {
         let mut bytes = [0; 8];
         let read =

@@ -68,11 +68,11 @@ where
 /// A summary of a surviving node's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Survivor {
-    /// How up to date its log is, for comparison with the logs of other survivors.
+    /// How up to date the node's log is, for comparison with the logs of other survivors.
     pub rank: Rank,
-    /// The last index that it knows to be chosen.
+    /// The last index that the node knows to be chosen.
     pub chosen: Index,
-    /// The log clock at its last write, in ms since the epoch.
+    /// The timestamp of the node's last write, in ms since the epoch.
     pub updated_ms: Option<u64>,
     /// The number of members in its cluster; 0 before bootstrap.
     pub member_count: usize,
@@ -81,7 +81,8 @@ pub struct Survivor {
 /// The cluster that a recovery starts.
 #[derive(Clone, Debug)]
 pub struct NewCluster {
-    /// Its new identity, by which it refuses the nodes of the old one.
+    /// The new cluster's identity. It differs from the old cluster's, so that the old nodes are
+    /// refused.
     pub identity: Identity,
     /// The members' names, by member id.
     pub members: Vec<String>,
@@ -211,12 +212,12 @@ pub fn recover(
     Ok(switch::commit(&**disk, directory, &cluster.cluster_file)?)
 }
 
-/// Applies the whole log, and flushes along the way so that memory stays within the store's bound.
+/// Applies the whole log, and flushes along the way so that memory stays within the store's limit.
 ///
 /// The lost nodes may have acknowledged entries that this node does not know to be chosen, so those
-/// are applied too. They must not reach the engine, because after an interruption the node would
-/// treat them as chosen. The returned view keeps them out of the engine, and lets them spill to
-/// files.
+/// entries are applied too. They must not reach the storage engine, because after an interruption
+/// the node would treat them as chosen. While the returned view is held, they are spilled to files
+/// instead of being flushed to the engine.
 fn replay(
     opened: &mut OpenedNode,
     progress: &mut dyn FnMut(Progress),

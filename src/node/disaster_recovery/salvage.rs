@@ -11,7 +11,7 @@ use crate::transaction_log::{LogError, Options, PartialLog, TransactionLog};
 
 /// A node's files, without the part of its log that cannot be used.
 pub struct Salvaged {
-    /// The disk to survey and open the node on.
+    /// The disk from which to read the node's files. It hides the unusable part of the log.
     pub disk: Arc<dyn Disk>,
     /// The segment and offset of the damage, if the entries from there on are left out.
     pub ends_at: Option<(PathBuf, u64)>,
@@ -69,8 +69,8 @@ fn cut_at_damage(
             Err(LogError::Damaged { file, offset, reason }) => (file, offset, reason),
             opened => return Ok((salvaged, opened?)),
         };
-        // If the segment is still damaged where it was cut, its end cannot be found, so the whole
-        // segment is left out.
+        // If the segment still fails to open after being cut at the damage, its valid end cannot be
+        // found, so the whole segment is left out.
         let is_at_cut =
             salvaged.ends_at.as_ref().is_some_and(|(it, end)| *it == file && *end <= offset);
         let offset = if is_at_cut { 0 } else { offset };

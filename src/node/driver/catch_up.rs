@@ -40,10 +40,10 @@ impl Driver {
         }
         let (now_us, leads) = (self.now_us(), self.replica.leader() == Some(from));
         match &mut self.catch_up.fetch {
-            // A new leader may have the same snapshot, so the transfer continues there.
+            // A new leader may have the same snapshot, so continue the transfer from that leader.
             Some(fetch) if leads => fetch.switch_to(from, now_us),
-            // Before a recovered cluster is bootstrapped, every node that has the snapshot offers
-            // it.
+            // Before a recovered cluster is bootstrapped, there is no leader, and every node that
+            // has the snapshot announces it. Keep this node as a fallback source.
             Some(fetch) => fetch.fall_back_to(from),
             None => {
                 tracing::info!(%from, "too far behind to catch up from the log; fetching a snapshot");

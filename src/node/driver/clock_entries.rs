@@ -3,25 +3,28 @@
 //! of work, so thousands may be needed in a row.
 //!
 //! One entry is in flight at a time, followed by a pause of twice its duration. The bottleneck,
-//! whether disk or applier, thus keeps two thirds of its time for clients. Later entries wait while
-//! a clock entry is applied, so after a slow one the next deletes fewer keys.
+//! whether disk or applier, thus keeps two thirds of its time for clients. Client writes wait while
+//! a clock entry is applied, so after a slow clock entry the next one deletes fewer keys.
 
 use crate::command::batch::EXPIRED_PER_CLOCK_MAX;
 use crate::node::environment::Applied;
 use crate::paxos::Index;
 
-/// The pause after an entry, as a multiple of its duration.
+/// The pause after an entry that deletes expired keys, as a multiple of the time that the entry
+/// took.
 const PAUSE_FACTOR: u64 = 2;
-/// The longest pause. A single disk stall should not delay expiry for long.
+/// The longest pause between two entries that delete expired keys. A single disk stall should not
+/// delay expiry for long.
 const PAUSE_US_MAX: u64 = 100_000;
-/// The target for the time to apply one entry.
+/// The target time for applying one entry that deletes expired keys.
 const APPLY_US: u64 = 4_000;
 /// The target time per entry grows by [`APPLY_US`] each time expiry falls behind by this much,
 /// since freeing memory becomes more urgent.
 const LATE_MS: u64 = 10_000;
 /// The target time per entry grows by at most this factor.
 const LATE_FACTOR_MAX: u64 = 4;
-/// The lowest limit on keys per entry, because each entry has a fixed cost.
+/// The limit on expired keys deleted per entry never drops below this, because each entry has a
+/// fixed cost.
 const EXPIRED_KEYS_MIN: u16 = 50;
 
 /// The pacing state of the entries that the master proposes to delete expired keys.
@@ -68,8 +71,8 @@ impl ClockEntries {
         self.in_flight = Some(InFlight { index, since_us: now_us, late_ms, expiry_us });
     }
 
-    /// Records the applier's progress. Once the entry in flight is applied, starts the pause and
-    /// adjusts the limit on keys.
+    /// Records the applier's progress. Once the entry in flight is applied, starts the pause before
+    /// the next entry and adjusts how many expired keys that entry may delete.
     pub fn applied(&mut self, applied: &Applied, now_us: u64) {
         let Some(in_flight) = self.in_flight.take_if(|in_flight| in_flight.index <= applied.index)
         else {
@@ -79,8 +82,8 @@ impl ClockEntries {
         self.paused_until_us = now_us + (PAUSE_FACTOR * took_us).min(PAUSE_US_MAX);
         let may_take_us = APPLY_US * (1 + in_flight.late_ms / LATE_MS).min(LATE_FACTOR_MAX);
         let keys = self.expired_keys_max;
-        // Only the time spent applying counts: fewer keys would not shorten the wait behind other
-        // entries.
+        // Only the time spent applying the entry counts. Deleting fewer keys would not shorten the
+        // time that it spent queued behind other entries.
         self.expired_keys_max = match applied.expiry_us - in_flight.expiry_us {
             0 => keys,
             us if us > may_take_us => keys / 2,
@@ -150,7 +153,7 @@ mod tests {
         assert_eq!(next_max(&mut entries, 4_001, 0), 500);
         assert_eq!(next_max(&mut entries, 2_000, 0), 500);
         assert_eq!(next_max(&mut entries, 100_000, 0), 250);
-        // The target grows when expiry is late, up to a bound.
+        // The target time per entry grows when expiry is late, up to a bound.
         assert_eq!(next_max(&mut entries, 15_000, 30_000), 250);
         assert_eq!(next_max(&mut entries, 17_000, 3_000_000), 125);
         for _ in 0..10 {

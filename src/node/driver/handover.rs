@@ -95,8 +95,8 @@ impl Driver {
         let now_us = self.now_us();
         let late = now_us >= handover.deadline_us;
         let successor = self.successor(handover.order.target);
-        // A forced handover accepts a successor that is behind, but not an unresponsive one, for
-        // which writes would be paused in vain.
+        // A forced handover accepts a successor that is behind, but not one that is unresponsive,
+        // since that would pause writes for nothing.
         if late && (!handover.order.force || successor.is_none()) {
             tracing::warn!(
                 "handover timed out before the successor caught up; this node remains the master"

@@ -12,20 +12,22 @@ use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::SnapshotId;
 use crate::paxos::{Index, NodeId};
 
-/// A pin ends when its follower has been silent for this long.
+/// The log is no longer retained for a follower that has been silent for this long.
 const SILENT_US_MAX: u64 = 30_000_000;
-/// A follower must have reduced its lag each time the log has grown by this much, or by
-/// [`STATES_LOGGED_MAX`] times the size of the state if that is more.
+/// The log is retained for a follower only if the follower reduces its lag each time the log has
+/// grown by this much, or by [`STATES_LOGGED_MAX`] times the size of the state if that is more.
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
-/// The pause after a replacement snapshot could not be written.
+/// The delay before retrying when a snapshot that a follower needs could not be written.
 const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
 
-/// The pins of the nodes that fetch a snapshot from this one.
+/// For each node that fetches a snapshot from this node, the part of the log that is pinned (kept
+/// from compaction).
 #[derive(Debug, Default)]
 pub(super) struct LogPins {
     pins: BTreeMap<NodeId, Pin>,
-    /// No replacement snapshot is started before then; `u64::MAX` while one is being written.
+    /// No snapshot is written for a follower before this time; `u64::MAX` while such a snapshot is
+    /// being written.
     write_at_us: u64,
 }
 
@@ -112,8 +114,8 @@ impl Driver {
         }
     }
 
-    /// Advances each pin with its follower's progress, and ends the pins that are no longer needed
-    /// or allowed.
+    /// Updates how much log is pinned (kept from compaction) for each follower that catches up from
+    /// a snapshot, and removes the pins that are no longer needed or allowed.
     pub(super) fn update_log_pins(&mut self, environment: &mut dyn Environment) {
         if self.log_pins.pins.is_empty() {
             return;
@@ -141,7 +143,8 @@ impl Driver {
                 tracing::warn!(%node, "a follower catches up more slowly than the log grows; it will restart from a newer snapshot");
             }
             let caught_up = installed && matched >= newest;
-            // Only a pin below the newest snapshot costs extra disk space.
+            // Retaining log for a follower costs extra disk space only if that log is older than
+            // the newest snapshot.
             let needs_space = disk_nearly_full && pin.after < newest;
             let ends = caught_up || silent || too_slow || needs_space;
             if ends {
@@ -154,7 +157,8 @@ impl Driver {
         }
     }
 
-    /// Compacts the part of the log that neither this node's snapshots nor a pin need.
+    /// Compacts the part of the log that is needed neither by this node's snapshots nor by a
+    /// follower that catches up from a snapshot.
     pub(super) fn compact_log(&self, environment: &mut dyn Environment) {
         if let Some(below) = self.snapshots.log_needed_from() {
             let pinned = self.log_pins.pins.values().map(|pin| pin.after.next());

@@ -47,8 +47,8 @@ use crate::paxos::{
 
 pub use self::proposals::write_timeout_us;
 
-/// A node with more chosen entries left to apply does not stand for election. This is about 100 ms
-/// of work.
+/// A node with more than this many chosen entries left to apply does not stand for election. This
+/// is about 100 ms of work.
 const CANDIDATE_BACKLOG_MAX: u64 = 256;
 /// How long a graceful stop waits for proposed entries, at most.
 const STOP_WAIT_US: u64 = 100_000;
@@ -87,8 +87,8 @@ struct Leadership {
     establish: Index,
     /// The latest log clock among the nodes that elected this leader; 0 if none was synchronized.
     electors_time_ms: u64,
-    /// The clock before the election. It is restored if the leadership ends before its first entry
-    /// is applied, because the clock may have jumped to a wrong wall clock.
+    /// The log clock before the election. It is restored if leadership ends before the leader's
+    /// first entry is applied, because the clock may have jumped to a wrong wall clock time.
     clock_before: StampClock,
 }
 
@@ -112,8 +112,8 @@ pub struct Driver {
     dispatched_bytes: std::collections::VecDeque<(Index, usize)>,
     reading_for_apply: bool,
     clock_entries: ClockEntries,
-    /// No further upgrade of the cluster version is proposed before this time, since one is in
-    /// flight.
+    /// No further upgrade of the cluster version is proposed before this time, since an upgrade is
+    /// already in flight.
     cluster_proposed_until_us: u64,
     version_gate: VersionGate,
     /// The cluster version last recorded in the transaction log, which keeps older releases from
@@ -131,8 +131,8 @@ pub struct Driver {
     hand_over: Option<HandOver>,
     /// Until this time the absence of a leader is attributed to a handover.
     successor_expected_until_us: u64,
-    /// The last ballot whose leader has sent its log clock to this node. A leader does that only
-    /// once it is the master.
+    /// The last ballot whose leader has sent its log clock to this node. A leader sends its clock
+    /// only once it is ready to serve clients.
     master_ballot: Ballot,
     stamp_sent_at_us: u64,
     /// The node has logged that its wall clock is off, and has not logged a recovery since.
@@ -257,8 +257,8 @@ impl Driver {
         self.note_contact();
         self.install_snapshot_in_log();
         self.flush(environment);
-        // The log clock advances before any entry gets its timestamp, because the clock may be far
-        // behind after a pause.
+        // Advance the log clock before timestamping any entry, because the clock may be far behind
+        // after the process was paused.
         self.advance_log_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
@@ -381,8 +381,8 @@ impl Driver {
                 self.on_chunk_stored(name, kept_bytes, size_bytes, environment);
             }
             Input::SnapshotInstalled(installed) => {
-                // A snapshot never contains unconfirmed skips of commands, so installing one clears
-                // this node's.
+                // A snapshot never lacks commands that only this node skipped after a panic, so
+                // installing a snapshot clears the record of skipped commands.
                 self.applied.skipped.take_if(|_| installed.is_some());
                 self.on_snapshot_installed(installed);
             }
@@ -399,7 +399,8 @@ impl Driver {
         }
     }
 
-    /// Queues a submission or refuses it. A nearly full disk still takes commands that only delete.
+    /// Queues a submission or refuses it. Commands that only delete data are accepted even if the
+    /// disk is nearly full.
     fn on_submission(&mut self, submission: Submission) {
         let only_deletes = || {
             !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
@@ -473,7 +474,7 @@ impl Driver {
         self.clock_entries.applied(&applied, self.now_us);
     }
 
-    /// Executes the replica's pending events, saves, messages and reads until none is left.
+    /// Processes the Paxos replica's pending events, saves, messages and reads until none is left.
     fn flush(&mut self, environment: &mut dyn Environment) {
         loop {
             let ready = self.replica.take_ready();
@@ -526,7 +527,7 @@ impl Driver {
             }
             Event::SnapshotNeeded { from } => self.begin_catch_up(from, environment),
             Event::Superseded { above } => {
-                tracing::info!(%above, "the cluster knows a later incarnation of this node; rejoining with a new incarnation");
+                tracing::info!(%above, "the cluster knows a later incarnation (data directory) of this node; rejoining automatically with a new incarnation");
                 self.outlived = Some(above);
             }
             Event::Joined { voting: true } => tracing::info!("cluster bootstrapped"),
@@ -610,7 +611,7 @@ impl Driver {
         self.settings.node
     }
 
-    /// Returns the boot clock as of the current or last step.
+    /// Returns the boot clock time of the current or last iteration of the driver's loop.
     fn now_us(&self) -> u64 {
         self.now_us
     }

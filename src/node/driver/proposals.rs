@@ -1,11 +1,11 @@
-//! Tracks submissions from the queue until their entry is handed to the applier. The submissions
-//! that share one entry are called a batch.
+//! Tracks submissions (client writes) from the queue until their log entry is handed to the
+//! applier. The submissions that share one entry are called a batch.
 //!
 //! Each submission gets exactly one outcome. It fails at its deadline, unless its entry is chosen
-//! by then. One that was not proposed is refused as not applied. One that was proposed and is not
-//! known to be chosen gets UNCERTAIN. The deadline counts from the queue's last progress, so under
-//! overload submissions wait instead of failing. The queue needs no limit, because a connection has
-//! one submission at a time.
+//! by then. If it was not proposed, it is refused as not applied. If it was proposed and is not
+//! known to be chosen, it gets UNCERTAIN. The deadline counts from the queue's last progress, so
+//! under overload submissions wait instead of failing. The queue needs no limit, because a
+//! connection has one submission at a time.
 
 use std::collections::VecDeque;
 
@@ -19,7 +19,7 @@ use crate::paxos::{Index, Position, large_write_us};
 use crate::planted::{Bug, plants};
 
 /// No further entry is proposed while this many bytes are proposed and not handed to the applier.
-/// More could not be chosen within their deadline.
+/// Further entries could not be chosen before their deadline.
 const PROPOSED_BYTES_MAX: usize = 16 << 20;
 /// Once this many bytes of writes are queued, they are proposed without waiting for the previous
 /// entry to be saved.
@@ -31,7 +31,7 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 struct Proposed {
     position: Position,
     waiters: Vec<Waiter>,
-    /// The earliest deadline of its waiters; `u64::MAX` once they have timed out.
+    /// The earliest deadline of the submissions in this entry; `u64::MAX` once they have timed out.
     deadline_us: u64,
     proposed_us: u64,
     bytes: usize,
@@ -45,8 +45,8 @@ pub(super) struct Proposals {
     write_timeout_us: u64,
     /// The boot clock time of the current iteration of the driver's loop.
     now_us: u64,
-    /// The last time at which the queue, or the store that it waits for, made progress. It is in
-    /// the future while large entries may still be syncing.
+    /// The last time at which the queue made progress, or the store did while the queue was waiting
+    /// for it. It is set to a future time while large entries may still be syncing.
     progress_us: u64,
     /// The size of the commands in the entry that was built last, in bytes.
     sealed_bytes: usize,
@@ -158,7 +158,7 @@ impl Proposals {
         }
     }
 
-    /// Removes and returns the waiters of the chosen entry at `position`.
+    /// Removes and returns the submissions that wait for the chosen entry at `position`.
     pub fn take(&mut self, position: Position) -> Vec<Waiter> {
         // An entry that was never dispatched, because a snapshot covered it, has an unknown
         // outcome.
@@ -185,8 +185,8 @@ impl Proposals {
         }
         for proposed in &mut self.proposed {
             if now_us >= proposed.deadline_us {
-                // All waiters of an entry time out together, since their submissions arrived at
-                // about the same time.
+                // All submissions in an entry time out together, since they arrived at about the
+                // same time.
                 proposed.deadline_us = u64::MAX;
                 proposed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
             }

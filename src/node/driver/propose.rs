@@ -18,7 +18,7 @@ const UNSAVED_ENTRIES_MAX: u64 = 1;
 const UNCHOSEN_ENTRIES_MAX: u64 = 256;
 
 impl Driver {
-    /// Proposes the queued submissions, then the master's own entries.
+    /// Proposes the queued client writes, then any expiry, clock or snapshot entry that is due.
     pub(super) fn propose(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
             return;
@@ -48,8 +48,8 @@ impl Driver {
             environment.note_writes_proposed();
             self.flush(environment);
         }
-        // A graceful stop waits until all entries are applied, so the master adds none of its own
-        // meanwhile.
+        // A graceful stop waits until all entries are applied, so the master proposes no expiry,
+        // clock or snapshot entries meanwhile.
         if self.stopping_since_us.is_none() {
             self.propose_own(environment);
         }
@@ -77,8 +77,8 @@ impl Driver {
         Some(ahead_ms)
     }
 
-    /// Proposes at most one of the master's own entries: a correction of the log clock's offset, an
-    /// entry that deletes expired keys, or a snapshot request.
+    /// Proposes at most one maintenance entry: a correction of the log clock's offset, an entry
+    /// that deletes expired keys, or a snapshot request.
     fn propose_own(&mut self, environment: &mut dyn Environment) {
         let mut items = BytesMut::new();
         let mut asks_for_snapshot = false;

@@ -127,8 +127,8 @@ impl Driver {
             Some(lead) if !plants(Bug::ServesBeforeEstablished) => lead.establish,
             _ => Index(0),
         };
-        // The log clock is unknown until it is synchronized with a master: it still has the value
-        // of the last run, or 0.
+        // The log clock is unknown until it is synchronized with a master: it still has its value
+        // from before the restart, or 0.
         let kept_ms = self.clock.kept_ms(self.now_us);
         let real_ms = |kept_ms: u64| kept_ms as i64 - self.applied.ahead_ms;
         let wall_off = kept_ms.map_or(0, |kept_ms| environment.wall_ms() as i64 - real_ms(kept_ms));

@@ -25,34 +25,38 @@ use crate::node::environment::Environment;
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::paxos::{Index, NodeId, Value};
 
-/// A leader whose skipped commands are unconfirmed resigns after this many lease periods without
-/// progress.
+/// A leader that skipped commands after a panic, and cannot get the cluster to agree, resigns after
+/// this many lease periods without progress.
 const RESIGN_AFTER_LEASES: u64 = 4;
-/// A node whose skipped commands are unconfirmed stands for election only after this many lease
-/// periods without a leader.
+/// A node that skipped commands after a panic, without the cluster's agreement, stands for election
+/// only after this many lease periods without a leader.
 const STAND_AFTER_LEASES: u64 = 4;
-/// A follower whose skips were rejected stops applying entries for this many lease periods. The
-/// leader can then write a snapshot that is ahead of the follower's state, and so can replace it.
+/// A follower that skipped commands that the leader did not skip stops applying entries for this
+/// many lease periods. The leader can then write a snapshot that is ahead of the follower's state,
+/// and so can replace that state.
 const HALT_LEASES: u64 = 4;
 
-/// The driver's state for confirming skipped commands.
+/// The driver's state for reaching agreement on which commands to skip after a panic.
 #[derive(Debug, Default)]
 pub(super) struct SkipState {
-    /// The operator allows this node to confirm skips of entries from earlier ballots.
+    /// The operator allows this node, as leader, to make the cluster skip panicking commands even
+    /// in entries from earlier ballots.
     pub confirms_any: bool,
     /// On a leader: the digest of the skipped commands that each follower last reported.
     reports: BTreeMap<NodeId, u64>,
-    /// On a leader: the index of the latest entry that it proposed to confirm skips.
+    /// On a leader: the index of its latest entry that tells the cluster to skip commands that
+    /// panicked.
     confirmation: Index,
-    /// On a leader with unconfirmed skips: its applied index, and the time since which that index
-    /// has not changed. The leader resigns if this lasts too long.
+    /// On a leader that skipped commands without the cluster's agreement: its applied index, and
+    /// the time since which that index has not changed. The leader resigns if this lasts too long.
     stuck_since: Option<(Index, u64)>,
     reported_at_us: u64,
     halted_until_us: u64,
 }
 
 impl Driver {
-    /// Returns whether this node should leave elections to nodes whose state is confirmed.
+    /// Returns whether this node should stay out of elections because it skipped commands that
+    /// other nodes may have applied.
     pub(super) fn yields_to_confirmed_nodes(&self) -> bool {
         let leaderless_us = self.now_us.saturating_sub(self.followed_until_us);
         self.applied.skipped.is_some()
@@ -65,8 +69,8 @@ impl Driver {
         self.applied.skipped.is_some() && self.now_us < self.skips.halted_until_us
     }
 
-    /// While the state is unconfirmed, a follower reports its skips, and a leader confirms them or
-    /// resigns.
+    /// Runs while this node has skipped commands after a panic without the cluster's agreement. A
+    /// follower reports them to the leader. A leader proposes that all nodes skip them, or resigns.
     pub(super) fn settle_skips(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
             self.skips.reports.clear();
@@ -91,7 +95,8 @@ impl Driver {
         let is_own = self.lead.is_some_and(|lead| skipped.first_index > lead.establish.0);
         let agreeing = self.skips.reports.values().filter(|it| **it == skipped.digest).count();
         let is_agreed = 2 * (agreeing + 1) > self.membership.count();
-        // An entry that is not applied yet could change the digest.
+        // An entry that is not applied yet could panic too, and change the digest of the skipped
+        // commands.
         let is_settled = self.applied.index >= self.replica.last().index;
         if is_settled
             && is_agreed
@@ -105,7 +110,7 @@ impl Driver {
         let (_, since_us) = *self.skips.stuck_since.get_or_insert((applied, self.now_us));
         if self.now_us >= since_us + RESIGN_AFTER_LEASES * self.settings.lease_us {
             tracing::error!(
-                "this node skipped a command after a panic, and the cluster has not confirmed that; giving up \
+                "this node skipped a command after a panic, and the cluster has not agreed to skip it; giving up \
                  leadership. If every node logs this, restart one of them with --skip-failed-commands"
             );
             self.replica.resign("the node's state is unconfirmed after a panic");
@@ -128,8 +133,8 @@ impl Driver {
         self.flush(environment);
     }
 
-    /// Handles a follower's report of unconfirmed skips. `index` is the last entry that it has
-    /// started to apply.
+    /// Handles a follower's report that it skipped commands after a panic. `index` is the last
+    /// entry that the follower has started to apply.
     pub(super) fn on_skipped(
         &mut self,
         from: NodeId,
@@ -141,8 +146,8 @@ impl Driver {
             return;
         }
         self.skips.reports.insert(from, digest);
-        // Do not reject a follower that has not reached the confirmation entry yet, because that
-        // entry may confirm its skips.
+        // Do not reject a follower that has not yet reached the entry that tells the cluster to
+        // skip commands, because that entry may match the commands that the follower skipped.
         if self.established() && self.skips.confirmation <= index && index <= self.applied.index {
             let snapshot = self.snapshots.newest().filter(|name| name.index > index);
             if snapshot.is_none() {
@@ -152,7 +157,8 @@ impl Driver {
         }
     }
 
-    /// Handles the leader's statement that this node's state is wrong.
+    /// Handles the leader's reply that this node skipped commands that the leader did not, so this
+    /// node's state must be replaced.
     pub(super) fn on_skips_rejected(
         &mut self,
         from: NodeId,

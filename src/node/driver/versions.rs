@@ -22,8 +22,8 @@ impl Driver {
     /// members support. It runs on every node, so that a new master does not restart the wait for
     /// an automatic upgrade.
     pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
-        // Only an applied upgrade counts. One that is merely in the log may still be truncated, and
-        // the previous release must then be able to open the log.
+        // Only an applied upgrade counts. An upgrade that is merely in the log may still be
+        // truncated, and the previous release must then be able to open the log.
         if self.cluster_version() > self.log_marked {
             self.log_marked = self.cluster_version();
             environment.mark_log(self.log_marked);

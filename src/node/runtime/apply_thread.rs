@@ -44,8 +44,8 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
             applier.note_expiry(began.elapsed().as_micros() as u64);
         }
         for frozen in applied.map_err(|error| error.to_string())? {
-            // Replace any older frozen state in the queue. It would keep its memtables in memory,
-            // and would never be written as a snapshot.
+            // Replace any older state that is still queued for the snapshot thread. It would keep
+            // its memtables in memory, and would never be written.
             context.frozen.replace(frozen);
         }
         for submission in applier.take_deferred() {
@@ -56,8 +56,8 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
     let applied = Input::Applied(applier.applied());
     match context.applied_is_awaited.load(Ordering::SeqCst) || applier.applied().skipped.is_some() {
         true => context.inbox.push(applied),
-        // The driver takes this in the next iteration of its loop. Waking it for each entry would
-        // cost a system call.
+        // The driver picks this input up in the next iteration of its loop. Waking the driver for
+        // each entry would cost a system call.
         false => context.inbox.push_quietly(applied),
     }
     Ok(())

@@ -54,7 +54,7 @@ pub(super) struct DiskUsage {
     pub reserve_bytes: u64,
     /// The size of the changes in unflushed memtables.
     pub unflushed_bytes: u64,
-    /// The log could not prepare its next segment.
+    /// The log could not preallocate its next segment file.
     pub lacks_segment: bool,
 }
 
@@ -67,7 +67,7 @@ impl DiskUsage {
     }
 }
 
-/// The latest assessment of the free space. Clones share it.
+/// The latest assessment of whether the disk is running out of space. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskWatch {
     nearly_full: Arc<AtomicBool>,
@@ -76,7 +76,8 @@ pub(super) struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// Updates the assessment. Returns whether the disk is nearly full, if that has changed.
+    /// Updates the flags from a new measurement. Returns whether the disk is nearly full, if that
+    /// has changed.
     pub fn update(&self, usage: DiskUsage) -> Option<bool> {
         self.scarce.store(usage.is_scarce(), Ordering::SeqCst);
         let DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, lacks_segment } = usage;

@@ -9,7 +9,7 @@ use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::node::environment::Input;
 use crate::transaction_log::{LogError, SegmentPreparer};
 
-/// Spare segments are prepared once nothing has been appended for this long.
+/// Spare log segments are preallocated once nothing has been appended for this long.
 const IDLE_AFTER: Duration = Duration::from_millis(300);
 
 pub(super) fn run(
@@ -28,7 +28,7 @@ pub(super) fn run(
         let mut lacks_segment = false;
         match preparer.prepare_step(is_idle) {
             Ok(more) => worked = more,
-            // Appends continue in the current segment.
+            // There is no space for the next segment. Appends continue in the current segment.
             Err(LogError::Full { .. }) => lacks_segment = true,
             Err(error) => return (context.fatal)(&format!("the transaction log failed: {error}")),
         }

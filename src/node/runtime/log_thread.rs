@@ -61,8 +61,8 @@ impl LogWriter {
         self.jobs.push(Job::Mark(cluster_version));
     }
 
-    /// Repeats the last compaction request after the store has synced more, and thus needs less of
-    /// the log.
+    /// Repeats the last compaction request. Call it after the store has synced more entries, since
+    /// the log no longer needs to keep those.
     pub fn retry_compaction(&self) {
         let below = self.below.load(Ordering::SeqCst);
         if below > 0 {

@@ -70,7 +70,8 @@ pub struct NodeDependencies {
     pub outbox: Box<dyn Outbox>,
     /// Closes the connections of clients that are not in READONLY mode.
     pub close_clients: Arc<dyn Fn() + Send + Sync>,
-    /// Called with the cluster's record whenever an entry or a snapshot sets it.
+    /// Called with the cluster record (identity, version and members) whenever an entry or a
+    /// snapshot sets it.
     pub cluster_known: ClusterListener,
     /// Called when the known master changes, with `None` when it is lost.
     pub master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
@@ -81,7 +82,7 @@ pub struct NodeDependencies {
     pub disk_reserve_bytes: u64,
     /// Receives the events that sessions may be waiting for.
     pub on_node_event: EventListener,
-    /// The keyspace notification classes that apply until CONFIG SET stores others through the log.
+    /// The keyspace notification classes that apply until a replicated CONFIG SET overrides them.
     pub default_event_classes: EventClasses,
     /// Ends the process after a fatal error.
     pub fatal: Fatal,
@@ -242,7 +243,7 @@ async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ende
     let mut inputs = Vec::new();
     let ended = drive(driver, &mut inputs, environment).await;
     // Refuse the submissions that the driver has not taken, since they were not proposed. Later
-    // ones find the inbox closed.
+    // submissions are dropped by the closed inbox.
     environment.context.inbox.close();
     inputs.clear();
     environment.context.inbox.take(&mut inputs);

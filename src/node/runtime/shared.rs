@@ -47,9 +47,10 @@ pub(super) struct ThreadContext {
     pub(super) stopping: Arc<AtomicBool>,
     /// The driver is waiting for the applier's progress, and must be woken for it.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
-    /// The log is durable and matches the replica up to this index, so the store may flush up to
-    /// here. The driver stores it before it dispatches entries. When the end of the log is
-    /// replaced, the index therefore drops before the new entries can be applied.
+    /// The log on disk is durable and matches the Paxos replica's log up to this index, so the
+    /// store may flush up to here. The driver updates this index before it dispatches entries. When
+    /// the end of the log is overwritten, the index therefore drops before the new entries can be
+    /// applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
     pub(super) snapshots: SnapshotDirectory,

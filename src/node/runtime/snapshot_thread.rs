@@ -1,4 +1,5 @@
-//! The snapshot thread: writes snapshots at a pace that leaves the disk to client writes.
+//! The snapshot thread: writes snapshots, throttled so that client writes get most of the disk's
+//! bandwidth.
 
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -10,14 +11,14 @@ use crate::node::environment::Input;
 use crate::node::snapshot::SnapshotFileError;
 use crate::store::StoreError;
 
-/// The thread sleeps after each piece of this size, for at least [`SLEEP_MIN`].
+/// The thread sleeps for at least [`SLEEP_MIN`] each time it has written this many bytes.
 const PIECE_BYTES: u64 = 1 << 20;
 
 const SLEEP_MIN: Duration = Duration::from_millis(1);
 
-/// While writes arrive, the thread sleeps this many times as long as the last piece took. The
-/// factor shrinks as memtables fill memory, because none can be flushed until the snapshot is
-/// written.
+/// While client writes arrive, each sleep is this many times as long as the work before it. The
+/// factor shrinks as memtables fill memory, because no memtable can be flushed until the snapshot
+/// is written.
 const SLEEP_FACTOR: f64 = 4.0;
 
 pub(super) fn run(context: &ThreadContext) {

@@ -147,7 +147,8 @@ impl Environment for ThreadEnvironment {
             return false;
         }
         self.next_pause_check_us = boot_us + PAUSE_CHECK_INTERVAL_US;
-        // Evaluate both, so that neither reports the same pause again later.
+        // Use `|` so that both detectors run. Otherwise the second would report the same pause
+        // again later.
         self.pause_detector.check(boot_us, wall_us) | self.disruptions.has_changed()
     }
 }

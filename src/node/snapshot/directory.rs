@@ -33,9 +33,9 @@ const PART: &str = ".part";
 pub struct FrozenState {
     /// The last entry that the state includes.
     pub position: Position,
-    /// The log clock at that entry.
+    /// The log clock at the last included entry, in ms since the epoch.
     pub stamp_ms: u64,
-    /// The number of changes to keys between the start of the process and that entry.
+    /// The number of changes to keys between the start of the process and the last included entry.
     pub changes: u64,
     /// An immutable view of all rows.
     pub view: FrozenView,
@@ -57,9 +57,9 @@ pub struct SnapshotInfo {
     pub name: SnapshotId,
     /// The last entry that it includes.
     pub position: Position,
-    /// The incarnation of each member at that entry, by member id.
+    /// The incarnation of each member as of the snapshot's last entry, by member id.
     pub members: Vec<Incarnation>,
-    /// The log clock at that entry.
+    /// The log clock at the snapshot's last entry, in ms since the epoch.
     pub stamp_ms: u64,
     /// The sizes of the file and of the state.
     pub size: SnapshotSize,
@@ -83,8 +83,8 @@ pub struct SnapshotDirectory {
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
     pub(super) served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
-    /// For each other node, the snapshot that it was sent completely. If the node starts that
-    /// transfer again, the file may be damaged, and is verified first.
+    /// For each other node, the last snapshot that was sent to it completely. If the node requests
+    /// the same snapshot again, the file may be damaged, so it is verified before it is resent.
     pub(super) sent_whole: Arc<Mutex<BTreeMap<NodeId, SnapshotId>>>,
 }
 
@@ -98,9 +98,9 @@ impl SnapshotDirectory {
     ) -> Result<SnapshotDirectory, SnapshotFileError> {
         let at = |error| SnapshotFileError::Io { path: directory.to_path_buf(), error };
         disk.create_directory(directory).map_err(at)?;
-        // The previous run may have ended between renaming a snapshot and syncing the directory.
-        // The log is about to rely on that snapshot, so a power failure must no longer be able to
-        // undo the rename.
+        // The previous process may have exited between renaming a snapshot and syncing the
+        // directory. The log is about to rely on that snapshot, so sync now to make the rename
+        // survive a power failure.
         if !plants(Bug::SnapshotRenameNotSynced) {
             disk.sync_directory(directory).map_err(at)?;
         }
@@ -163,12 +163,13 @@ impl SnapshotDirectory {
         self.failed.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of failed attempts since the process started.
+    /// Returns the number of failed attempts to write a snapshot since the process started.
     pub fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }
 
-    /// Returns how many of the changes since the process started are in the newest snapshot.
+    /// Returns how many of the changes to keys since the process started are included in the newest
+    /// snapshot.
     pub fn saved_changes(&self) -> u64 {
         self.saved.load(Ordering::Relaxed)
     }
@@ -276,8 +277,8 @@ impl SnapshotDirectory {
     pub fn keep(&self, chunk: &SnapshotChunk) -> Result<u64, SnapshotFileError> {
         let path = self.part_path(chunk.name);
         if chunk.offset_bytes == 0 {
-            // This also removes abandoned transfers. That is safe, because only one snapshot is
-            // fetched at a time, and none is being installed now.
+            // This also removes the partial files of abandoned transfers. That is safe, because
+            // only one snapshot is fetched at a time, and no snapshot is being installed now.
             self.remove_parts()?;
             self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
         }

@@ -34,7 +34,7 @@ pub enum SnapshotFileError {
     Newer {
         /// The file.
         path: PathBuf,
-        /// The two versions.
+        /// The snapshot's cluster version and the highest supported version.
         error: NewerVersion,
     },
     /// The work was cancelled because the node is stopping.

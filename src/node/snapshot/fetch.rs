@@ -1,7 +1,7 @@
-//! The receiver's side of a snapshot transfer: which chunks to request, and which to keep.
+//! The receiver's side of a snapshot transfer: which chunks to request, and which to store.
 //!
-//! The receiver requests each chunk, so a lost one costs a timeout and nothing else. On a long link
-//! several requests are in flight; chunks go to the disk in order.
+//! The receiver requests each chunk, so a lost chunk only costs a timeout. On a high-latency link
+//! several requests are in flight; chunks are written to disk in order.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,11 @@ use crate::paxos::NodeId;
 
 /// Requests are repeated after this long without progress.
 const TIMEOUT_US: u64 = 1_000_000;
-/// Each timeout doubles the time that a chunk may take, at most this many times: 32 s for 512 KiB.
+/// Each timeout doubles the time allowed for a chunk, at most this many times (up to 32 s for a 512
+/// KiB chunk).
 const SLOWDOWNS_MAX: u32 = 5;
-/// The window of chunks in flight gets one chunk for every this many microseconds of round-trip
-/// time, which allows about 100 MB/s.
+/// The number of chunks allowed in flight is the round-trip time divided by this value, which
+/// allows about 100 MB/s.
 const ROUND_TRIP_US_PER_CHUNK: u64 = 5_000;
 /// The most chunks in flight, which bounds the memory use of both nodes.
 const WINDOW_MAX: u64 = 32;
@@ -25,17 +26,18 @@ pub(in crate::node) struct Fetch {
     from: NodeId,
     /// The node to ask after the next timeout.
     fallback: NodeId,
-    /// `None` before the first chunk.
+    /// The file being fetched; `None` until the first chunk arrives.
     file: Option<File>,
     /// The first chunk has been requested.
     started: bool,
     began_at_us: u64,
     /// The time of the last progress or timeout.
     progress_at_us: u64,
-    /// The number of chunks that are being written. Another file must not be started meanwhile.
+    /// The number of chunks that are being written to disk. The transfer must not switch to another
+    /// file meanwhile.
     writing: usize,
-    /// The number of chunks that may be in flight now. It grows by one with each chunk, and is one
-    /// after a timeout.
+    /// The number of chunks that may be in flight now. It grows by one with each received chunk,
+    /// and is reset to 1 after a timeout.
     window: u64,
     window_max: u64,
     slowdowns: u32,
@@ -52,7 +54,7 @@ struct File {
     kept_bytes: u64,
     received_bytes: u64,
     requested_bytes: u64,
-    /// Chunks that overtook an earlier one, by offset.
+    /// Chunks that arrived out of order, by offset.
     early: BTreeMap<u64, SnapshotChunk>,
 }
 

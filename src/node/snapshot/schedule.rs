@@ -10,10 +10,10 @@ const DIGESTS_MAX: usize = 32;
 
 /// The delay before a failed snapshot is requested again. The usual cause is a full disk.
 const RETRY_AFTER_US: u64 = 60_000_000;
-/// The delay doubles after each failure, at most this many times.
+/// The retry delay doubles after each failed snapshot, at most this many times.
 const RETRY_DOUBLINGS_MAX: u32 = 6;
 
-/// A large state stretches the interval between snapshots by at most this factor.
+/// When the data set is large, the interval between snapshots grows by at most this factor.
 const INTERVAL_FACTOR_MAX: u64 = 4;
 
 /// The driver's record of this node's snapshots and of the other nodes' digests.
@@ -61,13 +61,13 @@ impl SnapshotSchedule {
         self.since_bytes = self.since_bytes.saturating_add(bytes);
     }
 
-    /// Returns whether the leader should propose a snapshot: one was requested, a retry is due, or
-    /// enough has been logged. Failures are retried because the log cannot be compacted without a
-    /// snapshot, so a full disk would stay full.
+    /// Returns whether the leader should propose a snapshot: a snapshot was requested, a retry is
+    /// due, or the log has grown enough. Failures are retried because the log cannot be compacted
+    /// without a snapshot, so a full disk would stay full.
     ///
     /// A large state must not be rewritten constantly. So the log must also have grown by half the
-    /// size of the newest snapshot file, and by the uncompressed size of the state. The latter is
-    /// capped, because the log needs disk space too.
+    /// size of the newest snapshot file, and by the uncompressed size of the state. The second
+    /// requirement is capped, because the log needs disk space too.
     pub fn due(&self, now_us: u64) -> bool {
         let newest = self.newest_size();
         let of_state = newest.state_bytes.min(self.every_bytes.saturating_mul(INTERVAL_FACTOR_MAX));
@@ -76,9 +76,9 @@ impl SnapshotSchedule {
             || self.since_bytes >= self.every_bytes.max(of_state).max(newest.file_bytes / 2)
     }
 
-    /// Makes a snapshot due now if this node leads and has no request outstanding. Each snapshot
-    /// freezes a memtable on all nodes, and no memtable is flushed while an older snapshot is being
-    /// written.
+    /// Requests a snapshot now, if this node leads and has no request outstanding. Requests are
+    /// limited because each snapshot freezes a memtable on all nodes, and no memtable is flushed
+    /// while an older snapshot is being written.
     pub fn want(&mut self, leads: bool) {
         self.wanted = leads && self.outstanding.is_none();
     }
@@ -100,7 +100,8 @@ impl SnapshotSchedule {
         }
     }
 
-    /// Forgets all requests when leadership ends, since a proposed one may never be chosen.
+    /// Forgets all snapshot requests when leadership ends, since a proposed request may never be
+    /// chosen.
     pub fn leadership_ended(&mut self) {
         self.wanted = false;
         self.outstanding = None;
@@ -121,8 +122,8 @@ impl SnapshotSchedule {
         self.local.retain(|(local, _)| *local != name);
     }
 
-    /// Returns the first index that the log must keep: the one after the older of the two
-    /// snapshots. Returns `None` while there are fewer than two.
+    /// Returns the first index that the log must keep: the index after the older of the two
+    /// retained snapshots. Returns `None` while there are fewer than two snapshots.
     pub fn log_needed_from(&self) -> Option<Index> {
         let older = self.local.len().checked_sub(2)?;
         Some(self.local[older].0.index.next())
@@ -142,8 +143,8 @@ impl SnapshotSchedule {
         self.compare(node, name);
     }
 
-    /// Records a node's digest and compares it with the others of that index. Different hashes mean
-    /// that the nodes' states have diverged.
+    /// Records the hash of a node's snapshot and compares it with other nodes' hashes for the same
+    /// index. Different hashes mean that the nodes' states have diverged.
     pub fn compare(&mut self, node: NodeId, name: SnapshotId) {
         let known = self.digests.iter().find(|(_, known)| known.index == name.index);
         if let Some((other, known)) = known
@@ -157,8 +158,8 @@ impl SnapshotSchedule {
             self.mismatch = Some((name.index, [node, *other]));
         }
         self.digests.push((node, name));
-        // The mismatch ends when both nodes report the same later snapshot, after the wrong one was
-        // wiped.
+        // Clear the mismatch once both nodes report the same later snapshot, which happens after
+        // the diverged node has been wiped.
         self.mismatch.take_if(|(index, nodes)| {
             *index < name.index && nodes.iter().all(|node| self.digests.contains(&(*node, name)))
         });

@@ -29,8 +29,9 @@ pub(super) struct Served {
 }
 
 impl SnapshotDirectory {
-    /// Returns the chunk at `offset_bytes` of the snapshot `partial`, or the first chunk of the newest snapshot if
-    /// that one is not available. `None`: there is none to serve now.
+    /// Returns the chunk at `offset_bytes` of the snapshot `partial`, or the first chunk of the
+    /// newest snapshot if `partial` is not available. Returns `None` if no snapshot can be served
+    /// now.
     ///
     /// # Errors
     /// The snapshot is damaged.
@@ -125,7 +126,8 @@ impl SnapshotDirectory {
     /// such as a lack of file descriptors.
     fn shows_damage(&self, name: SnapshotId, error: &SnapshotFileError) -> bool {
         match error {
-            // A newer snapshot may have replaced it just now.
+            // A missing file counts as damage only if the snapshot is still listed. A newer
+            // snapshot may have just replaced it.
             SnapshotFileError::Io { error, .. } if error.kind() == io::ErrorKind::NotFound => {
                 self.snapshots.lock().iter().any(|snapshot| snapshot.name == name)
             }

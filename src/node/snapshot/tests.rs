@@ -74,7 +74,7 @@ fn a_failed_write_is_reported_until_a_write_succeeds() {
     disk.set_capacity(Some(0));
     assert!(snapshots.write(&FrozenState { changes: 7, ..frozen() }, |_| Ok(())).is_err());
     assert!(snapshots.last_failed() && snapshots.saved_changes() == 0);
-    // A cancelled write does not change the flag.
+    // A cancelled write does not change `last_failed`.
     disk.set_capacity(None);
     assert!(snapshots.write(&frozen(), |_| Err(SnapshotFileError::Stopped)).is_err());
     assert!(snapshots.last_failed());
@@ -119,8 +119,8 @@ fn a_new_transfer_removes_the_previous_partial_file() {
     );
 }
 
-/// Fetches a whole snapshot in small chunks; `between` runs after each. Returns whether it
-/// verified.
+/// Fetches a whole snapshot in small chunks, and calls `between` after each chunk. Returns whether
+/// the fetched file passed verification.
 fn fetch(source: &SnapshotDirectory, mut between: impl FnMut()) -> Result<bool, DamagedSnapshot> {
     let target = open(&SimulatedDisk::new(2));
     let (mut partial, mut offset_bytes) = (None, 0);

@@ -47,13 +47,14 @@ pub enum StartError {
     Newer {
         /// The node's directory.
         directory: PathBuf,
-        /// The two versions.
+        /// The store's cluster version and the highest supported version.
         error: NewerVersion,
     },
     /// A stop was requested during startup. The next start resumes the interrupted work.
     #[error("the node was stopped during startup")]
     Stopped,
-    /// The log starts after every intact snapshot, so the state before it cannot be rebuilt.
+    /// No intact snapshot reaches the start of the log, so the state before the log cannot be
+    /// rebuilt.
     #[error(
         "{directory}: the log starts after entry {base}, but no intact snapshot reaches that entry; \
          remove the directory and restart the node, which then copies its data from the others"

@@ -70,7 +70,7 @@ pub struct OpenedNode {
 
 /// Opens the node in `directory`, which may be empty. `fresh` is the incarnation for a node that
 /// has no log yet. `above`, unless it is 0, is an incarnation of this member that the cluster
-/// already knows. A node that has no vote must use a higher one.
+/// already knows. A node that is not a voter must use a higher incarnation than `above`.
 ///
 /// # Errors
 /// The node cannot start. The error's text says what to do.
@@ -96,7 +96,8 @@ pub fn open(
     )?;
     let snapshots = snapshots.supporting(settings.versions.highest);
     let newest = snapshots.newest();
-    // A node that lost its log but kept its snapshots must exceed the incarnation recorded in them.
+    // A node that lost its log but kept its snapshots needs a higher incarnation than the snapshots
+    // record for it.
     let member_id = usize::from(settings.paxos.node.0);
     let in_snapshot = newest.as_ref().and_then(|snapshot| snapshot.members.get(member_id).copied());
     let above_all = above.max(in_snapshot.unwrap_or_default());
@@ -173,7 +174,7 @@ pub fn open(
                 log.bytes_since(snapshot.position.index.next())
             }
             // The log does not continue from any snapshot, so a lagging follower could not catch
-            // up. This value makes a new snapshot due immediately.
+            // up. `u64::MAX` makes a new snapshot due immediately.
             _ if found.base.index > Index(0) => u64::MAX,
             _ => log.bytes_since(Index(1)),
         },
@@ -184,13 +185,14 @@ pub fn open(
     Ok(OpenedNode { log, snapshots, store, applier, cluster, start })
 }
 
-/// The inputs for choosing the incarnation of a node without a log.
+/// The inputs for choosing the incarnation (the id of one lifetime of a member's disk) of a node
+/// without a log.
 struct IncarnationBounds {
     fresh: Incarnation,
     /// A new incarnation must exceed this one.
     lowest: Incarnation,
-    /// An existing log is discarded if its incarnation is at most this one and has never had a
-    /// vote.
+    /// An existing log is discarded if its incarnation is at most this value and has never been a
+    /// voter.
     above: Incarnation,
     seed: u64,
 }
@@ -223,7 +225,7 @@ fn open_log(
             false => incarnation_above(lowest, fresh, seed),
         },
     };
-    // The new log is not reopened, because that would write as much as creating it.
+    // Use the new log as created. Reopening it would cost as many disk writes as creating it.
     let log = TransactionLog::create(disk.clone(), directory, &settings.log, identity)?;
     let found = log.recovered();
     Ok((log, found))
@@ -231,8 +233,8 @@ fn open_log(
 
 /// Returns an incarnation that this member has never had. Usually that is `fresh`, which comes from
 /// the wall clock and a random number. If the wall clock went back, it is `lowest` plus a random
-/// distance. The next number would not do: a machine that loses its disk again would choose it
-/// again, and inherit the votes of its previous incarnation.
+/// amount. `lowest + 1` would be unsafe: a machine that loses its disk again would choose the same
+/// number, and inherit the votes of its previous incarnation.
 fn incarnation_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation {
     let beyond = lowest.0.saturating_add(1).saturating_add(seed >> 32);
     if fresh > lowest { fresh } else { Incarnation(beyond) }
@@ -270,8 +272,8 @@ fn read_state(
     Ok((Meta::read(&rows)?, incarnations, ClusterRecord::read(&rows)?))
 }
 
-/// Merges the members' incarnations from a store or snapshot into the Paxos state. These may
-/// include admissions that the log has not recorded as chosen.
+/// Merges the members' incarnations from a store or snapshot into the Paxos state. They may include
+/// new voters whose Admit entries the log has not recorded as chosen.
 fn merge_members(
     state: &mut DurableState,
     incarnations: &[Incarnation],
@@ -283,8 +285,8 @@ fn merge_members(
     }
     if state.members.is_empty() && !incarnations.is_empty() {
         state.members = incarnations.to_vec();
-        // The log is lost, and with it the length of any lease that an earlier incarnation granted.
-        // Assume at least the configured length.
+        // The log is lost, and with it the duration of any lease that this node granted before.
+        // Assume at least the configured duration.
         state.lease_bound_us = state.lease_bound_us.max(paxos.lease_us);
     }
     state.voting |= incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);

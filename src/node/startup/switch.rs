@@ -20,7 +20,8 @@ pub const STAGING: &str = "recovering";
 const KEPT: &str = "before-recovery";
 /// The subdirectories that are replaced.
 const PARTS: [&str; 2] = ["log", "heads"];
-/// The names of the marker file, which contains the name of the subdirectory for the old files.
+/// The successive names of the marker file, whose name records the phase of replacing the node's
+/// files. It contains the name of the subdirectory for the old files.
 const UNCOMMITTED: &str = "uncommitted";
 const MOVE_OUT: &str = "move-out";
 const MOVE_IN: &str = "move-in";
@@ -46,8 +47,8 @@ pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBu
     Ok(staging)
 }
 
-/// Switches to the staged files, which must be durable. Returns the directory that keeps the old
-/// ones.
+/// Replaces the node's log and snapshots with the staged files, which must be durable. Returns the
+/// directory that keeps the old files.
 pub(in crate::node) fn commit(
     disk: &dyn Disk,
     directory: &Path,
@@ -70,8 +71,9 @@ pub(in crate::node) fn commit(
     Ok(directory.join(kept))
 }
 
-/// Completes a committed switch in a node's directory, if there is one. Call it before reading
-/// anything else there.
+/// Finishes replacing a node's log and snapshots with those from a disaster recovery, if that
+/// replacement is committed but incomplete. Call it before reading anything else in the node's
+/// directory.
 ///
 /// # Errors
 /// The file system failed; the call can be repeated.
@@ -82,7 +84,8 @@ pub fn finish_switch(disk: &dyn Disk, directory: &Path) -> Result<(), StartError
     if !has(MOVE_OUT) && !has(MOVE_IN) {
         return Ok(());
     }
-    // Each phase starts only once the rename of the marker file that announces it is durable.
+    // The marker file's name records which phase is due. Each phase starts only once the rename to
+    // that name is durable.
     let sync_marker = || disk.sync_directory(&staging).map_err(at(&staging));
     if has(MOVE_OUT) {
         sync_marker()?;

@@ -1,10 +1,10 @@
 //! Decides when memtables are flushed, how fast, and when writes are stalled.
 //!
-//! A flush starts late, because a row that changes again meanwhile is written only once. The
-//! threshold falls with the time since the last flush. While writes arrive, a flush leaves most of
-//! the disk and processors to them, but less as the backlog grows. The write stall is the last
-//! resort: it delays each entry, and more as memory fills, so that writes slow to the engine's pace
-//! instead of waiting for a whole memtable.
+//! Flushes are delayed, so that a row that changes repeatedly is written only once. The threshold
+//! for starting a flush falls with the time since the last flush. While writes arrive, a flush is
+//! throttled, but less so as the backlog grows. The write stall is the last resort: it delays each
+//! entry, and more as memory fills, so that writes slow to the engine's pace instead of waiting for
+//! a whole memtable.
 
 use std::time::{Duration, Instant};
 
@@ -21,10 +21,11 @@ const FULL_STALL_THRESHOLD: f64 = 0.75;
 /// The longest delay between two entries with client writes. It is well below the timeout of a
 /// write.
 const DELAY_MAX: Duration = Duration::from_millis(500);
-/// The limit on unflushed log, in bytes. A restart replays it.
+/// The limit on the bytes of log whose changes are not flushed yet. A restart must replay that part
+/// of the log.
 const LOG_BYTES_MAX: f64 = 2e9;
 /// The limit on unflushed log, as a multiple of the log bytes between two snapshots. Entries that a
-/// snapshot covers are kept only because the engine lacks them.
+/// snapshot covers cannot be compacted until they are flushed to the engine.
 const LOG_SNAPSHOTS_MAX: f64 = 8.0;
 /// Even on a full disk, the limit on unflushed log is at least this many bytes.
 const LOG_BYTES_MIN: f64 = 128e6;
@@ -49,7 +50,7 @@ pub struct Backlog {
     pub applied: u64,
     /// The last index flushed to the engine.
     pub flushed: u64,
-    /// The size of the log between these two indexes.
+    /// The size of the log between `flushed` and `applied`.
     pub log_bytes: u64,
     /// The number of bytes that flushes may still write to the disk.
     pub budget_bytes: u64,
@@ -57,7 +58,7 @@ pub struct Backlog {
     pub memtables: MemtableUsage,
 }
 
-/// The governor's decision.
+/// What the flush thread should do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
     /// Do not flush yet.
@@ -112,7 +113,7 @@ impl Governor {
         }
     }
 
-    /// Returns how long to leave the disk and processors to other work after flushing for `worked`.
+    /// Returns how long the flush thread should sleep after flushing for the duration `worked`.
     pub fn sleep_time(&mut self, worked: Duration, backlog: &Backlog, now: Instant) -> Duration {
         self.note_updates(backlog.applied, now);
         let times = if self.is_paused(now) { 1.0 } else { SLEEP_FACTOR };
@@ -139,8 +140,8 @@ impl Governor {
         now - self.applied_at >= PAUSE
     }
 
-    /// Returns the backlog as a fraction of its limit, for memory or log, whichever is higher. The
-    /// log's limit shrinks to the free space on the disk.
+    /// Returns the unflushed memory or the unflushed log as a fraction of its limit, whichever is
+    /// higher. The log's limit is capped by the free space on the disk.
     fn filled(&self, backlog: &Backlog) -> f64 {
         let budget_bytes = (backlog.budget_bytes as f64).max(LOG_BYTES_MIN);
         let log = backlog.log_bytes as f64 / self.log_bytes_max.min(budget_bytes);
@@ -164,7 +165,7 @@ pub fn memory_urgency(memtables: &MemtableUsage) -> f64 {
 
 /// Returns the write stall: the shortest time between two entries with client writes.
 pub fn write_delay(memtables: &MemtableUsage) -> Duration {
-    // Count the changes that the engine has not received yet, as far as they are in memory.
+    // Count the bytes of changes that are held in memory and not yet written to the engine.
     let lacking_bytes = memtables.changes_bytes.saturating_sub(memtables.written_bytes);
     let filled =
         lacking_bytes.min(memtables.memory_bytes) as f64 / memtables.memory_bytes_max.max(1) as f64;

@@ -110,8 +110,8 @@ impl Flusher<'_> {
                     store.reclaim_space().map_err(failed)?;
                 }
                 if decision != Decision::Wait {
-                    // An open view may block the flush for a long time. Sort the memtables now, so
-                    // that scans need not.
+                    // An open read view may block the flush for a long time. Sort the memtables
+                    // now, so that scans do not have to sort them.
                     store.sort_frozen_memtables();
                 }
                 thread::sleep(IDLE_SLEEP);
@@ -148,8 +148,8 @@ impl Flusher<'_> {
         Ok(())
     }
 
-    /// Sleeps as long as the governor says, and then until the disk has space. Returns the
-    /// governor's duration.
+    /// Sleeps for the time that the flush policy prescribes, and then until the disk has free
+    /// space. Returns the prescribed time.
     fn throttle(&self, worked: Duration) -> Duration {
         let store = &self.context.store;
         // An error can be ignored here, because the next iteration of the flush loop reports it.
