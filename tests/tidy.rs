@@ -162,7 +162,7 @@ fn violations(module: &str, text: &str) -> Vec<String> {
     }
     if let Some((_, allowed)) = IMPORTS.iter().find(|(name, _)| *name == module) {
         for import in imports(&code) {
-            // Any module may contain a planted bug.
+            // Any module may import `planted`, which holds the bugs that tests inject on purpose.
             if import != "planted" && import != module && !allowed.contains(&import.as_str()) {
                 violations.push(format!("{module} imports {import}"));
             }

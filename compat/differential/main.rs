@@ -19,11 +19,11 @@ use resp::Reply;
 use test_support::differential::{comparison::Comparison, random};
 use test_support::{Client, Cluster, eventually, free_ports, text};
 
-/// The number of commands in one round.
+/// The number of commands in one round, which starts on empty servers with its own seed.
 const ROUND: u64 = 1000;
 /// The maximum number of commands in one pipeline.
 const PIPELINE_MAX: usize = 16;
-/// How often a round is attempted when the master changes during it.
+/// The maximum number of attempts at one seed. An attempt fails if the master changes.
 const ATTEMPTS: usize = 5;
 /// The number of recent commands that are printed when replies differ.
 const SHOWN: usize = 60;
@@ -128,11 +128,11 @@ fn random_commands(random: &mut fastrand::Rng, anyone_watches: bool) -> Vec<Vec<
         _ => random::random_command(random),
     };
     match args[0].to_ascii_lowercase().as_slice() {
-        // After two swaps the watched versions are equal again, so we would see no change where
-        // Redis does.
+        // Avoid SWAPDB while a key is watched. After two swaps Arakoon sees the watched key as
+        // unchanged, whereas Redis aborts the transaction.
         b"swapdb" if anyone_watches => vec![words("ping")],
-        // A watched key that is created and deleted again counts as unchanged here but as changed
-        // in Redis. Watch only existing keys.
+        // A watched key that is created and deleted again counts as unchanged in Arakoon but as
+        // changed in Redis. Watch only existing keys.
         b"watch" if args.len() > 1 => {
             let mut set = vec![Bytes::from("mset")];
             args[1..].iter().for_each(|key| set.extend([key.clone(), Bytes::from("w")]));

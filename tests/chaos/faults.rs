@@ -153,8 +153,8 @@ pub struct Situation {
     pub wiped: Vec<usize>,
 }
 
-/// The time after freeing a disk by which a node has stopped, if the full disk makes it stop, and
-/// its earlier status reports have expired.
+/// How long to wait after freeing a full disk. By then, a node that exits because of the full disk
+/// has exited, and its earlier status reports have expired.
 const DISK_SETTLES: Duration = Duration::from_secs(3);
 /// One in this many faults may impair more than a minority of the nodes.
 const BEYOND_A_MINORITY_IN: u8 = 10;

@@ -26,7 +26,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(30);
 const HEAL_EVERY: Duration = Duration::from_secs(60);
 /// The fault-free time after healing, which provides a baseline for the report.
 const CALM: Duration = Duration::from_secs(3);
-/// The number of faults out of ten that the next fault overlaps. The others run alone.
+/// Out of every ten faults, how many are overlapped by the next fault. The others run alone.
 const OVERLAPPING_IN_TEN: u8 = 4;
 /// The range of delays, in seconds, from the start of a fault to the start of an overlapping one.
 const OVERLAPPING: (f64, f64) = (0.1, 1.5);
@@ -72,9 +72,9 @@ pub struct FaultInjector {
     shared: Arc<Shared>,
     rng: Rng,
     kinds: Vec<Kind>,
-    /// Two shuffled decks of the kinds still to inject: one for when no fault is active, and one
-    /// for overlapping faults. With a single deck, the kinds that can overlap any fault would never
-    /// run alone.
+    /// Two shuffled lists of the fault kinds still to inject: one for when no fault is active, and
+    /// one for overlapping faults. With a single list, the kinds that can overlap any fault would
+    /// never run alone.
     decks: [Vec<Kind>; 2],
     active: Vec<Active>,
     wiped: Vec<usize>,
@@ -147,7 +147,8 @@ impl FaultInjector {
         self.heal("finished")
     }
 
-    /// Starts the next fault from the deck, so that every kind is used before any is repeated.
+    /// Starts the next fault from a shuffled list of kinds, so that every kind is used before any
+    /// is repeated.
     fn inject(&mut self) {
         let overlaps = usize::from(!self.active.is_empty());
         let mut deck = std::mem::take(&mut self.decks[overlaps]);
@@ -165,7 +166,7 @@ impl FaultInjector {
             disturbed: all(|active| &active.disturbed, &self.active),
             wiped: self.wiped.clone(),
         };
-        // A kind that cannot be injected now stays in the deck.
+        // A kind of fault that cannot be injected now stays in the list for later.
         let script = (0..deck.len()).rev().find_map(|index| {
             let script = faults::script(deck[index], &now, &mut self.rng)?;
             deck.remove(index);

@@ -38,7 +38,8 @@ const RETRY_MS_MAX: u64 = 20;
 /// The number of lists, and of registers, in use at one time.
 const LISTS: u32 = 4;
 /// How far the log clock may be ahead of the runner's wall clock, apart from injected jumps. This
-/// covers drift and the log clock's own lead.
+/// covers clock drift and the amount by which the log clock can run ahead of the master's wall
+/// clock.
 const CLOCK_SLACK_MS: u64 = 2_000;
 
 /// The history and statistics that the clients collect.
@@ -177,8 +178,8 @@ impl Client {
         }
     }
 
-    /// Connects to the current node and returns the longest pause in milliseconds. No operation is
-    /// invoked yet, so a failure leaves no unknown outcome.
+    /// Connects to the current node, and returns the maximum pause before the next action, in
+    /// milliseconds. No operation has been invoked yet, so a failure leaves no unknown outcome.
     async fn connect(&mut self) -> u64 {
         self.workload_state.reconnected();
         self.connection_id = self.shared.connections.fetch_add(1, Ordering::Relaxed);

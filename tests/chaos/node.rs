@@ -33,7 +33,7 @@ pub enum ProcessState {
 
 /// A node's process with its disk and clocks.
 pub struct Node {
-    /// The first field, so that the process is killed before its disk is unmounted.
+    /// Declared first, so that on drop the process is killed before its disk is unmounted.
     process: NodeProcess,
     pub name: String,
     pub disk: SmallDisk,
@@ -66,8 +66,8 @@ impl Node {
         })
     }
 
-    /// Returns the node's data directory. It is a subdirectory of the disk, so that the ballast
-    /// file stays outside it.
+    /// Returns the node's data directory. It is a subdirectory of the mount point, so that the file
+    /// used to fill the disk stays outside it.
     pub fn data(&self) -> PathBuf {
         self.disk.path().join("data")
     }

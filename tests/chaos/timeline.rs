@@ -6,7 +6,8 @@ use std::time::Instant;
 
 use crate::faults::Kind;
 
-/// How long after its end a fault is still blamed for gaps, because the cluster is recovering.
+/// How long after a fault ends a pause in writes is still attributed to it, because the cluster is
+/// recovering.
 const AFTERMATH_US: u64 = 2_000_000;
 
 /// The runner's clock, in microseconds since the run began. No fault affects it.
@@ -34,7 +35,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// Returns whether the fault or its aftermath overlaps this period.
+    /// Returns whether this period overlaps the fault or the recovery time after it.
     fn overlaps(&self, from_us: u64, until_us: u64) -> bool {
         let end_us = self.ended_us.map_or(u64::MAX, |us| us + AFTERMATH_US);
         self.began_us <= until_us && from_us <= end_us
@@ -58,14 +59,14 @@ impl Gap {
     }
 }
 
-/// The longest gaps around one kind of fault.
+/// The longest periods without an acknowledged write around one kind of fault.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Gaps {
     pub injected: usize,
-    /// The longest gap around the faults that overlapped no other, or `None` if there were no such
-    /// faults.
+    /// The longest write outage around the faults that overlapped no other fault, or `None` if
+    /// there were no such faults.
     pub alone: Option<Gap>,
-    /// The longest gap around any fault of this kind.
+    /// The longest write outage around any fault of this kind.
     pub any: Gap,
 }
 
@@ -109,8 +110,8 @@ impl Timeline {
         self.faults[fault].ended_us = Some(self.clock.now_us());
     }
 
-    /// Returns the longest gaps for each kind of fault. `acknowledged_us` holds the times of the
-    /// acknowledged writes, sorted.
+    /// Returns the longest write outages for each kind of fault. `acknowledged_us` holds the times
+    /// of the acknowledged writes, sorted.
     pub fn gaps(&self, acknowledged_us: &[u64]) -> BTreeMap<Kind, Gaps> {
         let mut gaps: BTreeMap<Kind, Gaps> = BTreeMap::new();
         for fault in &self.faults {
@@ -127,14 +128,14 @@ impl Timeline {
         gaps
     }
 
-    /// Returns whether no other fault overlapped this one, counting the aftermath of both.
+    /// Returns whether no other fault overlapped this one, counting the recovery time after each.
     fn is_alone(&self, fault: &Fault) -> bool {
         let until_us = fault.ended_us.map_or(u64::MAX, |us| us + AFTERMATH_US);
         let meets = |other: &&Fault| other.overlaps(fault.began_us, until_us);
         self.faults.iter().filter(meets).count() == 1
     }
 
-    /// Returns the longest gap that overlaps no fault.
+    /// Returns the longest period without an acknowledged write that overlaps no fault.
     pub fn calm_gap(&self, acknowledged_us: &[u64]) -> Gap {
         let injected =
             |gap: &Gap| self.faults.iter().any(|f| f.overlaps(gap.from_us, gap.until_us));
@@ -146,7 +147,7 @@ fn all_gaps(acknowledged_us: &[u64]) -> impl Iterator<Item = Gap> {
     acknowledged_us.windows(2).map(|pair| Gap { from_us: pair[0], until_us: pair[1] })
 }
 
-/// Returns the longest gap of the whole run.
+/// Returns the longest period without an acknowledged write in the whole run.
 pub fn longest_gap(acknowledged_us: &[u64]) -> Gap {
     all_gaps(acknowledged_us).fold(Gap::default(), Gap::longer)
 }

@@ -91,7 +91,8 @@ fn format_id((ms, sequence): Id) -> String {
     format!("{ms}-{sequence}")
 }
 
-/// Returns the requests of an operation. Some entries are long, so that the stream spans many rows.
+/// Returns the requests of an operation. Some entries are long, so that the stream spans many rows
+/// of the store.
 pub fn requests(op: usize, stream_op: &StreamOp) -> Vec<Vec<Bytes>> {
     let call = |words: &[&str]| words.iter().map(text).collect::<Vec<Bytes>>();
     match stream_op {

@@ -97,9 +97,9 @@ impl Graph {
         for (object, Versions { writers, readers }) in &self.objects {
             let known = |(version, writer): (&u64, &usize)| (*version, index[writer]);
             let mut writers: BTreeMap<u64, usize> = writers.iter().map(known).collect();
-            // A version that was read has a writer, even if that write was never acknowledged. A
-            // placeholder node for it precedes its readers and follows the readers of the previous
-            // version.
+            // A version that was read has a writer, even if that write was never acknowledged. Add
+            // a placeholder node for the writer, ordered before the version's readers and after the
+            // readers of the previous version.
             for (version, _) in readers {
                 if *version > 0 && !writers.contains_key(version) {
                     writers.insert(*version, after.len());

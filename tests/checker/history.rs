@@ -56,8 +56,8 @@ pub struct History {
     pub queues: Queues,
     pub consumers: Consumers,
     graph: Graph,
-    /// The last completed operation on each connection. The next one must be ordered after it, even
-    /// if both were in one pipeline.
+    /// The last completed operation on each connection. The connection's next operation must be
+    /// ordered after it, even if both were in one pipeline.
     before: BTreeMap<u64, usize>,
 }
 
@@ -431,8 +431,9 @@ fn appends_to(kind: &Kind) -> Vec<u32> {
     }
 }
 
-/// Converts a listing of a group of set-once keys into a read of every key in the group. Returns
-/// `None` if a key is foreign, repeated or out of order.
+/// Converts the result of KEYS or AK.RANGE over a group of keys that are set only once into a read
+/// of every key in the group. Returns `None` if a key is outside the group, repeated or out of
+/// order.
 fn once_seen(group: u32, keys: &[Reply]) -> Option<Vec<(Object, Access)>> {
     let first = group * ONCE_MEMBERS;
     let mut present = BTreeSet::new();

@@ -7,11 +7,11 @@ use resp::Reply;
 use super::consumers::{self, StreamOp};
 use super::scripts;
 
-/// The number of keys in a group of set-once keys.
+/// The number of keys in each group of keys that are set only once, with SET NX.
 pub const ONCE_MEMBERS: u32 = 8;
 
-/// The kind and arguments of an operation. Most key numbers change over time, so that values do not
-/// keep growing.
+/// The kind and arguments of an operation. Most operations move on to new keys over time, so that
+/// values do not keep growing.
 #[derive(Clone, Debug)]
 pub enum Kind {
     /// APPEND of the operation's number.
@@ -80,15 +80,15 @@ pub enum Kind {
     GetOnce {
         key: u32,
     },
-    /// KEYS over a group of set-once keys.
+    /// KEYS over a group of keys that are set only once.
     Keys {
         group: u32,
     },
-    /// AK.RANGE over a group of set-once keys.
+    /// AK.RANGE over a group of keys that are set only once.
     Range {
         group: u32,
     },
-    /// SET of a register to the operation's number.
+    /// SET of a register (a key that is repeatedly overwritten) to the operation's number.
     Put {
         key: u32,
     },
@@ -104,7 +104,8 @@ pub enum Kind {
     Delete {
         key: u32,
     },
-    /// MSET of all keys in a range to the operation's number. The range acts as one register.
+    /// MSET of all keys in a range to the operation's number. The checker treats the whole range as
+    /// a single value.
     FillRange {
         key: u32,
     },
@@ -151,7 +152,7 @@ pub enum Kind {
         group: u32,
         member: u32,
     },
-    /// One step of a SCAN over a group.
+    /// One SCAN call of an iteration over a group of keys.
     Scan {
         scan: usize,
         group: u32,
@@ -228,8 +229,8 @@ pub fn queue_key(queue: u32) -> Bytes {
     text(format!("queue{queue}"))
 }
 
-/// Returns the queue element for an operation: its number in eight digits, padded in some queues so
-/// that they span several rows.
+/// Returns the queue element for an operation: its number in eight digits. In some queues the
+/// element is padded, so that the queue spans several rows of the store.
 fn queued(op: usize, queue: u32) -> Bytes {
     let filler = if queue >= 2 { 200 + op % 3 * 300 } else { 0 };
     text(format!("{op:08}{}", ".".repeat(filler)))
@@ -253,7 +254,7 @@ fn register(key: u32) -> Bytes {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     String,
-    /// A list that is so large that its rows are deleted later than its key.
+    /// A list so large that deleting its key leaves the elements to be removed in the background.
     List,
     /// A field in a shared hash whose values vary in length.
     Field,
@@ -304,14 +305,14 @@ fn once_key(key: u32) -> Bytes {
     text(format!("once{}:{}", key / ONCE_MEMBERS, key % ONCE_MEMBERS))
 }
 
-/// Parses the number of a set-once key.
+/// Parses a key of the form `once<group>:<member>` into its number.
 pub fn once_number(key: &[u8]) -> Option<u32> {
     let (group, member) = std::str::from_utf8(key).ok()?.strip_prefix("once")?.split_once(':')?;
     Some(group.parse::<u32>().ok()? * ONCE_MEMBERS + member.parse::<u32>().ok()?)
 }
 
-/// Returns the number of keys in a range. A small range is deleted within one entry, and the rows
-/// of a large one are removed by later entries.
+/// Returns the number of keys in a range. A small range is deleted within one log entry, whereas
+/// the keys of a large range are physically removed by later log entries.
 pub fn range_keys(key: u32) -> u32 {
     if key.is_multiple_of(4) { 1100 } else { 40 }
 }
@@ -320,8 +321,8 @@ fn range_key(key: u32, member: u32) -> Bytes {
     text(format!("range{key}:{member:04}"))
 }
 
-/// Returns a sample of a range's keys: both ends, and the keys around the boundaries of the removal
-/// batches.
+/// Returns a sample of a range's keys: the first, the last, and the keys near the boundaries
+/// between the batches in which a deleted range is removed.
 fn range_sample(key: u32) -> impl Iterator<Item = u32> {
     let last = range_keys(key) - 1;
     [0, 1, 249, 250, 251, 499, 500, 750, 999, 1000, 1001]
@@ -381,9 +382,10 @@ fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     all
 }
 
-/// Commands that use up their entry's budget, so that later items are deferred, and then hit a
-/// limit, so that their transaction is rolled back. Below cluster version 2 the transaction is
-/// applied, and they leave nothing behind.
+/// Returns commands that use up the work budget of their log entry, which defers the commands after
+/// their transaction to a later entry. They then exceed a limit, which rolls the transaction back.
+/// Below cluster version 2 the transaction is applied instead, and these commands leave no key
+/// behind.
 fn over_limits() -> [Vec<Bytes>; 4] {
     let key = || text("t");
     [

@@ -8,8 +8,8 @@ use resp::Reply;
 use super::operation::Kind;
 use super::{Checked, violation};
 
-/// A pop with an unknown outcome takes at most one element, and none that was pushed more than this
-/// long after the client gave up. By then its proposal has been chosen or discarded.
+/// A pop with an unknown outcome can take at most one element, which must have been pushed no later
+/// than this long after the client gave up. By then the pop has been either committed or discarded.
 const LATE_US: u64 = 2_000_000;
 
 #[derive(Clone, Debug, Default)]

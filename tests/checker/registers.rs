@@ -177,8 +177,8 @@ enum Search {
     Impossible(usize),
 }
 
-/// A search state: the operations linearized so far and the resulting value. These are all
-/// operations below `placed_below`, and those in `beyond`.
+/// A search state: the operations linearized so far and the resulting value. The linearized
+/// operations are those with an index below `placed_below`, plus those in `beyond`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct SearchState {
     placed_below: usize,

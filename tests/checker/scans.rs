@@ -36,14 +36,14 @@ impl KeyHistory {
 struct Scan {
     group: u32,
     invoked_us: u64,
-    /// The completion time of the first step, by which the scan had definitely begun.
+    /// The completion time of the first SCAN call, by which the scan had definitely begun.
     began_us: Option<u64>,
     /// Whether keys recorded their creation when the scan began (cluster version 1 or later).
     upgraded: bool,
     seen: BTreeSet<u32>,
-    /// The cursor for the next step, or `None` once the scan has ended.
+    /// The cursor for the next SCAN call, or `None` once the scan has ended.
     cursor: Option<String>,
-    /// The connection that returned the cursor. On that connection the node must accept it.
+    /// The connection that returned the cursor. The node must accept the cursor on that connection.
     cursor_connection: Option<u64>,
 }
 
@@ -90,7 +90,7 @@ impl Scans {
         if free.is_empty() { None } else { Some((*group, free[choose(free.len())])) }
     }
 
-    /// Returns the group and cursor for a scan's next step, or `None` if the scan has ended.
+    /// Returns the key group and cursor for the next SCAN call, or `None` if the scan has ended.
     pub fn next_step(&self, scan: usize) -> Option<(u32, String)> {
         let Scan { group, cursor, .. } = &self.scans[scan];
         Some((*group, cursor.clone()?))
@@ -174,7 +174,7 @@ impl Scans {
         Ok(())
     }
 
-    /// Records and checks the outcome of a SCAN step. A step without a reply is retried with the
+    /// Records and checks the outcome of one SCAN call. A call without a reply is retried with the
     /// same cursor, which must resume at the same position.
     pub fn complete_step(
         &mut self,

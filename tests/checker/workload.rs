@@ -7,10 +7,10 @@ use super::consumers::Consumer;
 use super::history::{History, Outcome};
 use super::operation::{Kind, ONCE_MEMBERS, Shape, number, shape};
 
-/// The interval after which lists and registers move to new keys, so that values stay small and
-/// searches short.
+/// The interval after which the workload moves to new list and register keys, which keeps values
+/// small and the linearizability search short.
 const EPOCH_US: u64 = 5_000_000;
-/// The interval after which set-once keys and scanned keys move to a new group.
+/// The interval after which the SET NX and SCAN operations move to a new group of keys.
 const GROUP_US: u64 = 3_000_000;
 
 /// The number of counters. Strings, hash fields and scores each make up a third.
@@ -33,8 +33,8 @@ pub enum Role {
 #[derive(Clone, Debug)]
 pub struct WorkloadState {
     pub role: Role,
-    /// The key that is watched on the current connection and the value read. The next operation
-    /// swaps it.
+    /// The key that is watched on the current connection and the value read. The next operation is
+    /// a compare-and-swap of that key.
     watched: Option<(u32, u64)>,
     scan: Option<usize>,
     /// The client's identity in the stream's consumer group.

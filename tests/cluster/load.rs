@@ -119,8 +119,9 @@ impl Written {
             .expect("writes were acknowledged between these moments")
     }
 
-    /// Finds the longest gap after each of these moments, and returns the median and the maximum of
-    /// those gaps. Writes must have resumed after each moment and before the next one.
+    /// Finds the longest gap between acknowledged writes after each of these moments, and returns
+    /// the median and the maximum of those gaps. Writes must have resumed after each moment and
+    /// before the next one.
     pub fn gaps_after(&self, moments: &[Instant]) -> (Duration, Duration) {
         let ends = moments[1..].iter().copied().chain([Instant::now()]);
         let mut gaps: Vec<Duration> =
@@ -246,7 +247,8 @@ impl Writer {
                     Some(position) => self.current = position,
                     None => written.unexpected.push(text.to_string()),
                 }
-                // The named master may be down already. Without a pause, the writer would spin.
+                // The master named in the redirect may be down already. Without a pause, the writer
+                // would spin.
                 std::thread::sleep(PAUSE);
             }
             "CLUSTERDOWN" | "TRYAGAIN" | "LOADING" => {

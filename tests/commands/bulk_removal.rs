@@ -77,7 +77,8 @@ fn removing_from_a_long_list_matches_a_vector() {
 fn removing_ranges_of_a_sorted_set_keeps_both_trees_equal() {
     const MEMBERS: usize = 6000;
     let member = |number: usize| format!("member:{number:05}");
-    // Runs of members share a score, so ranges by rank end inside a run.
+    // Groups of 50 members share a score, so a range by rank can end among members with equal
+    // scores.
     let all: Vec<String> =
         (0..MEMBERS).flat_map(|at| [(at / 50).to_string(), member(at)]).collect();
     let mut client = Client::new();

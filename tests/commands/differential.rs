@@ -277,7 +277,7 @@ fn hyperloglogs_are_byte_identical_to_those_of_redis() {
         assert!(theirs == mine, "{words:?}: {} and {}", text::of(&theirs), text::of(&mine));
     };
     let call = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    // Small sketches stay sparse. 1,600 elements come close to the limit of that encoding, and more
+    // Small HyperLogLogs use the sparse encoding. 1,600 elements come close to its limit, and more
     // exceed it.
     for elements in [5, 50, 700, 1600, 1700, 20_000] {
         both(&mut redis, &mut ours, &call("del a b"));
@@ -327,8 +327,8 @@ fn replies_to_random_commands_match_redis() {
         for _ in 0..commands {
             let args = random_command(&mut random);
             if args[0] == "watch" && args.len() > 1 {
-                // A watched key that is created and deleted again counts as unchanged here but as
-                // changed in Redis. Watch only existing keys.
+                // A watched key that is created and deleted again counts as unchanged in Arakoon
+                // but as changed in Redis. Watch only existing keys.
                 let mut set = vec![Bytes::from("mset")];
                 args[1..].iter().for_each(|key| set.extend([key.clone(), Bytes::from("w")]));
                 let (theirs, mine) = (redis.ask(&set), ours.ask(&set));

@@ -117,7 +117,8 @@ fn large_values_are_the_same_whether_loaded_in_bulk_or_singly() {
     }
 }
 
-/// Redis accepts such a payload, so programs that move keys there rely on it.
+/// Redis accepts payloads of this size, so tools that migrate keys to Redis need DUMP to return
+/// them.
 #[test]
 fn dump_returns_values_that_are_too_large_for_restore() {
     let mut client = Client::new();

@@ -11,7 +11,7 @@
 //! - `_pause off`: stops advancing the clock for blocked clients, so they stay blocked until
 //!   `_pause on`.
 //! - `_look`: polls a client that was left blocked.
-//! - `_still on`: stops proposing clock items, until `_still off`.
+//! - `_still on`: stops proposing log entries that only advance the clock, until `_still off`.
 //! - `_lease REFUSAL`, `_write REFUSAL`, `_outcome REFUSAL`: makes lease checks, writes or proposed
 //!   submissions fail from now on. REFUSAL is `moved`, `down`, `tryagain`, `loading`, `misconf`,
 //!   `uncertain` or `none`.
@@ -51,7 +51,7 @@ struct Scripts {
     waiting: BTreeMap<String, VecDeque<Request>>,
     /// If set, the clock does not advance for a blocked client.
     paused: bool,
-    /// If set, no clock items are proposed, so the log clock does not advance.
+    /// If set, no log entries are proposed just to advance the log clock, so it stands still.
     still: bool,
 }
 

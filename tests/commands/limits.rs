@@ -1,5 +1,5 @@
-//! A command, transaction or script that hits a limit changes nothing, and work below the limits is
-//! done.
+//! A command, transaction or script that hits a limit changes nothing. Below the limits it runs to
+//! completion.
 
 use arakoon::keyspace::{V1, V2};
 use resp::Reply;
@@ -214,7 +214,8 @@ fn set_algebra_stores_large_results() {
     client.verify();
 }
 
-/// One lookup in each small input for each member would take 60 million steps.
+/// A naive set difference, which looks up each member in each small input, would need 60 million
+/// lookups.
 #[test]
 fn a_difference_with_many_small_inputs_costs_their_sum() {
     let mut client = Client::new();
@@ -228,7 +229,7 @@ fn a_difference_with_many_small_inputs_costs_their_sum() {
     }
 }
 
-/// A pass over the longest value for each source would touch 800 GB.
+/// Padding each source to the length of the longest value would touch 800 GB.
 #[test]
 fn bitop_does_not_pad_each_source() {
     let mut client = Client::new();

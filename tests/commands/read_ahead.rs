@@ -26,7 +26,8 @@ fn consecutive_reads_share_a_view() {
     let integer = Reply::Integer;
     assert_eq!(replies, [one, two, integer(3), integer(1), Reply::Null, integer(-1), array]);
     assert_eq!(views, 1);
-    // The reads per view are limited, because an open view delays applying the next entry.
+    // The number of reads that share one view of the store is limited, because an open view delays
+    // applying the next log entry.
     let (replies, views) = pipe(&mut client, &["GET a"; 100]);
     assert_eq!(replies, vec![Reply::bulk("1"); 100]);
     assert!((3..10).contains(&views), "{views}");

@@ -9,7 +9,8 @@ use crate::support::client::Client;
 
 const GOLDEN: &str = "tests/commands/replicated_results.txt";
 
-/// Each script writes first, so that it runs from the log.
+/// Each script performs a write first, so that it runs as a replicated log entry rather than as a
+/// local read.
 const SCRIPTS: &[&str] = &[
     "return redis.call('SPOP', 'set', 5)",
     "return redis.call('SRANDMEMBER', 'set', -5)",

@@ -43,7 +43,7 @@ fn a_command_and_a_transaction_stay_below_32_mib() {
 
 #[test]
 fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
-    // A session rejects such an assertion when it is queued, so the test builds the entry itself.
+    // A session rejects a malformed AK.ASSERT inside MULTI, so build the log entry by hand.
     let mut client = Client::new();
     let args = |line: &str| line.split(' ').map(|word| Bytes::from(word.to_owned())).collect();
     let calls: [Vec<Bytes>; 2] = [args("set a 9"), args("ak.assert a version x")];
@@ -128,8 +128,8 @@ fn small_writes_of_small_values_share_an_entry() {
         let (submissions, _) = client.send(vec![request(line); 14]);
         assert_eq!(submissions.len(), 2, "{line} of a large value");
     }
-    // The size estimate must count a value that an earlier command of the pipeline makes large,
-    // although the view does not show it yet.
+    // The estimate of a write's size must account for a value that an earlier command in the
+    // pipeline makes large, although the store does not show that value yet.
     client.ask(&[b"FLUSHALL"]);
     let mut requests = vec![request("SETRANGE a 10000000 x")];
     requests.extend(vec![request("COPY a c REPLACE"); 10]);
@@ -232,18 +232,19 @@ fn many_watched_keys_are_checked_in_a_long_read() {
         lines.into_iter().map(request).collect::<Vec<_>>()
     };
     let read = Reply::Array(vec![Reply::Null]);
-    // 3,000 keys fit in a short read but 6,000 do not, whether they are in one database or in two.
+    // A read that runs inline on the connection's thread can check 3,000 watched keys but not
+    // 6,000, whether they are in one database or in two.
     assert_eq!(ask(vec![watch(0..3000)]), (0, Reply::OK));
     assert_eq!(ask(in_multi(&["GET a"])), (0, read.clone()));
     assert_eq!(ask(vec![watch(0..3000), watch(3000..6000)]), (0, Reply::OK));
     assert_eq!(ask(in_multi(&["GET a"])), (1, read.clone()));
     ask(vec![watch(0..3000), request("SELECT 1"), watch(0..3000), request("SELECT 0")]);
     assert_eq!(ask(in_multi(&["GET a"])), (1, read));
-    // The watched keys and the reads share one budget.
+    // Checking the watched keys and running the reads count against the same work limit.
     let gets = vec!["GET a"; 3000];
     ask(vec![watch(0..3000)]);
     assert_eq!(ask(in_multi(&gets)), (1, Reply::Array(vec![Reply::Null; 3000])));
-    // A long read also detects a changed key.
+    // A read that is too large to run inline also detects that a watched key has changed.
     ask(vec![watch(0..3000), watch(3000..6000), request("SET k0005999 1")]);
     assert_eq!(ask(in_multi(&["GET a"])), (1, Reply::NullArray));
 }

@@ -110,7 +110,8 @@ impl Builder<'_> {
 
     fn add(&mut self, argument: &Argument) {
         let is_announced = argument.multiple && std::mem::take(&mut self.is_announced);
-        // Options often make a call fail or do nothing, which would waste a heavy one.
+        // Options often make a call fail or do nothing, so use fewer of them in the rare expensive
+        // calls.
         let one_in = if self.values.is_heavy { 8 } else { 3 };
         if argument.optional && !is_announced && !self.values.one_in(one_in) {
             return;
@@ -134,7 +135,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Chooses a value by the argument's name where that says more than its type.
+    /// Chooses a value for an argument, based on its name where that is more specific than its
+    /// type.
     fn value(&mut self, name: &str, kind: &str, token: Option<&str>) -> Bytes {
         if let Some(value) = self.range_bound(name) {
             return value;
@@ -230,9 +232,9 @@ pub fn populate(values: &mut Values) -> Vec<Call> {
 pub fn pick_data_command(values: &mut Values, commands: &[&'static Spec]) -> &'static Spec {
     loop {
         let spec = values.pick(commands);
-        // A command without keys may scan or remove all data, so it is rare. With moderate inputs
-        // such a write is left out, because it would also remove the differences between nodes that
-        // the run looks for.
+        // A command without keys may scan or remove all data, so it is chosen rarely. With
+        // `Inputs::Moderate`, such writes are never chosen, because they would erase the
+        // differences between nodes that the test looks for.
         let is_sweeping = spec.is_write() && spec.keys.is_empty();
         let is_wanted = match values.inputs {
             Inputs::Moderate if is_sweeping && spec.group != Group::Scripting => false,

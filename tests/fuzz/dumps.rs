@@ -97,7 +97,7 @@ fn compressed_listpack(values: &mut Values) -> Vec<u8> {
     listpack.extend((0..count).flat_map(|at| [(at % 128) as u8, 1]));
     listpack.push(0xff);
     let mut body = match values.one_in(2) {
-        // One node, which is packed.
+        // A quicklist with one node, whose container type is packed (2).
         true => vec![QUICKLIST_TYPE, 1, 2],
         false => vec![values.pick(&LISTPACK_TYPES)],
     };
@@ -119,7 +119,7 @@ fn damage(values: &mut Values, body: &mut Vec<u8>) {
         1 => body.truncate(at + 1),
         2 => body[at] ^= 1 << values.rng.u8(..8),
         3 => body[at] = values.pick(&[0, 0x7f, 0x80, 0xc3, 0xf4, 0xfe, 0xff]),
-        // Eight set bytes are a NaN or the largest integer.
+        // Eight bytes of 0xff decode as a NaN or as the largest integer.
         4 => body[at..].iter_mut().take(8).for_each(|byte| *byte = 0xff),
         _ => {
             let length = values.pick(&[1 << 31, 1 << 32, i64::MAX as u64, u64::MAX]);

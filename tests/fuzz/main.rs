@@ -27,8 +27,8 @@ use values::{Inputs, Values};
 
 const CONNECTIONS: usize = 4;
 const ROUNDS: usize = 3;
-/// One in this many requests is heavy, by round. The first round sends many calls, and the last one
-/// large calls.
+/// For each round, one in this many requests is very large or slow. The first round sends many
+/// small calls, and the last round sends large calls.
 const HEAVY_ONE_IN: [usize; ROUNDS] = [1000, 10, 1];
 /// The instruction limit for scripts, by round. An endless script must end soon, but a heavy one
 /// must be able to build a string of 128 MiB.
@@ -40,7 +40,7 @@ fn no_command_harms_the_cluster() {
     fuzz(Inputs::Extreme, None);
 }
 
-/// Finds changes to the effect of a log entry that are not behind a cluster version.
+/// Finds changes to the effect of a log entry that are not gated on a cluster version.
 #[test]
 fn old_and_new_nodes_keep_the_same_state() {
     match released_program() {
@@ -82,7 +82,7 @@ struct Run {
     inputs: Inputs,
     rng: Rng,
     nodes: Nodes,
-    /// The record of each connection.
+    /// What each connection has sent.
     records: Vec<Arc<Mutex<Record>>>,
 }
 
@@ -124,8 +124,8 @@ impl Run {
             }
         }
         let member_id = self.rng.usize(..self.nodes.cluster.addresses().len());
-        // A node whose state is wrong could lose the evidence in the restart, so the last round
-        // compares first.
+        // A restart could rebuild a node's diverged state and hide the bug, so the last round also
+        // compares the states before restarting.
         if round + 1 == ROUNDS {
             self.nodes.compare_states();
         }

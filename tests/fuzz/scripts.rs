@@ -19,8 +19,9 @@ const RECORDING: &str = "local reply
     for i = 1, tonumber(ARGV[1]) do reply = redis.pcall(unpack(ARGV, 2)) end
     redis.call('set', KEYS[1], cmsgpack.pack(reply))
     return reply";
-/// Runs several calls, each with one argument that is longer than the protocol and a row allow.
-/// Before each call ARGV has its length and the position of that argument.
+/// A script that runs several calls, and replaces one argument of each with a string above the size
+/// limits of the protocol and the store. In ARGV, each call is preceded by its argument count and
+/// the position of the argument to replace.
 const INFLATING: &str = "local long, at = string.rep(string.rep('x', 1024), 21 * 1024), 1
     while ARGV[at] do
         local call = {unpack(ARGV, at + 2, at + 1 + ARGV[at])}
@@ -29,7 +30,7 @@ const INFLATING: &str = "local long, at = string.rep(string.rep('x', 1024), 21 *
         at = at + 2 + ARGV[at]
     end";
 
-/// `N` stands for a number and `K` for a key.
+/// Script templates, in which `N` is replaced by a number and `K` by a key.
 const SCRIPTS: &[&str] = &[
     "return redis.call('set', K, string.rep(string.rep('x', 1024), N / 1024))",
     "for i = 1, N do redis.call('rpush', K, i) end",

@@ -56,8 +56,8 @@ impl Sender {
         Sender { values, commands: calls::commands(), addresses, node, client: None, record }
     }
 
-    /// Populates keys, then sends requests for this long, one in `heavy_one_in` of them heavy. An
-    /// error describes a fault of the server.
+    /// Populates keys, then sends requests for `duration`. One in `heavy_one_in` requests is very
+    /// large or slow. An error describes a server bug.
     pub fn run(mut self, duration: Duration, heavy_one_in: usize) -> Result<(), String> {
         let calls: Vec<Call> = (0..20).flat_map(|_| calls::populate(&mut self.values)).collect();
         self.send(&calls)?;
@@ -113,7 +113,8 @@ impl Sender {
         vec![text("eval"), scripts::script(&mut self.values), text(0)]
     }
 
-    /// Pipelines get many more calls through a slow disk than single calls do.
+    /// Returns a random pipeline length. On a slow disk, pipelines complete many more calls than
+    /// single requests do.
     fn pipeline_length(&mut self) -> usize {
         self.values.pick(&[1, 10, 30])
     }

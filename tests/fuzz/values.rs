@@ -63,7 +63,8 @@ impl Values {
         self.inputs == Inputs::Extreme && self.one_in(count)
     }
 
-    /// Returns true once in `count` calls during a heavy request.
+    /// Returns true with probability 1/`count` if the current request may be very large or slow,
+    /// and otherwise false.
     pub fn heavy(&mut self, count: usize) -> bool {
         self.is_heavy && self.one_in(count)
     }
@@ -110,7 +111,7 @@ impl Values {
     }
 
     /// Returns a string whose length is near a limit. Such strings differ only at their end, which
-    /// makes the separators in a tree long.
+    /// forces long separator keys in the B-tree of a collection.
     pub fn long_string(&mut self) -> Bytes {
         let near = match self.is_heavy {
             true => self.pick(&[1 << 20, PAIR_BYTES_LIMIT / 2, PAIR_BYTES_LIMIT, PAIR_BYTES_LIMIT]),

@@ -67,7 +67,7 @@ pub struct Node {
     pub replica: Option<Replica>,
     pub incarnation: Incarnation,
     pub disk: Disk,
-    /// Saves that the replica requested and that are not durable yet.
+    /// Log writes that the replica requested and that are not durable yet.
     unsynced: Vec<Save>,
     /// Pending reads of the transaction log.
     reads: Vec<ReadRequest>,
@@ -156,7 +156,7 @@ impl Cluster {
         self.flush(node);
     }
 
-    /// Ends the process, and discards its unsynced saves.
+    /// Ends the process, and discards its unsynced log writes.
     pub fn crash(&mut self, node: NodeId) {
         let state = self.node(node);
         state.replica = None;
@@ -208,7 +208,7 @@ impl Cluster {
         }
     }
 
-    /// Makes all pending saves durable.
+    /// Makes all pending log writes durable.
     pub fn sync(&mut self, node: NodeId) {
         let now_us = self.now_us;
         let state = self.node(node);

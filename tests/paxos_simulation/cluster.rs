@@ -26,7 +26,8 @@ pub struct Cluster {
     pub links: Links,
     pub nodes: Vec<Node>,
     pub checks: Checks,
-    /// All incarnation numbers that this run has used.
+    /// All incarnation numbers that this run has used. A node gets a new number whenever it starts
+    /// with an empty disk.
     pub incarnations: std::collections::BTreeSet<u64>,
     events: u64,
     pub sequence: Progress,
@@ -87,8 +88,8 @@ impl Cluster {
         let held_us =
             self.nodes.iter().map(|node| node.stalled_until_us.max(node.disk_held_until_us));
         let healthy_at_us = held_us.fold(self.now_us, u64::max) + self.plan.late_us_max;
-        // The first election takes a little over two leases, and a leader that makes no progress
-        // steps down after ten.
+        // The first election takes a little over two lease periods, and a leader that makes no
+        // progress steps down after ten lease periods.
         let served_by_us = healthy_at_us + 30 * self.plan.lease_us;
         let logged = self.nodes.iter().filter_map(|node| Some(node.replica.as_ref()?.last().index));
         let logged = logged.max().unwrap_or_default();

@@ -20,7 +20,8 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Returns the disk of a node whose cluster was bootstrapped by these incarnations.
+    /// Returns the disk of a voter in a newly bootstrapped cluster. `members` holds the incarnation
+    /// number of each member.
     pub fn bootstrapped(members: Vec<Incarnation>) -> Disk {
         let state = DurableState { members, voting: true, ..DurableState::default() };
         Disk { state, ..Disk::default() }
@@ -91,8 +92,9 @@ impl Disk {
         Some(below)
     }
 
-    /// Returns the state at startup, by the rules of the real node's recovery. A snapshot that the
-    /// log does not contain replaces the log, because everything in a snapshot is chosen.
+    /// Returns the state at startup, by the rules of the real node's recovery. If the log does not
+    /// contain the newest snapshot's last entry, the snapshot replaces the log, because everything
+    /// in a snapshot is chosen.
     pub fn recover(
         &mut self,
         member_id: usize,

@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::disk::{Disk, Snapshot};
 use crate::network::{CHANNELS, Cut, Event};
 
-/// A kind of fault, or a rare action of the driver.
+/// A kind of fault, or a rare but normal event such as a snapshot or a handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// A process crashes and restarts.
@@ -197,9 +197,9 @@ impl Cluster {
         }
     }
 
-    /// Gives a node an empty disk and an unused incarnation number. The number is above the one
-    /// that the cluster reported to the node, if any. Otherwise it may be below earlier
-    /// incarnations.
+    /// Gives a node an empty disk and an unused incarnation number. If the cluster has reported an
+    /// earlier incarnation to the node, the new number is higher. Otherwise it is random, and may
+    /// be lower than earlier numbers.
     pub fn new_incarnation(&mut self, node: usize) {
         let above = self.nodes[node].above.take();
         let incarnation = loop {
@@ -226,7 +226,8 @@ impl Cluster {
         member_id
             .disk
             .keep_snapshot(Snapshot { position, members: replica.state().members.clone() });
-        // An unsynced save may still truncate the entry that would become the base of the log.
+        // Do not compact while log writes are unsynced: they may still truncate the entry that
+        // would become the base of the log.
         if member_id.unsynced.is_empty()
             && let Some(below) = member_id.disk.compact(chosen.min(replica.durable()))
         {

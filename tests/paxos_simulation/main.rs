@@ -53,7 +53,8 @@ fn one_plan(seed: u64) -> Plan {
     Plan::new(seed)
 }
 
-/// With `ARAKOON_BUG=Name`, plants that bug and returns the plan that the search for it uses.
+/// Returns the simulation parameters of a seed. With `ARAKOON_BUG=Name`, injects that bug and
+/// returns the parameters used to search for it.
 #[cfg(feature = "planted-bugs")]
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG").map_or_else(|_| Plan::new(seed), |name| planted::of(seed, &name))

@@ -61,7 +61,8 @@ impl Event {
 /// Events ordered by time. Simultaneous events keep their insertion order.
 #[derive(Default)]
 pub struct Queue {
-    /// The time, insertion number and index in `events` of each event. The heap moves only these.
+    /// The time, insertion number and index in `events` of each event. The heap holds these small
+    /// tuples because they are cheaper to move than events.
     order: BinaryHeap<Reverse<(u64, u64, usize)>>,
     events: Vec<Option<Event>>,
     free: Vec<usize>,
@@ -86,7 +87,8 @@ impl Queue {
     }
 }
 
-/// The number of connections from each node to each other node. Heartbeats have their own.
+/// The number of connections from each node to each other node. Heartbeats use a separate
+/// connection.
 pub const CHANNELS: usize = 2;
 /// The channels that carry everything except heartbeats.
 pub const ENTRIES: Range<usize> = 0..1;
@@ -99,7 +101,7 @@ pub fn channel(message: &Message) -> usize {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cut {
     Drops,
-    /// They arrive when the connection is restored.
+    /// The messages arrive when the connection is restored.
     Delays,
 }
 

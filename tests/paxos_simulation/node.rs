@@ -40,26 +40,29 @@ pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
     pub incarnation: Incarnation,
-    /// An incarnation of this member that the cluster knows. The next incarnation must be higher.
+    /// An earlier incarnation number of this member, as reported by the cluster. The next
+    /// incarnation number must be higher.
     pub above: Option<Incarnation>,
     /// The replica, or `None` while the process is down.
     pub replica: Option<Replica>,
-    /// The process number, which identifies events that were meant for an earlier process.
+    /// Counts the node's restarts, so that events for an earlier process can be dropped.
     pub process: u32,
-    /// Saves that are not durable yet, each with the time at which it becomes durable.
+    /// Log writes that are not durable yet, each with the time at which it becomes durable.
     pub unsynced: VecDeque<(u64, Save)>,
     pub synced_us: u64,
     pub stalled_until_us: u64,
     pub disk_held_until_us: u64,
     /// Until this time the node is far behind in applying, and does not campaign.
     pub catches_up_until_us: u64,
-    /// The node from which it is fetching a snapshot.
+    /// The peer from which this node is fetching a snapshot.
     pub snapshot_source: Option<NodeId>,
     /// A snapshot that was fetched but is not installed yet.
     pub snapshot: Option<Snapshot>,
-    /// The index of the first entry of its leadership.
+    /// While this node is the leader, the index of the first entry that it proposed under its
+    /// ballot.
     pub establish: Option<Index>,
-    /// The index up to which its chosen entries have been checked.
+    /// The index up to which this node's chosen entries have been compared with those of the other
+    /// nodes.
     pub checked: Index,
 }
 
@@ -84,7 +87,7 @@ impl Node {
         }
     }
 
-    /// Ends the process. Only the first `kept` unsynced saves reach the disk.
+    /// Ends the process. Only the first `kept` unsynced log writes reach the disk.
     pub fn end(&mut self, kept: usize) {
         let unsynced = std::mem::take(&mut self.unsynced);
         unsynced.into_iter().take(kept).for_each(|(_, save)| self.disk.apply(save));

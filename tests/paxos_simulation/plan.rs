@@ -34,7 +34,7 @@ pub struct Plan {
     pub late_us_max: u64,
     /// The probability that a candidate stalls when it sends a Prepare.
     pub stalled_candidates: f64,
-    /// The maximum duration of a sync. With 0, saves are durable immediately.
+    /// The maximum duration of a sync. With 0, log writes are durable immediately.
     pub sync_us_max: u64,
     /// The maximum duration of a snapshot transfer.
     pub snapshot_us_max: u64,

@@ -1,7 +1,8 @@
-//! Tests the simulation itself: it must find each bug that is planted in the protocol.
+//! Tests the simulation itself: it must find each bug that is deliberately injected (planted) in
+//! the protocol.
 //!
-//! Each search uses the ordinary plans, with the faults that the bug needs made more frequent.
-//! `ARAKOON_BUG=Name` searches for one bug only.
+//! Each search uses the ordinary simulation parameters, with the faults that the bug needs made
+//! more frequent. `ARAKOON_BUG=Name` searches for one bug only.
 
 use arakoon::planted::{Bug, plant};
 
@@ -25,7 +26,8 @@ const BUGS: [(Bug, &[&str]); 9] = [
     (Bug::StuckLeaderStays, &["liveness"]),
 ];
 
-/// Returns the plan of a seed, adjusted to make the conditions of this bug frequent.
+/// Returns the simulation parameters of a seed, adjusted so that the conditions which trigger this
+/// bug are frequent.
 fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
     plan.ends_with_stuck_leader = bug == Bug::StuckLeaderStays;
@@ -38,8 +40,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.inject_often(&[Fault::CutNode, Fault::Crash]);
         }
         Bug::PromiseBeforeDisk => return plan.with_forgetful_voter(),
-        // Delayed replies to a candidate's earlier process reach the next one, and report no higher
-        // ballot.
+        // This bug needs delayed replies that were meant for a candidate before it restarted. They
+        // reach the new process, and report no higher ballot.
         Bug::BallotReused => {
             plan = Plan { sequence: Vec::new(), ..plan.with_fewer_faults(3, 500_000) };
             (plan.repeated, plan.late, plan.late_us_max) = (0.3, 0.3, 50_000);
@@ -66,7 +68,7 @@ impl Plan {
     }
 }
 
-/// Plants the bug with this name, and returns the plan for it.
+/// Injects the bug with this name, and returns the simulation parameters that search for it.
 pub fn of(seed: u64, name: &str) -> Plan {
     let named = BUGS.iter().map(|(bug, _)| *bug).find(|bug| format!("{bug:?}") == name);
     let bug = named.unwrap_or_else(|| panic!("ARAKOON_BUG is {name:?}"));

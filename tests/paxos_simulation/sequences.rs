@@ -5,9 +5,10 @@ use fastrand::Rng;
 
 use crate::steps::{Act, FaultSequence, When};
 
-/// Five nodes. A candidate has entries that no other node has, and lacks one promise. Another node
-/// is elected under a higher ballot, and its entries reach the last voter only through a snapshot.
-/// That voter may still promise the candidate, while it reports different entries as chosen.
+/// Returns a fault sequence for five nodes. A candidate has entries that no other node has, and is
+/// one promise short of a majority. Another node is elected under a higher ballot, and its entries
+/// reach the lagging voter only through a snapshot. That voter may still promise the candidate's
+/// ballot, while reporting as chosen entries that differ from the candidate's.
 pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
     let (mut others, behind) = ([0, 1, 2, 3], 4);
     rng.shuffle(&mut others);
@@ -15,18 +16,20 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
     vec![
         (When::After(700), vec![Act::HandOverTo(source)]),
         (When::Serves(source), vec![Act::Partition(behind, others.to_vec())]),
-        // The other logs are compacted past the end of its log, so it needs a snapshot.
+        // The other nodes compact their logs past the end of the log of `behind`, so `behind` needs
+        // a snapshot.
         (When::After(80), vec![Act::Snapshots]),
         (When::After(80), vec![Act::Snapshots, Act::Reconnect(behind, vec![source])]),
-        // Delay the snapshot until it contains what the last leader chose.
+        // Delay the snapshot transfer until the snapshot contains entries chosen under the final
+        // leader, `elected`.
         (
             When::WantsSnapshot(behind),
             vec![Act::HandOverTo(candidate), Act::Partition(behind, vec![source])],
         ),
         // From now on, the candidate's proposals reach only its own log.
         (When::Serves(candidate), vec![Act::Partition(candidate, vec![voter, elected, source])]),
-        // All nodes grant the pre-vote. The candidate's disk delays the Prepare until only one
-        // voter is reachable, which is longer than the pre-vote and the next step take.
+        // All nodes grant the pre-vote. The candidate's disk then delays its Prepare until the next
+        // step has left only one voter reachable.
         (
             When::After(80),
             vec![
@@ -53,8 +56,9 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
     ]
 }
 
-/// Three nodes. One loses its disk just after it granted a lease, and then hears first from the
-/// previous leader. When that leader releases its own lease, the other lease is still valid.
+/// Returns a fault sequence for three nodes. A voter loses its disk just after granting a lease to
+/// the new leader, and then hears first from the old leader. When the old leader releases its
+/// lease, the new leader's lease is still valid.
 pub fn wiped_voter_hears_an_old_leader(rng: &mut Rng) -> FaultSequence {
     let old = rng.usize(..2);
     let (new, wiped) = (1 - old, 2);
@@ -69,8 +73,8 @@ pub fn wiped_voter_hears_an_old_leader(rng: &mut Rng) -> FaultSequence {
                 Act::Reconnect(old, vec![wiped]),
             ],
         ),
-        // An incarnation that finds a ballot on its disk may assume that it granted its lease to
-        // that ballot.
+        // Restart the wiped node. When it finds a ballot on its disk, it may assume that its last
+        // lease was granted to that ballot's leader.
         (When::Follows { node: wiped, leader: old }, vec![Act::Crash(wiped)]),
         // Keep heartbeats blocked, because the new leader's heartbeats would ask both nodes for a
         // lease.
@@ -79,9 +83,10 @@ pub fn wiped_voter_hears_an_old_leader(rng: &mut Rng) -> FaultSequence {
     ]
 }
 
-/// Three nodes. While the old leader is unreachable, a voter promises a candidate, and then crashes
-/// before the promise is durable. The old leader reaches the voter again and gets its entries
-/// chosen. The candidate, elected in the meantime, does not know those entries.
+/// Returns a fault sequence for three nodes. While the old leader is unreachable, a voter promises
+/// a candidate, and then crashes before the promise is durable. The old leader reaches the voter
+/// again and gets its entries chosen. The candidate, elected in the meantime, does not know those
+/// entries.
 pub fn voter_forgets_its_promise(rng: &mut Rng) -> FaultSequence {
     let mut nodes = [0, 1, 2];
     rng.shuffle(&mut nodes);

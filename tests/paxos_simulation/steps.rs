@@ -7,7 +7,7 @@ use arakoon::paxos::{Index, NodeId};
 use crate::cluster::Cluster;
 use crate::network::{CHANNELS, Cut, ENTRIES, Event};
 
-/// The condition that a step waits for.
+/// The condition that a step of a fault sequence waits for.
 #[derive(Clone, Copy, Debug)]
 pub enum When {
     /// This many milliseconds have passed since the previous step.
@@ -26,14 +26,15 @@ pub enum When {
     Votes(usize),
 }
 
-/// An action of a step.
+/// An action that a step of a fault sequence performs.
 #[derive(Clone, Debug)]
 pub enum Act {
-    /// Cuts all connections between this node and the others.
+    /// Cuts all connections between this node and the listed nodes.
     Partition(usize, Vec<usize>),
-    /// Restores those connections.
+    /// Restores all connections between this node and the listed nodes.
     Reconnect(usize, Vec<usize>),
-    /// Restores those connections, except the ones for heartbeats.
+    /// Restores the connections between this node and the listed nodes, except those for
+    /// heartbeats.
     ReconnectExceptHeartbeats(usize, Vec<usize>),
     /// The leader hands over to this node.
     HandOverTo(usize),
@@ -62,7 +63,7 @@ const DELAY_US_MAX: u64 = 2_000;
 pub struct Progress {
     /// The index of the next step.
     at: usize,
-    /// Whether that step is already scheduled.
+    /// Whether the next step is already scheduled.
     is_due: bool,
     /// The time of the previous step.
     previous_step_us: u64,

@@ -1,11 +1,12 @@
-//! Blocked clients on the healed, idle cluster: they write nothing to the log, their timeouts fire,
-//! and no pop overtakes them.
+//! Checks clients that are blocked in commands such as BLPOP, once all faults have ended. Waiting
+//! must write nothing to the log, timeouts must fire, and a later pop must not take an element
+//! ahead of a blocked client.
 
 use bytes::Bytes;
 
 use crate::world::World;
 
-/// The timeout of the idle clients, as their commands state it.
+/// The timeout that the blocked clients pass to XREADGROUP and BZPOPMIN.
 const TIMEOUT_US: u64 = 400_000;
 /// The interval at which replies are polled.
 const POLL_US: u64 = 20_000;
@@ -19,8 +20,8 @@ pub fn is_for_idle_client(items: &[u8]) -> bool {
 }
 
 impl World {
-    /// Runs the checks. They end without a verdict when a request is refused, as when the master
-    /// changes.
+    /// Runs the checks of blocked clients. Returns `None` without reporting a violation if a
+    /// request is refused, for example because the master changed.
     pub fn check_blocked_clients(&mut self) -> Option<()> {
         let now_us = self.now_us;
         let master = self.machines.iter().position(|machine| {
@@ -43,7 +44,7 @@ impl World {
                 self.violate("blocked clients time out", "an idle client got a result".to_owned());
             }
         }
-        // Each consumer is registered by one entry.
+        // Creating a consumer takes one log entry. Waiting must not add any more.
         let proposed = self.proposed_for_idle - before;
         if proposed > consumers {
             let what = format!("{proposed} proposals for {consumers} idle consumers");
@@ -64,8 +65,8 @@ impl World {
         connection
     }
 
-    /// Returns what has arrived on a connection once there is anything. `None`: an error, or the
-    /// connection ended.
+    /// Runs the simulation until a connection has received bytes, and returns them. Returns `None`
+    /// if the reply is an error or the connection closed.
     fn await_reply(&mut self, connection: usize, check: &'static str) -> Option<String> {
         let until_us = self.now_us + REPLY_TIMEOUT_US;
         while self.replies(connection).is_empty() {

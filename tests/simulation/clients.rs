@@ -16,7 +16,7 @@ use crate::machine::node_of_address;
 use crate::outcomes::Ticket;
 use crate::world::{Event, World};
 
-/// A client closes its connection if a round takes longer than this.
+/// A client closes its connection if the replies to a pipeline take longer than this.
 const TIMEOUT_US: u64 = 8_000_000;
 
 /// An operation whose replies have not all arrived.
@@ -36,9 +36,10 @@ pub struct Client {
     pending: VecDeque<Pending>,
     /// The node to reconnect to once all pending replies have arrived.
     next_node: Option<usize>,
-    /// The number of the current round, used to ignore timeouts of earlier rounds.
+    /// The number of the current round (one pipeline and its replies), used to ignore timeouts of
+    /// earlier rounds.
     round: u64,
-    /// Whether the next round is already scheduled.
+    /// Whether the client's next pipeline is already scheduled.
     is_scheduled: bool,
     pub stopped: bool,
 }
@@ -108,8 +109,9 @@ impl World {
         self.after(TIMEOUT_US, Event::ClientTimeout { client, round });
     }
 
-    /// Returns whether every running node has applied cluster version 1, from which keys record
-    /// when they were created. If so, every current or future master has applied it.
+    /// Returns whether every running node has applied cluster version 1, the first version in which
+    /// keys record when they were created. If so, every current or future master has applied that
+    /// version.
     fn is_upgraded(&self) -> bool {
         let mut running = self.machines.iter().filter_map(|machine| machine.process.as_ref());
         running.all(|process| {
@@ -207,7 +209,8 @@ impl World {
         clients[client].workload_state.observe(history, op, rng);
     }
 
-    /// Ends a round once no reply is pending: follows any redirect and schedules the next round.
+    /// Follows any redirect and schedules the client's next pipeline. Called once no reply is
+    /// pending.
     fn end_round(&mut self, client: usize) {
         let mut pause_us = self.plan.think_us;
         if let Some(node) = self.clients[client].next_node.take() {
@@ -254,7 +257,7 @@ impl World {
         }
     }
 
-    /// Processes the outcomes that drivers and appliers have reported.
+    /// Processes the results that nodes have reported for submitted writes.
     pub fn process_outcomes(&mut self, node: usize) {
         self.propose_for_blocked_clients(node);
         for (ticket, outcome) in self.outcomes.take() {
@@ -277,8 +280,9 @@ impl World {
         }
     }
 
-    /// Checks that an outcome arrived within the promised time after the request or the node's last
-    /// progress. A node that was paused in the meantime is exempt.
+    /// Checks that the result of a write arrived within the write timeout, counted from the request
+    /// or from the node's last progress, whichever is later. A node that was paused in the meantime
+    /// is exempt.
     fn check_reply_time(&mut self, node: usize, ticket: &Ticket, outcome: &Option<Outcome>) {
         let machine = &self.machines[node];
         let paused = machine.last_pause_end_us >= ticket.submitted_at_us;

@@ -53,15 +53,15 @@ pub struct Connection {
 pub struct ServerEnd {
     session: Session,
     registration: Registration,
-    /// While the session is parked, the simulated time at which it resumes unless it is woken
-    /// earlier.
+    /// While the session is suspended (parked), the simulated time at which it resumes unless it is
+    /// woken earlier.
     parked_until_us: Option<u64>,
     decoder: RequestDecoder,
     buffer: BytesMut,
     requests: VecDeque<Request>,
-    /// Whether the session is waiting for the outcome of a submission.
+    /// Whether the session is waiting for the result of a submitted write.
     waiting: bool,
-    /// Whether a turn of the session is already scheduled.
+    /// Whether the session is already scheduled to run.
     serving: bool,
     /// Whether to close the connection after replying to the requests in progress.
     closing: bool,
@@ -84,7 +84,8 @@ pub struct Sessions {
     fatal: Arc<Mutex<Option<String>>>,
     /// Submissions to propose on behalf of blocked clients.
     waiter_submissions: Arc<Mutex<Vec<(arakoon::server::ClientSubmission, Respond)>>>,
-    /// Submissions whose phase has begun, with their connections.
+    /// Writes that no longer have to wait for conflicting commands and can be submitted, each with
+    /// its connection number.
     admitted: Arc<Mutex<Vec<(usize, arakoon::server::ClientSubmission, Permit)>>>,
     /// The open connections, by connection number.
     pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
@@ -139,7 +140,7 @@ impl Sessions {
         }
     }
 
-    /// Returns the shared server state, which receives the applier's events.
+    /// Returns the shared server state, which receives events as log entries are applied.
     pub fn shared(&self) -> Arc<Shared> {
         self.shared.clone()
     }
@@ -162,7 +163,8 @@ fn config(member_count: usize) -> Config {
     Config::parse("simulated.toml".as_ref(), &text).expect("the generated config is valid")
 }
 
-/// A view of the store taken before a session's turn, with the log clock at that time.
+/// A read view of the store that was taken some time before the session runs, with the log clock at
+/// that time.
 pub struct EarlierView {
     view: FrozenView,
     stamp_ms: u64,
@@ -170,9 +172,9 @@ pub struct EarlierView {
     requests: usize,
 }
 
-/// The backend for one turn of a session. Reads may use an earlier view while the lease is checked
-/// at the current time, because a real node can be paused between taking a view and checking the
-/// lease.
+/// The backend that a session uses while it processes requests once. Reads may use an earlier view
+/// of the store while the lease is checked at the current time, because a real node can be paused
+/// between taking a view and checking the lease.
 struct Turn<'a> {
     node: &'a NodeBackend,
     earlier: Option<&'a EarlierView>,
@@ -377,12 +379,13 @@ impl World {
         }
     }
 
-    /// Schedules the session's next turn. Sometimes the view for that turn is taken now.
+    /// Schedules the session to run. Sometimes its read view of the store is taken now, rather than
+    /// when it runs.
     fn schedule_turn(&mut self, node: usize, connection: usize) {
         let (now_us, generation) = (self.now_us, self.machines[node].generation);
         let takes_view_now = self.chance(self.plan.early_views);
-        // A tracking client gets no early view, because its keys must be registered before the view
-        // is taken.
+        // A client with CLIENT TRACKING never gets its read view in advance, because its keys must
+        // be registered before the view is taken.
         let client = self.connections[connection].client;
         let takes_view_now = takes_view_now
             && client
@@ -405,7 +408,7 @@ impl World {
         self.after(delay_us, Event::Serve { node, generation, connection, earlier });
     }
 
-    /// Runs one turn of a session, as `server::connection` does.
+    /// Lets a session process the requests that have arrived, as `server::connection` does.
     pub fn serve(&mut self, node: usize, connection: usize, earlier: Option<Box<EarlierView>>) {
         let machine = &mut self.machines[node];
         let clock_us = machine.clock.now_us(self.now_us);
@@ -484,7 +487,7 @@ impl World {
         self.submit_admitted(node);
     }
 
-    /// Submits the writes that `server::blocking::phases` has admitted.
+    /// Submits the writes that `server::blocking::phases` has allowed to proceed.
     fn submit_admitted(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let admitted = std::mem::take(&mut *process.sessions.admitted.lock());
@@ -493,7 +496,7 @@ impl World {
         }
     }
 
-    /// Parks a session until it is woken or `longest` has passed.
+    /// Suspends a session until it is woken or `longest` has passed.
     fn park(&mut self, node: usize, connection: usize, longest: Option<Duration>) {
         let generation = self.machines[node].generation;
         let until_us = longest.map(|longest| self.now_us + longest.as_micros() as u64);
@@ -506,8 +509,8 @@ impl World {
         self.wake_parked(node);
     }
 
-    /// Schedules a turn for each parked session that was woken or has timed out. Other sessions
-    /// stay parked, so that a missing wake-up makes the run fail.
+    /// Schedules each suspended session that was woken or has timed out. Other sessions stay
+    /// suspended, so that a missing wake-up makes the simulation fail.
     pub fn wake_parked(&mut self, node: usize) {
         let (now_us, generation) = (self.now_us, self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
@@ -543,7 +546,7 @@ impl World {
         self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
     }
 
-    /// Delivers the outcome of a submission to its session.
+    /// Delivers the result of a submitted write to its session.
     pub fn resume(&mut self, connection: usize, outcome: Outcome) {
         let node = self.connections[connection].node;
         let Some(process) = self.process(node) else { return };

@@ -20,7 +20,8 @@ use crate::world::{Event, World};
 const POLL_US: u64 = 2_000;
 
 impl World {
-    /// Runs up to two thirds of the fault period, and injects the disaster during that time.
+    /// Runs the simulation for up to two thirds of the fault period. During that time a majority of
+    /// the nodes is lost, and the cluster is recovered from a survivor.
     pub fn run_with_disaster(&mut self) {
         let third_us = self.plan.faults_us / 3;
         self.run_until(third_us / 2);
@@ -55,8 +56,8 @@ impl World {
                 self.machines[node].wipe();
             }
         }
-        // A power cut may have cost a survivor entries that no quorum had yet, but none that was
-        // applied.
+        // A survivor may have lost entries in a power cut, but only entries that were not yet on a
+        // quorum, and never an applied entry.
         let ranks: Vec<(usize, Rank)> =
             survivors.iter().filter_map(|node| Some((*node, self.survey(*node)?.rank))).collect();
         let accepted =
@@ -66,8 +67,8 @@ impl World {
         };
         self.recover(best);
         survivors.retain(|node| *node != best);
-        // The nodes start in any order. The other survivor is wiped only after it has had time to
-        // contact them.
+        // The nodes start in any order. The survivor that was not used for recovery is wiped only
+        // after it has had time to contact the new cluster.
         for node in 0..member_count {
             self.machines[node].generation += 1;
             let (generation, delay_us) =
@@ -82,7 +83,7 @@ impl World {
         }
     }
 
-    /// Returns whether a message must be dropped: its connection ended in the disaster, or the
+    /// Returns whether a message must be dropped: it was sent before the majority was lost, or the
     /// handshake would fail because the two nodes belong to different clusters.
     pub fn is_cut_off(&self, from: usize, to: usize) -> bool {
         let identity = |node: usize| {
@@ -211,8 +212,8 @@ impl World {
             let power = self.rng.bool();
             self.crash(node, power);
         }
-        // Recovery has applied the survivor's whole log, and the start of the new cluster takes one
-        // more index.
+        // Recovery has applied the survivor's whole log. Starting the new cluster uses one more log
+        // index.
         for entry in &tail {
             self.check_applied(node, entry);
             if let Value::Batch(batch) = &entry.value {

@@ -111,8 +111,8 @@ impl World {
         }
     }
 
-    /// Injects one handover event: the node is asked to hand over with random options, a node asks
-    /// to become master, or a handover is aborted. These events may overlap.
+    /// Injects one leadership handover event: the node is asked to hand over with random options, a
+    /// node asks to become master, or a handover is aborted. These events may overlap.
     fn hand_over(&mut self, node: usize) {
         let member_count = self.plan.member_count as u8;
         let target = match self.rng.bool() {
@@ -139,8 +139,8 @@ impl World {
         }
     }
 
-    /// Leaves little or no free space on a disk for a while. In half of the cases the node is
-    /// warned.
+    /// Leaves little or no free space on a disk for a while. In half of the cases the node is also
+    /// notified that its disk is nearly full.
     fn fill_disk(&mut self, node: usize) {
         let free = [0, 2_000, 100_000][self.rng.usize(..3)];
         let machine = &self.machines[node];
@@ -159,8 +159,8 @@ impl World {
         self.input(node, Input::DiskNearlyFull(false));
     }
 
-    /// Deletes the log directory or the snapshot directory. Without its log a node starts a new
-    /// incarnation. Without its snapshots it may have to be wiped.
+    /// Deletes the log directory or the snapshot directory. Without its log a node rejoins as a
+    /// new, empty instance (incarnation). Without its snapshots it may have to be wiped.
     fn lose_directory(&mut self, node: usize) {
         if !self.may_lose(node) {
             return;
@@ -223,8 +223,8 @@ impl World {
         self.machines.iter().find(leads).map(|machine| machine.node)
     }
 
-    /// Returns whether a node may lose its disk. The other nodes that are durably voters must form
-    /// a majority, because readmitting the node requires choosing an entry.
+    /// Returns whether a node may lose its disk. The other nodes whose disks record them as voters
+    /// must form a majority, because readmitting the node requires committing a log entry.
     pub fn may_lose(&self, node: usize) -> bool {
         let votes = |member_id: usize| {
             let machine = &self.machines[member_id];
@@ -284,7 +284,8 @@ impl World {
         let member_count = self.plan.member_count;
         let other = self.rng.usize(..member_count);
         let kind = self.rng.u8(..6);
-        // The channel that stays up, or `None` if both are cut.
+        // Which of the two connections between each pair of nodes stays up, or `None` if both are
+        // cut.
         let whole = self.rng.u8(..3).checked_sub(1).map(usize::from);
         for from in 0..member_count {
             for to in 0..member_count {
@@ -427,7 +428,8 @@ impl World {
         }
     }
 
-    /// Restarts a node with a higher incarnation if the cluster knows a later one than its own.
+    /// Restarts a node with a higher incarnation number (which identifies one lifetime of its disk)
+    /// if the cluster already knows a number above the node's own.
     pub fn restart_if_superseded(&mut self, node: usize) {
         let outlived = self.process(node).and_then(|process| process.driver.outlived());
         if let Some(incarnation_floor) = outlived {
@@ -487,8 +489,9 @@ impl World {
     }
 }
 
-/// Returns the offset at which a segment's records end, and the highest synced offset that they
-/// record; see `docs/formats.md`. In a reused file, records of an older segment follow.
+/// Returns the offset at which the records of a log segment end, and the highest offset that any
+/// record marks as synced; see `docs/formats.md`. In a reused file, records of an older segment
+/// follow.
 fn records_of(segment: &[u8]) -> (u64, u64) {
     let number = |at: usize, length: usize| {
         let bytes = segment.get(at..at + length)?;

@@ -1,5 +1,5 @@
-//! A simulated machine: the state that survives a crash (disk, engine, clocks), the node's process,
-//! and the `Environment` that records the driver's effects.
+//! A simulated machine: the state that survives a crash (disk, storage engine, clocks), the node's
+//! process, and the `Environment` that records the IO which the node requests.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -110,8 +110,8 @@ pub struct Machine {
     /// The directory to which the store spills memtables.
     spill_directory: Option<PathBuf>,
     pub last_pause_end_us: u64,
-    /// The chosen and applied indexes, and the last time on the node's clock at which they advanced
-    /// or every entry was chosen.
+    /// The chosen and applied indexes, and the last time on the node's clock at which either index
+    /// advanced or the log had no unchosen entry.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
     pub incarnation_floor: Incarnation,
     /// The Paxos state that would survive a power cut.
@@ -119,11 +119,11 @@ pub struct Machine {
     pub damaged: bool,
     /// Whether the node has lost its snapshots, which may prevent it from starting.
     pub lost_snapshots: bool,
-    /// The highest cluster version that the installed program supports.
+    /// The highest cluster version that the installed binary supports.
     pub version: u16,
 }
 
-/// A save that has been written to the page cache but not synced.
+/// A log write that is in the page cache but has not been synced.
 pub struct PendingSave {
     pub id: SaveId,
     pub truncate_from: Option<Index>,
@@ -156,9 +156,9 @@ pub struct Process {
     pub woken: bool,
     /// No writes are admitted until this time, which simulates a write stall.
     pub write_stall_until_us: u64,
-    /// Saves that are queued for the log thread and not written yet. A kill loses them.
+    /// Log writes that are still queued for the log thread. They are lost if the process is killed.
     pub queued: Vec<Save>,
-    /// Saves that are written but not synced. A power cut may lose them.
+    /// Log writes that are in the page cache but not synced. A power cut may lose them.
     pub saves: VecDeque<PendingSave>,
     pub syncing: bool,
     pub applying: VecDeque<ApplyWork>,
@@ -357,7 +357,7 @@ pub fn node_of_address(address: &str) -> Option<usize> {
     number.parse::<usize>().ok()?.checked_sub(1)
 }
 
-/// An action that the driver requested during a step.
+/// An action that the node's event loop (the driver) requested.
 pub enum Effect {
     Save(Vec<Save>),
     Send(NodeId, NodeMessage),
@@ -370,17 +370,18 @@ pub enum Effect {
     CloseClients,
 }
 
-/// An `Environment` that records the effects of one driver step, in order.
+/// An `Environment` that records, in order, the actions requested in one iteration of the node's
+/// event loop.
 pub struct EffectRecorder {
     pub wall_ms: u64,
     pub was_paused: bool,
     pub is_memory_full: bool,
-    /// Whether writes are throttled: after an entry of writes is proposed, the next one has to
-    /// wait.
+    /// Whether writes are throttled: after a log entry with client writes is proposed, the next
+    /// such entry has to wait.
     pub throttles_writes: bool,
-    /// Whether writes are currently stalled by that throttle.
+    /// Whether writes are currently stalled because of `throttles_writes`.
     pub held: Cell<bool>,
-    /// Whether an entry of writes was proposed in this step.
+    /// Whether a log entry with client writes was proposed in this iteration of the event loop.
     pub proposed: Cell<bool>,
     /// The highest cluster version that each node is known to support, by member id.
     pub peer_versions: Vec<Option<u16>>,

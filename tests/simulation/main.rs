@@ -90,8 +90,8 @@ fn one_plan(seed: u64) -> Plan {
     Plan::new(seed)
 }
 
-/// Returns the plan for `one_seed`. With `ARAKOON_BUG=Name`, this is the plan that searches for
-/// that planted bug.
+/// Returns the simulation parameters for `one_seed`. With `ARAKOON_BUG=Name`, these are the
+/// parameters used to search for that deliberately injected bug.
 #[cfg(feature = "planted-bugs")]
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG").map_or_else(|_| Plan::new(seed), |bug| planted::of(seed, &bug))

@@ -22,8 +22,8 @@ impl World {
         }
     }
 
-    /// Writes saves to the page cache, either at once or after the running sync. They become
-    /// durable later, in order.
+    /// Writes log updates to the page cache, either at once or after the sync in progress. They
+    /// become durable later, in order.
     pub fn save(&mut self, node: usize, saves: Vec<Save>) {
         self.check_raises(&saves);
         let Some(process) = self.process(node) else { return };
@@ -43,7 +43,7 @@ impl World {
         self.begin_sync(node);
     }
 
-    /// Appends the queued saves to the log. Returns false if that fails or the node is down.
+    /// Appends the queued writes to the log. Returns false if that fails or the node is down.
     fn write_queued(&mut self, node: usize) -> bool {
         let Some(process) = self.process(node) else { return false };
         let queued = std::mem::take(&mut process.queued);
@@ -249,7 +249,7 @@ impl World {
             Err(error) => return self.fail(node, error.to_string()),
         };
         if process.applier.applied().expired_keys > before.expired_keys {
-            // Report varying durations for the expiry work.
+            // Report a different duration for key expiry each time, as a real apply thread would.
             process.applier.note_expiry(entry.index.0 % 4 * apply_us_max);
         }
         let (applied, deferred) = (process.applier.applied(), process.applier.take_deferred());
@@ -416,7 +416,7 @@ impl World {
 
     pub fn compact(&mut self, node: usize, below: Index) {
         let kept = self.rng.u64(..=self.plan.kept_entries_max);
-        // The log thread works in order, so earlier saves are written first.
+        // The log thread works in order, so queued log writes complete before the compaction.
         if !self.write_queued(node) {
             return;
         }

@@ -1,4 +1,4 @@
-//! Collects the outcomes of submissions, and detects a callback that is dropped without being
+//! Collects the results of submitted writes, and detects a callback that is dropped without being
 //! called.
 
 use std::sync::{Arc, Mutex};
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use arakoon::node::Outcome;
 use arakoon::node::Respond;
 
-/// Identifies a submission by its connection and the time at which it was made.
+/// Identifies a submitted write by its connection and the time of submission.
 #[derive(Clone, Copy, Debug)]
 pub struct Ticket {
     pub connection: usize,
@@ -16,10 +16,11 @@ pub struct Ticket {
     pub submitted_at_us: u64,
 }
 
-/// A submission and its outcome. `None` means that the callback was dropped without being called.
+/// A submitted write and its result. `None` means that the callback was dropped without being
+/// called.
 type Completion = (Ticket, Option<Outcome>);
 
-/// The outcomes that drivers and appliers have reported and the simulator has not processed yet.
+/// The write results that nodes have reported and the simulator has not processed yet.
 #[derive(Clone, Default)]
 pub struct Outcomes {
     list: Arc<Mutex<Vec<Completion>>>,

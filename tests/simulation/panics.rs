@@ -44,13 +44,14 @@ impl World {
         let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
         set_panics(is_poisoned && (is_everywhere || node == 0));
         if is_poisoned && is_everywhere {
-            // The operator must allow the skip if the master that proposed the entry is gone.
+            // If the master that proposed the entry is gone, the operator must allow the nodes to
+            // skip the commands that panicked.
             self.operator_skips = true;
         }
     }
 
-    /// Passes `--skip-failed-commands` to a node whose state is unconfirmed, once the faults have
-    /// ended.
+    /// Once the faults have ended, passes `--skip-failed-commands` to a node that has skipped a
+    /// panicking command and is waiting for confirmation.
     pub fn permit_skips(&mut self, node: usize) {
         let is_due = self.operator_skips && self.healed;
         if let Some(process) = self.process(node).filter(|_| is_due)

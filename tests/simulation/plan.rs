@@ -129,8 +129,8 @@ pub struct Plan {
     pub memtable_bytes: usize,
     /// The memory limit for all memtables. Writes stall above it.
     pub memtables_bytes_max: usize,
-    /// The longest write stall after each entry of writes, which simulates a slow engine. 0
-    /// disables it.
+    /// The longest write stall after each log entry with client writes, which simulates a slow
+    /// storage engine. 0 disables the stalls.
     pub write_stall_us_max: u64,
     pub chunk_bytes: usize,
     pub window_bytes: usize,
@@ -141,19 +141,19 @@ pub struct Plan {
     pub snapshot_interrupts: f64,
     /// The probability that a machine loses power just before a promise becomes durable.
     pub promise_interrupts: f64,
-    /// The probability that a session reads from a view taken when its turn was scheduled, rather
-    /// than when it runs.
+    /// The probability that a session reads from a view of the store taken when the session was
+    /// scheduled, rather than when it runs.
     pub early_views: f64,
-    /// The longest time that a session waits for its turn.
+    /// The longest delay between scheduling a session and running it.
     pub turn_us_max: u64,
-    /// Whether saves stay queued until the running sync ends, as they do for the real log thread. A
-    /// kill loses queued saves.
+    /// Whether log writes stay queued until the sync in progress ends, as in the real log thread.
+    /// Killing the process loses the queued writes.
     pub saves_wait: bool,
     /// Whether the engine of every second machine supports bulk ingestion.
     pub ingests: bool,
-    /// Whether large memtables that a view keeps from being flushed are spilled to files.
+    /// Whether large memtables are spilled to files when an open read view prevents flushing them.
     pub spills: bool,
-    /// Whether the cluster starts with an old program and is upgraded during the run.
+    /// Whether the cluster starts with an old binary and is upgraded during the run.
     pub upgrades: bool,
     /// How long all nodes must support a higher cluster version before it is raised.
     pub raise_after_us: u64,
@@ -220,8 +220,8 @@ impl Plan {
             spills: rng.u8(..4) == 0,
             upgrades: seed % 7 == 6,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
-            // The old program does not survive a panic, and `recover` would refuse to go on after
-            // one.
+            // The old binary does not survive a panicking command, and `recover` refuses to
+            // continue after such a panic. Upgrade and disaster runs therefore inject none.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
             #[cfg(feature = "planted-bugs")]
@@ -282,8 +282,8 @@ impl Plan {
         self
     }
 
-    /// Returns the time after healing within which the cluster must be available again, and then
-    /// converge.
+    /// Returns how long the cluster may take to become available after the faults end. The nodes
+    /// then get the same time again to converge.
     pub fn recovery_us(&self) -> u64 {
         10 * self.lease_us + 5_000_000 + self.stall_us_max + self.network.late_us_max
     }

@@ -1,9 +1,9 @@
-//! Tests the checks themselves: each bug that can be planted in the node must be found by some
-//! seed.
+//! Tests the checks themselves: each bug that can be deliberately injected (planted) in the node
+//! must be found by some seed.
 //!
-//! Each bug runs under the usual plans, adjusted so that the conditions which trigger it are
-//! frequent. `ARAKOON_BUG=Name` searches for one bug only, and `ARAKOON_BUG_SEEDS=N` sets the
-//! number of seeds to try.
+//! Each bug runs with the usual simulation parameters, adjusted so that the conditions which
+//! trigger it are frequent. `ARAKOON_BUG=Name` searches for one bug only, and `ARAKOON_BUG_SEEDS=N`
+//! sets the number of seeds to try.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -88,25 +88,26 @@ const BUGS: &[Bug] = &[
     Bug::SkipNotConfirmed,
 ];
 
-/// Returns the plan of a seed, adjusted so that it is likely to trigger the bug.
+/// Returns the simulation parameters of a seed, adjusted so that the run is likely to trigger the
+/// bug.
 fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
-    // Three nodes expose the most bugs. A single node has no peers, and five nodes tolerate two
-    // that forget their votes.
+    // Three nodes expose the most bugs. A single node has no peers, and a five-node cluster
+    // tolerates two nodes that forget their votes.
     plan.member_count = 3;
     plan.window_messages = 256;
     plan.write_stall_us_max = 0;
     plan.disaster = false;
-    // When saves are queued, the log rarely holds entries that are not synced.
+    // Do not queue log writes: with queueing, the log rarely holds entries that are not synced.
     plan.saves_wait = false;
-    // Only this bug is searched for with bulk ingestion. Enabling it for the others would change
-    // the seeds that find the rarest ones.
+    // Only `IndexBehindRows` needs bulk ingestion. Enabling it for the other bugs would change
+    // which seeds find the rarest of them.
     plan.ingests = bug == Bug::IndexBehindRows;
     plan.upgrades = false;
     plan.panics = crate::panics::Panics::Nowhere;
     let mut plan = match bug {
-        // A node is rolled back during the wait for the raise, and is still down when the wait
-        // ends.
+        // This bug needs a node that is downgraded while the master waits to raise the cluster
+        // version, and is still down when the wait ends.
         Bug::GateTrustsClosedLink => {
             Plan { upgrades: true, raise_after_us: 700_000, restart_us_max: 5_000_000, ..plan }
                 .only(&[])
@@ -287,8 +288,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan.only(&[(Fault::Partition, 1.0)])
         }
-        // `tests/paxos_simulation` searches for these. They need more restarts than this slower
-        // simulator can run.
+        // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
+        // slower simulator can run.
         Bug::HalfSyncedOutranks
         | Bug::PromiseBeforeDisk
         | Bug::BallotReused
@@ -303,7 +304,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan
 }
 
-/// Returns the plan of a seed for the bug with this name.
+/// Returns the simulation parameters of a seed for the injected bug with this name.
 pub fn of(seed: u64, name: &str) -> Plan {
     let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
     plan(seed, bug.unwrap_or_else(|| panic!("no planted bug is named {name}")))

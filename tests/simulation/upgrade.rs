@@ -1,9 +1,9 @@
-//! Rolling upgrades: machines run programs of different cluster versions, and an operator upgrades
-//! and rolls them back.
+//! Rolling upgrades: machines run binaries of different cluster versions, and an operator upgrades
+//! and downgrades them.
 //!
-//! An old program is the same code with a lower highest version. Its connections are modelled with
-//! the real `PeerVersions`: a connection opens with the first message that gets through, and closes
-//! when a process ends.
+//! An old binary is the same code with a lower maximum cluster version. Its connections are
+//! modelled with the real `PeerVersions`: a connection opens with the first message that gets
+//! through, and closes when a process ends.
 
 use std::collections::BTreeSet;
 
@@ -21,26 +21,28 @@ use crate::machine::Machine;
 use crate::plan::Plan;
 use crate::world::{Event, World};
 
-/// The version of the old program.
+/// The highest cluster version that the old binary supports.
 const OLD: u16 = V1;
-/// The text that ends every error about a program being too old for its data.
+/// The text that ends every error about a binary being too old for its data.
 const TOO_OLD: &str = "upgrade this node";
 /// The database for [`PROBE`]. The simulated clients do not use it.
 const PROBE_DATABASE: u8 = 9;
-/// A script that stores the error it gets from a command that the old program does not have.
+/// A script that calls a command which the old binary does not have, and stores the resulting
+/// error.
 const PROBE: &str = "return redis.call('set', 'probe', redis.pcall('ak.upgrade').err)";
 
 /// The state of a run with a rolling upgrade.
 pub struct Upgrade {
-    /// What each node's process knows about the others.
+    /// The versions that each node's process believes its peers to support.
     peers: Vec<PeerVersions>,
     /// The open connections, by receiver and sender.
     links: Vec<Vec<Option<CountedVersion>>>,
-    /// The batches that have proposed a version above [`OLD`].
+    /// The payloads of the log entries that have proposed a cluster version above [`OLD`].
     raises: BTreeSet<Bytes>,
 }
 
-/// Returns the batch of an entry that raises the cluster version above the old program's.
+/// Returns the payload of a log entry if the entry raises the cluster version above that of the old
+/// binary.
 fn raise_in(entry: &Entry) -> Option<&Bytes> {
     let Value::Batch(bytes) = &entry.value else { return None };
     let first = Batch::open(bytes).ok()?.next_item().ok()??;
@@ -54,7 +56,7 @@ fn cluster_version(machine: &Machine) -> u16 {
 }
 
 impl World {
-    /// Installs the old program on every machine, if the plan has an upgrade.
+    /// Installs the old binary on every machine, if this run includes an upgrade.
     pub fn begin_upgrade(&mut self) {
         if !self.plan.upgrades {
             return;
@@ -72,8 +74,8 @@ impl World {
         self.after(1_000_000, Event::Operator);
     }
 
-    /// Takes the operator's next step. Once the faults are over, every machine gets the new
-    /// program.
+    /// Performs the operator's next random action, such as upgrading or downgrading a node. Once
+    /// the faults are over, every machine gets the new binary.
     pub fn operate(&mut self) {
         if self.healed {
             return (0..self.plan.member_count)
@@ -88,7 +90,8 @@ impl World {
                 self.install_program(old.unwrap_or(node), CLUSTER_VERSION);
             }
             3 if may_roll_back => self.install_program(node, OLD),
-            // A replacement machine has the old program, by mistake if the version has been raised.
+            // Replace the machine with an empty one that runs the old binary. If the cluster
+            // version has already been raised, this simulates an operator's mistake.
             4 if self.may_lose(node) => {
                 self.crash(node, false);
                 self.machines[node].wipe();
@@ -167,13 +170,13 @@ impl World {
         upgrade.peers[node] = PeerVersions::new(self.plan.member_count);
     }
 
-    /// Returns the error with which the old program stops if the entry raises the cluster version.
+    /// Returns the error with which the old binary stops if the entry raises the cluster version.
     pub fn too_old_for(&self, node: usize, entry: &Entry) -> Option<String> {
         (self.machines[node].version == OLD && raise_in(entry).is_some())
             .then(|| TOO_OLD.to_owned())
     }
 
-    /// Upgrades the machine if the error says that its program is too old. Returns whether it did.
+    /// Upgrades the machine if the error says that its binary is too old. Returns whether it did.
     pub fn upgrades_after(&mut self, node: usize, error: &str) -> bool {
         let machine = &mut self.machines[node];
         let is_too_old = machine.version == OLD && error.contains(TOO_OLD);
@@ -183,7 +186,8 @@ impl World {
         is_too_old
     }
 
-    /// Checks that a raise is proposed only while every machine has the new program.
+    /// Checks that a higher cluster version is proposed only while every machine has the new
+    /// binary.
     pub fn check_raises(&mut self, saves: &[Save]) {
         let Some(upgrade) = &mut self.upgrade else { return };
         let raises = saves.iter().flat_map(|save| &save.entries).filter_map(raise_in);
@@ -195,8 +199,8 @@ impl World {
         }
     }
 
-    /// Checks that a node's program supports the version of its state, and that no script has seen
-    /// a newer command while the cluster is at the old version.
+    /// Checks that a node's binary supports the cluster version of its data, and that no script
+    /// could call a newer command while the cluster is at the old version.
     pub fn check_version_of_state(&mut self, node: usize) {
         let machine = &self.machines[node];
         let (Some(_), Some(process)) = (&self.upgrade, &machine.process) else { return };

@@ -1,4 +1,5 @@
-//! The event loop of one run, and the invariants that are checked after each driver step.
+//! The event loop of one simulation run, and the invariants that are checked each time a node has
+//! processed its inputs.
 //!
 //! Events run in order of simulated real time, on one thread and with one random number generator.
 //! Each thread of a real node (driver, log, apply, snapshot, sessions) is modelled as a queue whose
@@ -23,7 +24,8 @@ use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
 use crate::upgrade::Upgrade;
 
-/// The number of connections between two nodes. Heartbeats and clock stamps use their own.
+/// The number of connections between two nodes. Heartbeats and log clock updates use a separate
+/// connection from all other messages.
 pub const CHANNELS: usize = 2;
 
 /// An event in the simulator's queue.
@@ -99,14 +101,15 @@ pub enum Event {
         node: usize,
         connection: usize,
     },
-    /// A session gets a turn. With `earlier`, it reads from that older view.
+    /// A session processes its requests. With `earlier`, it reads from that older view of the
+    /// store.
     Serve {
         node: usize,
         generation: u64,
         connection: usize,
         earlier: Option<Box<EarlierView>>,
     },
-    /// The timeout of a parked session expires.
+    /// The timeout of a suspended session expires.
     ParkEnds {
         node: usize,
         generation: u64,
@@ -153,7 +156,8 @@ pub struct World {
     pub sequence: u64,
     /// The sequence number of the event being handled.
     pub current: u64,
-    /// The last sequence number before the disaster; 0 without one.
+    /// The last event sequence number before a majority of the nodes was lost, or 0 if that has not
+    /// happened.
     pub disaster_at: u64,
     pub machines: Vec<Machine>,
     /// The time until which messages are dropped, by sender, receiver and channel.
@@ -162,7 +166,8 @@ pub struct World {
     pub connections: Vec<Connection>,
     pub history: History,
     pub outcomes: Outcomes,
-    /// The number of driver steps in which a simulated write stall kept writes waiting.
+    /// The number of times that a node's event loop ran while a simulated write stall kept writes
+    /// waiting.
     pub stalled_steps: u64,
     /// Whether a process is being ended, in which case it may drop callbacks without calling them.
     pub ending: bool,
@@ -181,18 +186,19 @@ pub struct World {
     /// How far the log clock was ahead of real time when a master was last allowed to reset it, and
     /// the real time then. Both are in milliseconds.
     pub clock_base: Option<(i64, i64)>,
-    /// The current master's ballot, with the log clock and its boot clock in milliseconds when it
-    /// was first seen.
+    /// The current master's ballot, with the master's log clock and boot clock in milliseconds when
+    /// that ballot was first seen.
     pub leadership_clock: Option<(Ballot, i64, i64)>,
-    /// The ballots whose leader may set the log clock from its own wall clock, because none of its
-    /// electors was tracking the log clock. The value is true once that leader is established.
+    /// The ballots whose leader may set the log clock from its own wall clock, because no node that
+    /// voted for it knew the log clock. The value is true once that leader has applied its first
+    /// entry.
     pub clock_setters: std::collections::BTreeMap<Ballot, bool>,
     /// The ballot of each entry that has been synced and not truncated since, by member id and
     /// index.
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
     pub incarnations: std::collections::BTreeSet<u64>,
     pub acknowledged_since_heal: u64,
-    /// The number of submissions made for the clients of `blocked_clients.rs`.
+    /// The number of writes proposed on behalf of the blocked clients in `blocked_clients.rs`.
     pub proposed_for_idle: usize,
     /// The size of the largest entry that any node has logged.
     pub entry_bytes_max: usize,
@@ -508,7 +514,7 @@ impl World {
         }
     }
 
-    /// Adds an input to the driver's inbox and schedules a driver step.
+    /// Adds an input to the inbox of the node's event loop, and schedules the loop to run.
     pub fn input(&mut self, node: usize, input: Input) {
         let machine = &mut self.machines[node];
         let generation = machine.generation;
@@ -581,7 +587,7 @@ impl World {
             self.perform(node, effect);
         }
         let chunk_bytes = self.plan.chunk_bytes.max(self.entry_bytes_max);
-        // A lagging follower may have four windows in flight.
+        // A lagging follower may have four times the usual replication window in flight.
         let limit_bytes = 4 * self.plan.window_bytes + chunk_bytes;
         if let Some(over) = status.followers.iter().find(|it| it.in_flight_bytes > limit_bytes) {
             self.violate("bounded window", format!("{over:?}, limit {limit_bytes}"));
@@ -607,10 +613,10 @@ impl World {
     /// Checks that a leader which set the log clock from its own wall clock was allowed to. If
     /// enough other nodes track the log clock, every election quorum includes one of them.
     ///
-    /// The check runs once the leader is established. Before that, it may be a candidate that was
-    /// paused after sending Prepare and has lost its followers. Nodes that have promised a later
-    /// ballot are not counted: they may have the log clock from a later leader, elected before this
-    /// one applied its first entry.
+    /// The check runs once the leader has applied its first entry. Before that, it may be a
+    /// candidate that was paused after sending Prepare and has lost its followers. Nodes that have
+    /// promised a later ballot are not counted: they may have the log clock from a later leader,
+    /// elected before this leader applied its first entry.
     fn check_clock_setter(&mut self, node: usize, ballot: Ballot) {
         let keeps = |machine: &&Machine| {
             let keeps = machine.process.as_ref().is_some_and(|it| {
@@ -626,9 +632,9 @@ impl World {
     }
 
     /// Checks the master's log clock. It must advance at the rate of the boot clock `clock_us`,
-    /// apart from slewing by a tenth towards the wall clock, which may be an hour off. Across all
-    /// masters since the last one that was allowed to reset it, it must not gain more than that on
-    /// real time.
+    /// except that it may run 10% faster or slower to approach the wall clock, which may be an hour
+    /// off. Since the last master that was allowed to reset it, the log clock must also not have
+    /// gained more than 10% on real time.
     fn check_clock(&mut self, ballot: Ballot, stamp_ms: i64, clock_us: u64) {
         let now_ms = (self.now_us / 1000) as i64;
         let ahead_ms = stamp_ms - now_ms;

@@ -48,7 +48,8 @@ impl NodeConfig {
         format!("n{}", member + 1)
     }
 
-    /// Alternates the engines. Each node may choose its own, so tests cover a mixed cluster.
+    /// Returns the storage engine for a node. The engines alternate, so that tests cover a cluster
+    /// with mixed engines.
     pub fn engine_of(member: usize) -> &'static str {
         if member % 2 == 1 { "fjall" } else { "sled" }
     }

@@ -13,7 +13,8 @@ use rustix::process::{Pid, Signal, kill_process};
 pub fn program() -> PathBuf {
     let named = ["ARAKOON_PROGRAM", "CARGO_BIN_EXE_arakoon"].into_iter().find_map(path_from_env);
     named.unwrap_or_else(|| {
-        // The test was started without Cargo. It is in `deps/`, one level below the program.
+        // The test was started without Cargo. The test executable is in `deps/`, one level below
+        // the `arakoon` binary.
         let test = std::env::current_exe().expect("locate the test executable");
         test.parent().expect("an executable is in a directory").with_file_name("arakoon")
     })

@@ -1,7 +1,7 @@
-//! A load generator for etcd: puts or linearizable gets from a closed loop of clients, each with a
-//! connection of its own. Speaks to one endpoint, which should be the leader's.
+//! A load generator for etcd. Closed-loop clients, each with its own connection, send puts or
+//! linearizable gets to one endpoint, which should be the leader.
 //!
-//! The few messages it needs are written down here, so that no protobuf compiler is needed.
+//! The few protobuf messages are defined by hand, so that no protobuf compiler is needed.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use tonic::codegen::http;
 use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
 
-/// `etcdserverpb.PutRequest`, without what is not asked for.
+/// `etcdserverpb.PutRequest`, without the fields that this program does not use.
 #[derive(Clone, PartialEq, prost::Message)]
 struct PutRequest {
     #[prost(bytes = "vec", tag = "1")]
@@ -22,14 +22,15 @@ struct PutRequest {
     value: Vec<u8>,
 }
 
-/// `etcdserverpb.RangeRequest`; without the field `serializable` it is linearizable.
+/// `etcdserverpb.RangeRequest`. The field `serializable` is omitted, so the read is linearizable.
 #[derive(Clone, PartialEq, prost::Message)]
 struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
 }
 
-/// Any response; its fields are skipped, but for those that a get is checked by.
+/// `etcdserverpb.PutResponse`. The response types declare only the fields needed to check a get,
+/// and decoding skips the rest.
 #[derive(Clone, PartialEq, prost::Message)]
 struct PutResponse {}
 
@@ -55,7 +56,7 @@ type Failure = Box<dyn std::error::Error>;
 enum Work {
     Put,
     Get,
-    /// Every key once.
+    /// Writes every key once.
     Fill,
 }
 
@@ -88,7 +89,7 @@ impl Client {
         Ok(())
     }
 
-    /// The value's length; none when there is no such key.
+    /// Returns the length of the key's value, or `None` if the key does not exist.
     async fn get(&mut self, key: Vec<u8>) -> Result<Option<usize>, Failure> {
         self.grpc.ready().await?;
         let path = PathAndQuery::from_static("/etcdserverpb.KV/Range");
@@ -107,7 +108,7 @@ fn key_name(number: u64) -> Vec<u8> {
     format!("key:{number:012}").into_bytes()
 }
 
-/// One client's loop; returns its latencies in microseconds.
+/// Runs one client, and returns its latencies in microseconds.
 async fn run_client(
     mut client: Client,
     plan: Plan,

@@ -1,9 +1,9 @@
-//! Passes TCP connections on, and lets every byte arrive a fixed time later: a network between nodes that
-//! run on one machine.
+//! A TCP proxy that delays every byte by a fixed time. It simulates network latency between nodes
+//! that run on one machine.
 //!
 //!     relay <delay in microseconds> <from port>=<to port> ...
 //!
-//! All ports are of 127.0.0.1. Both directions have the delay.
+//! All ports are on 127.0.0.1. The delay applies in both directions.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 
-/// What one read takes at most.
+/// The maximum number of bytes per read.
 const READ_BYTES: usize = 256 << 10;
 
 fn main() {
@@ -32,7 +32,7 @@ fn ports(way: &str) -> Option<(u16, u16)> {
 fn pass_on((from, to): (u16, u16), delay: Duration) {
     let listener = TcpListener::bind(("127.0.0.1", from)).expect("the port is free");
     for near in listener.incoming().flatten() {
-        // Closed at once, as by a machine where nobody listens.
+        // If the target port refuses the connection, close the incoming connection at once.
         let Ok(far) = TcpStream::connect(("127.0.0.1", to)) else { continue };
         for (source, sink) in [(&near, &far), (&far, &near)] {
             let (Ok(source), Ok(sink)) = (source.try_clone(), sink.try_clone()) else { continue };
@@ -60,6 +60,6 @@ fn send(mut sink: TcpStream, from: &Receiver<(Instant, Vec<u8>)>) {
             break;
         }
     }
-    // The other side hears of the end behind all that was sent.
+    // Close the connection only after all delayed bytes have been forwarded.
     let _ = sink.shutdown(Shutdown::Both);
 }

@@ -1,4 +1,4 @@
-//! The crate fred: one connection, Sentinel, cluster.
+//! Tests the `fred` crate with a single connection, in Sentinel mode and in cluster mode.
 
 use std::time::{Duration, Instant};
 
@@ -133,7 +133,8 @@ pub async fn run(mode: &str) {
     for (protocol, version) in [(2, RespVersion::RESP2), (3, RespVersion::RESP3)] {
         let client = &connect(server.clone(), version.clone()).await.expect("it connects");
         let other = &connect(server.clone(), version).await.expect("it connects");
-        // One hash slot, for what cluster libraries refuse elsewhere.
+        // The hash tag puts all keys in one slot, because cluster clients reject multi-key commands
+        // across slots.
         let run = &format!("{{{}-{protocol}}}", std::process::id());
         report("basics", protocol, &basics(client, run).await);
         report("8 MiB value", protocol, &large_value(client, run).await);

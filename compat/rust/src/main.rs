@@ -1,4 +1,5 @@
-//! Rust's clients: the crates redis and fred. The first argument says which, the second in which mode.
+//! Compatibility tests for the Rust client crates `redis` and `fred`. The first argument selects
+//! the client, and the second selects the mode: `plain`, `sentinel` or `cluster`.
 
 mod fred_client;
 mod protocol;

@@ -1,4 +1,4 @@
-//! What a client tells the driver: JSON lines. See compat/README.md.
+//! Reports a client's results to the test driver as JSON lines. See `compat/README.md`.
 
 use std::collections::HashMap;
 use std::error::Error;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 pub type Outcome = Result<(), Box<dyn Error>>;
 
-/// How long a value may take to expire that should after 200 ms.
+/// How long a test waits for a key with a TTL of 200 ms to expire.
 pub const EXPIRES_WITHIN: Duration = Duration::from_secs(5);
 
 pub fn nodes() -> Vec<(String, u16)> {
@@ -53,7 +53,7 @@ pub fn report(feature: &str, protocol: u8, outcome: &Outcome) {
     report_alone(&format!("{feature}, RESP{protocol}"), outcome);
 }
 
-/// For what does not depend on the protocol's version.
+/// Reports the result of a test that does not depend on the RESP version.
 pub fn report_alone(feature: &str, outcome: &Outcome) {
     let detail = outcome.as_ref().err().map_or(String::new(), ToString::to_string);
     let detail: String = detail.chars().take(300).collect();
@@ -69,8 +69,9 @@ pub fn same<T: PartialEq + Debug>(left: T, right: T) -> Outcome {
     Err(format!("{left} instead of {right}").into())
 }
 
-/// Appends tokens to one string, each once as far as we know. So afterwards the string says what was
-/// applied, and what the library applied twice.
+/// Tracks writes during a failover. Each write appends a unique token to one string, and the test
+/// never retries it. The final string shows which writes were applied, and which were applied twice
+/// because the client library retried them.
 pub struct Writes {
     number: u64,
     acknowledged: Vec<String>,
@@ -96,13 +97,15 @@ impl Writes {
         }
     }
 
-    /// The next token, until the driver says that the master was killed long enough ago.
+    /// Returns the next token to append, or `None` once the test driver has signalled the end of
+    /// the failover test.
     pub fn next(&mut self) -> Option<String> {
         self.number += 1;
         (!STOPPED.load(Ordering::Relaxed)).then(|| format!("{};", self.number))
     }
 
-    /// Notes what became of a token; true: it is worth a pause.
+    /// Records the result of appending a token. Returns true if the write failed, in which case the
+    /// caller should back off briefly.
     pub fn done<E: Display>(&mut self, token: String, result: Result<i64, E>) -> bool {
         if let Err(error) = result {
             self.failed.push(token);

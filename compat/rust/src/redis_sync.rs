@@ -1,4 +1,5 @@
-//! The crate redis without async: one connection, Sentinel, cluster.
+//! Tests the blocking API of the `redis` crate with a single connection, in Sentinel mode and in
+//! cluster mode.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -17,7 +18,8 @@ use crate::protocol::{
 };
 
 // snippet: redis-rs, Sentinel
-/// Its own SentinelClient wants nodes whose ROLE is "sentinel"; so Sentinel is asked by hand.
+/// Finds the master by sending the SENTINEL command directly, because the library's
+/// `SentinelClient` only accepts nodes whose ROLE is "sentinel".
 struct Master {
     nodes: Vec<(String, u16)>,
     name: String,
@@ -61,7 +63,7 @@ fn open((host, port): &(String, u16), protocol: ProtocolVersion) -> RedisResult<
     Ok(connection)
 }
 
-/// Whoever gets an error has lost the connection, and takes another one from the pool.
+/// After an error, treat the connection as lost and take another one from the pool.
 fn sentinel(protocol: ProtocolVersion) -> r2d2::Pool<Master> {
     r2d2::Pool::builder()
         .max_size(8)
@@ -73,7 +75,7 @@ fn sentinel(protocol: ProtocolVersion) -> r2d2::Pool<Master> {
 // end
 
 // snippet: redis-rs, cluster
-/// In a pool, because a connection alone goes on to ask a node that is down for ever.
+/// Uses a pool, because a single cluster connection keeps retrying a dead node forever.
 fn cluster(protocol: ProtocolVersion) -> r2d2::Pool<ClusterClient> {
     let nodes = nodes().into_iter().map(|(host, port)| format!("redis://{host}:{port}"));
     let client = ClusterClient::builder(nodes)
@@ -94,7 +96,7 @@ fn cluster(protocol: ProtocolVersion) -> r2d2::Pool<ClusterClient> {
 }
 // end
 
-/// The library's own way, which does not work here.
+/// Connects with the library's `SentinelClient`, which does not work with Arakoon.
 fn sentinel_client() -> Outcome {
     let nodes = nodes().into_iter().map(|(host, port)| ConnectionAddr::Tcp(host, port));
     let builder = SentinelClientBuilder::new(nodes, name(), SentinelServerType::Master)?;
@@ -102,7 +104,7 @@ fn sentinel_client() -> Outcome {
     Ok(())
 }
 
-/// What a cluster's connection does in its own way.
+/// The operations that need different code for a cluster connection and a plain connection.
 trait Way: ConnectionLike + Sized {
     fn pipeline(&mut self, commands: &[Cmd]) -> RedisResult<Vec<Value>>;
     fn transaction(&mut self, commands: &Pipeline) -> RedisResult<Value>;
@@ -136,7 +138,7 @@ impl Way for ClusterConnection {
         pipeline.query(self)
     }
 
-    /// `Pipeline::query` refuses a cluster's connection; what it would send goes through.
+    /// `Pipeline::query` rejects a cluster connection, so this sends the encoded commands directly.
     fn transaction(&mut self, commands: &Pipeline) -> RedisResult<Value> {
         let packed = commands.get_packed_pipeline();
         let mut replies = self.req_packed_commands(&packed, commands.len() + 1, 1)?;
@@ -227,7 +229,8 @@ fn scan(connection: &mut impl Way, run: &str) -> Outcome {
 }
 
 fn features<C: Way>(protocol: u8, connection: &mut C, other: &mut C) {
-    // One hash slot, for what cluster libraries refuse elsewhere.
+    // The hash tag puts all keys in one slot, because cluster clients reject multi-key commands
+    // across slots.
     let run = &format!("{{{}-{protocol}}}", std::process::id());
     report("basics", protocol, &basics(connection, run));
     report("8 MiB value", protocol, &large_value(connection, run));

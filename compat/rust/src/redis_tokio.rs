@@ -1,4 +1,5 @@
-//! The crate redis on Tokio: one connection, Sentinel, cluster.
+//! Tests the Tokio API of the `redis` crate with a single connection, in Sentinel mode and in
+//! cluster mode.
 
 use std::time::{Duration, Instant};
 
@@ -18,8 +19,8 @@ use crate::protocol::{
 };
 
 // snippet: redis-rs with Tokio, Sentinel
-/// Keeps a connection to the master. The library's own SentinelClient wants nodes whose ROLE is
-/// "sentinel"; so Sentinel is asked by hand.
+/// Keeps a connection to the master. It sends the SENTINEL command directly, because the library's
+/// `SentinelClient` only accepts nodes whose ROLE is "sentinel".
 struct Master {
     nodes: Vec<(String, u16)>,
     name: String,
@@ -53,7 +54,7 @@ impl Master {
         question.query_async(&mut connection).await
     }
 
-    /// To be told of every error, so that the next one looks for the master again.
+    /// Call this after every error, so that `get` looks up the master again if needed.
     fn failed(&mut self, error: &RedisError) {
         if error.is_io_error() || error.is_cluster_error() {
             self.connection = None;
@@ -67,7 +68,7 @@ async fn open(
 ) -> RedisResult<MultiplexedConnection> {
     let settings = RedisConnectionInfo::default().set_protocol(protocol);
     let address = (host.as_str(), *port).into_connection_info()?.set_redis_settings(settings);
-    // By default a reply may take half a second: less than the server may need.
+    // The default response timeout is half a second, and the server may need longer.
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(Some(Duration::from_millis(500)))
         .set_response_timeout(Some(Duration::from_secs(5)));
@@ -95,7 +96,7 @@ async fn cluster(protocol: ProtocolVersion) -> RedisResult<ClusterConnection> {
 }
 // end
 
-/// What a cluster's connection does in its own way.
+/// The operations that need different code for a cluster connection and a plain connection.
 trait Way: ConnectionLike + Send + Sync {
     async fn on_master(&mut self, command: Cmd) -> RedisResult<Value>;
 }
@@ -192,7 +193,8 @@ async fn scan(connection: &mut impl Way, run: &str) -> Outcome {
 }
 
 async fn features<C: Way>(protocol: u8, connection: &mut C, other: &mut C) {
-    // One hash slot, for what cluster libraries refuse elsewhere.
+    // The hash tag puts all keys in one slot, because cluster clients reject multi-key commands
+    // across slots.
     let run = &format!("{{{}-{protocol}}}", std::process::id());
     report("basics", protocol, &basics(connection, run).await);
     report("8 MiB value", protocol, &large_value(connection, run).await);

@@ -102,7 +102,8 @@ fn a_deposed_master_publishes_nothing() {
         Err(_) => {}
         Ok(reply) => panic!("a deposed master replied {reply:?}"),
     }
-    // The stalled node receives "new" late from its socket, and its subscriber stays connected.
+    // The message "new" waits in the stalled node's socket and is delivered late. That node's
+    // subscriber stays connected.
     let last = eventually("a master publishes", || {
         let reply = publish(&cluster, cluster.master(), "last").ok()?;
         matches!(reply, Reply::Integer(2)).then_some("last")
@@ -147,7 +148,7 @@ fn a_slow_subscriber_is_disconnected_without_affecting_others() {
     });
 }
 
-/// There are more subscribers than the wake queue wakes in one batch.
+/// The server wakes subscribers in batches. This test has more subscribers than fit in one batch.
 #[test]
 fn many_subscribers_receive_all_messages_in_order() {
     let cluster = Cluster::start();

@@ -1,5 +1,5 @@
-//! Deleting a large range beside other clients and across a failover, and reading from a replica
-//! with AK.ATLEAST.
+//! Deleting a large key range while other clients run and across a failover, and reading from a
+//! replica with AK.ATLEAST.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,8 @@ const KEYS: usize = 30_000;
 const VALUE: &str = "0123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789";
 /// The number of keys outside the deleted range.
 const KEPT: usize = 10_000;
-/// The reply timeout. Deleting `KEYS` keys takes 120 steps with a pause after each.
+/// The reply timeout. It is long because `KEYS` keys are deleted in 120 batches, with a pause after
+/// each.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn connect(cluster: &Cluster, member_id: usize) -> Client {
@@ -209,8 +210,7 @@ fn a_replica_serves_reads_only_after_reaching_the_requested_index() {
     assert_eq!(ask(&mut reader, &["AK.MASTER"]), Reply::Array(expected.to_vec()));
 }
 
-/// The keyspace runs 64 large deletions at once. The others must wait for a slot instead of
-/// failing.
+/// At most 64 large range deletions run at once. Further deletions must wait instead of failing.
 #[test]
 fn more_concurrent_range_deletions_than_slots_all_succeed() {
     let cluster = Cluster::single_node();

@@ -104,7 +104,7 @@ fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
     assert!(!again.pids.iter().any(|pid| runs(*pid)), "dev exited before its nodes");
 }
 
-/// This happens when the terminal is paused with Ctrl-S, or when the output goes to a pager.
+/// Output blocks when the terminal is paused with Ctrl-S, or when it goes to a pager.
 #[test]
 fn dev_stops_its_nodes_while_its_output_is_blocked() {
     let _lock = lock_machine();

@@ -1,4 +1,5 @@
-//! A healthy cluster logs no warning, and `status` fails for one whose nodes disagree.
+//! A healthy cluster logs no warning, and `arakoon status` fails for a cluster whose nodes
+//! disagree.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -57,8 +58,8 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     std::fs::rename(&copy, cluster.dir(1)).expect("rename the path");
     cluster.start_node(1);
     cluster.start_node(2);
-    // The copy has also forgotten a ballot. Electing a higher one keeps n1 from deposing the new
-    // master.
+    // The old copy has also forgotten a ballot. Force elections until the ballot is higher, so that
+    // n1 cannot depose the new master.
     for member_id in [1, 2, 1, 2] {
         set(&cluster, "b");
         cluster.stop(member_id);

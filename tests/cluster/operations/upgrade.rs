@@ -26,7 +26,8 @@ fn wait_for_status(cluster: &Cluster, text: &str) {
     });
 }
 
-/// A cluster that the released program has bootstrapped, and a counter in it.
+/// A cluster that was bootstrapped by an earlier release, with a counter key that detects lost
+/// writes.
 struct Upgrading {
     cluster: Cluster,
     released: PathBuf,
@@ -80,8 +81,8 @@ fn a_new_cluster_has_the_highest_version() {
 #[test]
 fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     let Some(mut it) = Upgrading::start() else { return };
-    // The master goes last, as the manual says. It dies each time, so that each version takes over
-    // from the other.
+    // Upgrade the master last, as the manual says. Kill the master in each iteration, so that each
+    // version takes over from the other.
     for _ in 0..3 {
         let old = |member_id: &usize| it.cluster.program(*member_id) == it.released;
         let master = it.cluster.master();
@@ -106,8 +107,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
 fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let Some(mut it) = Upgrading::start() else { return };
     let report = eventually("a report", || it.cluster.report(0));
-    // A cluster of version 0 moves to version 1 with its last old node, so only the others can go
-    // back.
+    // A cluster of version 0 moves to version 1 as soon as its last node is upgraded. Leave one
+    // node on the old release, so that the others can still be rolled back.
     let is_version_0 = !report.has("cluster_identity");
     let upgraded = if is_version_0 { 0..2 } else { 0..3 };
     it.roll(upgraded.clone(), program());

@@ -10,8 +10,8 @@ use test_support::{Client, Cluster, env_number, eventually};
 
 use crate::load::Load;
 
-/// The documented gap is 50 ms, and the rest is a margin for a busy machine. The bound is far below
-/// the lease, so it shows that the lease was released.
+/// The longest allowed pause in writes during a handover: the documented 50 ms, plus a margin for a
+/// busy machine. It is far below the lease duration, which shows that the lease was released.
 const GAP_MAX: Duration = Duration::from_millis(250);
 
 #[test]

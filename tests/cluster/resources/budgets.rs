@@ -1,4 +1,5 @@
-//! Heavy commands of many clients at once, and data that cluster version 1 wrote without a guard.
+//! Expensive commands from many clients at once, and data that cluster version 1 wrote without
+//! checking limits.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -16,8 +17,8 @@ fn call(client: &mut Client, line: &str) -> Reply {
     client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply")
 }
 
-/// Together the transactions need many times the budget of one entry, so most are deferred at least
-/// once.
+/// Together the transactions need far more work than one log entry may do, so most are deferred to
+/// a later entry at least once.
 #[test]
 fn concurrent_transactions_get_the_results_that_each_gets_alone() {
     let cluster = Cluster::start_with("lease = \"2s\"");

@@ -120,8 +120,8 @@ fn a_header_alone_takes_no_memory() {
 /// Raises the open file limit, and returns how many connections this process and a node can have.
 fn connections() -> usize {
     const WANTED: u64 = 10_000;
-    // This is more than a node reserves for itself, so it accepts all connections and those of the
-    // load.
+    // File descriptors to leave unused. This is more than a node reserves for itself, so the node
+    // accepts all of the test's connections, including those of the write load.
     const OTHER_FILES: u64 = 900;
     let limit = getrlimit(Resource::Nofile);
     let raised = limit.maximum.unwrap_or(WANTED + OTHER_FILES).min(WANTED + OTHER_FILES);

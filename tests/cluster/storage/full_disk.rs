@@ -124,8 +124,8 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
     drop(disk);
 }
 
-/// Each node reserves space for flushing its own memtables, but all nodes fill the same disk. Rows
-/// that do not fit stay in memory.
+/// Each node reserves space for flushing its own memtables, but all nodes fill the same disk. Data
+/// that cannot be flushed stays in memory.
 #[test]
 fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
     let Some(disk) = SmallDisk::mount(1024) else { return };

@@ -36,7 +36,7 @@ impl Client {
         self.ask(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>())
     }
 
-    /// Sends such a command with further arguments, and returns its reply.
+    /// Like `run`, but appends the arguments in `more` to the command.
     pub fn run_with(&mut self, line: &str, more: &[impl AsRef<[u8]>]) -> Reply {
         let words = line.split(' ').map(str::as_bytes).chain(more.iter().map(AsRef::as_ref));
         self.ask(&words.collect::<Vec<_>>())
@@ -47,7 +47,7 @@ impl Client {
         arakoon::keyspace::verify(&self.node.0.lock().rows).expect("the rows are consistent");
     }
 
-    /// Sends a pipeline. Returns the submissions that it produced, and the replies.
+    /// Sends a pipeline. Returns the writes that the session submitted to the log, and the replies.
     pub fn send(&mut self, requests: Vec<Request>) -> (Vec<ClientSubmission>, Vec<Reply>) {
         let (mut requests, mut out) = (VecDeque::from(requests), BytesMut::new());
         let mut submissions = Vec::new();
@@ -71,7 +71,8 @@ impl Client {
     }
 }
 
-/// Runs one step of a session. A long read runs immediately on this thread.
+/// Lets a session process its pending requests once. An expensive read, which the server would move
+/// to another thread, runs on this thread.
 pub fn turn(
     session: &mut Session,
     requests: &mut VecDeque<Request>,

@@ -11,9 +11,9 @@ pub struct MapRows {
     rows: BTreeMap<Bytes, Bytes>,
     /// The index of the last applied entry.
     pub index: Option<u64>,
-    /// The undo log of the open parts: each changed row with its old value, in order.
+    /// The undo log of the open savepoints: each changed row with its old value, in order.
     replaced: Vec<(Bytes, Option<Bytes>)>,
-    /// The offset in `replaced` at which each open part begins.
+    /// The offset in `replaced` at which each open savepoint begins.
     parts: Vec<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! A fake single-node backend without a log. It applies each submission immediately.
+//! A fake single-node backend without a log. It applies each submitted write immediately.
 
 use arakoon::command::apply::{Mode, apply_batch_as};
 use arakoon::command::{Replies, batch};
@@ -30,15 +30,15 @@ pub struct Node {
     pub lease: Option<ClientRefusal>,
     /// If set, writes fail with this error before they are proposed.
     pub write: Option<ClientRefusal>,
-    /// If set, proposed submissions fail with this error.
+    /// If set, writes fail with this error after they are proposed.
     pub outcome: Option<ClientRefusal>,
     /// The handover that a client requested, if any.
     pub hand_over: Option<FailoverRequest>,
-    /// The number of submissions so far.
+    /// The number of times that sessions have submitted writes.
     pub submissions: usize,
     /// The number of views opened so far.
     pub views: usize,
-    /// The number of long reads so far.
+    /// The number of reads so far that were too expensive to run inline.
     pub long_reads: usize,
     /// The index of the newest snapshot.
     pub snapshot_index: u64,
@@ -77,7 +77,8 @@ impl Backend for OneNode {
         let mut node = self.0.lock();
         node.long_reads += 1;
         node.views += 1;
-        // A long read does not hold the lock, because the reader may need it to read the clock.
+        // Release the lock before an expensive read, because the reader may need it to read the
+        // clock.
         let (rows, index) = (node.rows.clone(), node.index);
         drop(node);
         read(&rows);
@@ -204,7 +205,8 @@ impl OneNode {
         ClusterRecord { version, identity, members }.write(&mut self.0.lock().rows);
     }
 
-    /// Applies a clock item, as the master does when one is due.
+    /// Applies a log entry that only advances the log clock and expires keys, as the master does
+    /// periodically.
     pub fn propose_clock(&self) {
         let mut items = BytesMut::new();
         batch::encode_clock(&mut items, batch::EXPIRED_PER_CLOCK_MAX);
@@ -218,7 +220,8 @@ impl OneNode {
         let _ = self.propose(submission);
     }
 
-    /// Applies a submission immediately, in as many entries as its budget requires.
+    /// Applies submitted commands immediately. They are split over several log entries if they
+    /// exceed the work limit of one.
     pub fn propose(
         &self,
         submission: ClientSubmission,

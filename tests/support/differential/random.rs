@@ -423,7 +423,8 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
             key(random, &mut words);
             words.extend([pick(random, INDEXES), pick(random, VALUES)]);
             if let Some(offset) = words.get_mut(2).filter(|offset| offset.len() > 4) {
-                // Between 16 and 512 MiB, our size limit differs from that of Redis.
+                // Avoid offsets between 16 and 512 MiB, which Redis accepts but which exceed our
+                // size limit.
                 *offset = "600000000";
             }
         }
