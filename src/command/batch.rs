@@ -46,16 +46,17 @@ const REAL_TIME: u8 = 8;
 const SEED: u8 = 9;
 const CONFIRM_SKIPS: u8 = 10;
 
-/// The maximum number of expired keys that one `Item::Clock` deletes.
+/// The maximum number of expired keys that one clock operation in the log (`Item::Clock`) deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 
-/// The highest item level that this release can apply. A level is the version of a command's
-/// semantics, recorded with the command in the log. Level 2 adds SET with IFEQ, IFNE, IFDEQ or
-/// IFDNE. Level 3 is [`LEVEL_BOUNDED`].
+/// The highest version of command semantics ("level") that this release can apply. The log records
+/// a level with each command. Level 2 adds SET with IFEQ, IFNE, IFDEQ or IFDNE. Level 3 is
+/// [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
-/// The item level that adds these rules: the size of results is limited (`apply/version_1.rs`),
-/// large key ranges are deleted over several entries, each command of a transaction writes its own
-/// key version, and any error of an assertion rolls back its transaction.
+/// The version of command semantics ("level") that adds these rules: the size of results is limited
+/// (`apply/version_1.rs`), large key ranges are deleted over several log entries, each command of a
+/// transaction writes its own key version, and any error of an assertion rolls back its
+/// transaction.
 pub const LEVEL_BOUNDED: u8 = 3;
 
 /// A key and the version it must still have when the transaction is applied.
@@ -91,7 +92,8 @@ pub enum Item {
         /// The commands, which run in order without interleaving.
         calls: Vec<Call>,
     },
-    /// Advances the log clock to the entry's timestamp, and deletes expired keys.
+    /// Advances the log clock (the replicated time by which keys expire) to the entry's timestamp,
+    /// and deletes expired keys.
     Clock {
         /// The maximum number of keys to delete.
         expired_keys_max: u16,
@@ -100,15 +102,16 @@ pub enum Item {
     Snapshot,
     /// Sets the cluster's identity, members and version.
     Cluster(ClusterRecord),
-    /// Records the offset between the log clock and real time.
+    /// Records the offset between real time and the log clock, the replicated time by which keys
+    /// expire.
     RealTime {
         /// The milliseconds by which the log clock is ahead; negative if it is behind.
         ahead_ms: i64,
     },
-    /// Confirms the commands that a majority skipped after a panic. It also requests a snapshot, so
-    /// that later replays do not run them again.
+    /// Confirms that a majority of nodes skipped the same commands after those commands panicked.
+    /// It also requests a snapshot, so that later log replays do not run the commands again.
     ConfirmSkips {
-        /// See [`crate::keyspace::Skipped::digest`].
+        /// A hash that identifies the skipped commands; see [`crate::keyspace::Skipped::digest`].
         digest: u64,
     },
 }
@@ -117,15 +120,16 @@ pub enum Item {
 /// would diverge from the others if it skipped the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// A newer release wrote this batch format.
+    /// The entry has this format version, which only a newer release knows.
     #[error(
         "the log entry has format version {0}, but this node supports only {VERSION}; upgrade this node"
     )]
     UnknownVersion(u8),
-    /// A newer release wrote this kind of item.
+    /// The entry contains a kind of operation that only a newer release knows.
     #[error("the log entry has an item of unknown kind {0}; upgrade this node")]
     UnknownKind(u8),
-    /// A newer release wrote an item of this level.
+    /// The entry contains a command with this version of semantics ("level"), which only a newer
+    /// release knows.
     #[error(
         "the log entry has an item of level {0}, but this node supports only {LEVEL_MAX}; upgrade this node"
     )]
@@ -135,13 +139,13 @@ pub enum BatchError {
         "the cluster version is {0}, but this node supports only {CLUSTER_VERSION}; upgrade this node"
     )]
     UnknownClusterVersion(u16),
-    /// The bytes are not a valid batch.
+    /// The entry's payload cannot be decoded.
     #[error("the log entry is corrupt: {0}")]
     Damaged(&'static str),
 }
 
-/// Appends the level (the version of the command's semantics) of the next item. Level 1 is the
-/// default and appends nothing.
+/// Appends the level (the version of command semantics) of the next command or transaction. Level 1
+/// is the default and appends nothing.
 pub fn encode_level(out: &mut BytesMut, level: u8) {
     assert!(level <= LEVEL_MAX, "level {level} is above {LEVEL_MAX}");
     if level > 1 {
@@ -151,9 +155,9 @@ pub fn encode_level(out: &mut BytesMut, level: u8) {
 }
 
 /// Appends the random seed for the scripts of the next command or transaction. The master first
-/// tries a script as a read, and the run from the log must reuse that seed. Otherwise a script that
-/// writes with probability p would write with probability p squared, because both runs would have
-/// to decide to write.
+/// tries a script as a read. If the script writes, it runs again from the log, and must reuse that
+/// seed. Otherwise a script that writes with probability p would write with probability p squared,
+/// because both runs would have to decide to write.
 pub fn encode_seed(out: &mut BytesMut, seed: u64) {
     out.put_u8(SEED);
     out.put_u64(seed);
@@ -183,11 +187,11 @@ pub fn encode_transaction<'a>(
     calls.for_each(|(db, args)| put_call(out, db, args));
 }
 
-/// Appends an item that advances the log clock and deletes at most `expired_keys_max` expired keys,
-/// capped at [`EXPIRED_PER_CLOCK_MAX`].
+/// Appends an operation that advances the log clock and deletes at most `expired_keys_max` expired
+/// keys, capped at [`EXPIRED_PER_CLOCK_MAX`].
 pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
     if expired_keys_max >= EXPIRED_PER_CLOCK_MAX {
-        // Cluster version 0 knows only this form.
+        // Nodes at cluster version 0 can decode only this form, which has no explicit limit.
         out.put_u8(CLOCK);
     } else {
         out.put_u8(SHORT_CLOCK);
@@ -200,25 +204,25 @@ pub fn encode_snapshot(out: &mut BytesMut) {
     out.put_u8(SNAPSHOT);
 }
 
-/// Appends a cluster record.
+/// Appends an operation that sets the cluster's identity, members and version.
 pub fn encode_cluster(out: &mut BytesMut, record: &ClusterRecord) {
     out.put_u8(CLUSTER);
     put_string(out, &record.encode());
 }
 
-/// Appends an [`Item::RealTime`].
+/// Appends an [`Item::RealTime`], which records how far the log clock is ahead of real time.
 pub fn encode_real_time(out: &mut BytesMut, ahead_ms: i64) {
     out.put_u8(REAL_TIME);
     out.put_i64(ahead_ms);
 }
 
-/// Appends an [`Item::ConfirmSkips`].
+/// Appends an [`Item::ConfirmSkips`], which confirms the commands that were skipped after a panic.
 pub fn encode_confirm_skips(out: &mut BytesMut, digest: u64) {
     out.put_u8(CONFIRM_SKIPS);
     out.put_u64(digest);
 }
 
-/// Builds the payload of a log entry from `count` items, whose encodings are concatenated in
+/// Builds the payload of a log entry from `count` operations, whose encodings are concatenated in
 /// `items`. `stamp_ms` is the master's time, and `seed` is the source of all randomness in the
 /// entry.
 pub fn seal<B: AsRef<[u8]>>(stamp_ms: u64, seed: u64, count: u32, items: &[B]) -> Bytes {
@@ -258,17 +262,18 @@ fn put_number(out: &mut BytesMut, number: usize) {
 /// A decoder for a batch, which is the payload of one log entry.
 #[derive(Debug)]
 pub struct Batch {
-    /// The master's time when it proposed the batch, as Unix time in milliseconds.
+    /// The master's time when it proposed the log entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
-    /// The source of all randomness in the batch.
+    /// The seed of all random choices that the entry's commands make.
     pub seed: u64,
-    /// The number of items.
+    /// The number of commands, transactions and internal operations in the entry.
     pub count: u32,
     items: Items,
 }
 
 impl Batch {
-    /// Decodes the header. [`Batch::next_item`] then returns the items.
+    /// Decodes the header of a log entry's payload. [`Batch::next_item`] then returns the
+    /// operations.
     pub fn open(batch: &Bytes) -> Result<Batch, BatchError> {
         let mut header = &batch[..];
         match header.first() {
@@ -284,24 +289,26 @@ impl Batch {
         Ok(Batch { stamp_ms, seed, count, items })
     }
 
-    /// Decodes the next item, or returns `None` after the last.
+    /// Decodes the next command, transaction or internal operation, or returns `None` after the
+    /// last.
     pub fn next_item(&mut self) -> Result<Option<Item>, BatchError> {
         self.items.next_item()
     }
 
-    /// Returns the level (the version of the command's semantics) of the most recently decoded
-    /// item.
+    /// Returns the level (the version of command semantics) of the most recently decoded operation.
     pub fn level(&self) -> u8 {
         self.items.level
     }
 
-    /// Returns the script seed of the most recently decoded item; see [`encode_seed`].
+    /// Returns the random seed for the scripts of the most recently decoded operation; see
+    /// [`encode_seed`].
     pub fn script_seed(&self) -> Option<u64> {
         self.items.script_seed
     }
 }
 
-/// A decoder for items without a batch header, as a session encodes them.
+/// A decoder for a sequence of operations without the log entry's header, as a client session
+/// encodes them.
 #[derive(Debug)]
 pub struct Items {
     rest: Bytes,
@@ -311,12 +318,13 @@ pub struct Items {
 }
 
 impl Items {
-    /// Starts decoding `count` items.
+    /// Starts decoding `count` operations.
     pub fn new(items: Bytes, count: u32) -> Items {
         Items { rest: items, left: count, level: 1, script_seed: None }
     }
 
-    /// Decodes the next item, or returns `None` after the last.
+    /// Decodes the next command, transaction or internal operation, or returns `None` after the
+    /// last.
     pub fn next_item(&mut self) -> Result<Option<Item>, BatchError> {
         if self.left == 0 {
             return match self.rest.is_empty() {
@@ -375,7 +383,7 @@ impl Items {
         Ok(Some(item))
     }
 
-    /// Returns the encoded items that follow the first `count`.
+    /// Skips `count` operations and returns the remaining ones, still encoded.
     pub fn skip(mut self, count: u32) -> Result<Bytes, BatchError> {
         for _ in 0..count {
             self.next_item()?;
@@ -410,7 +418,7 @@ impl Items {
         if count > self.rest.len() {
             return Err(BatchError::Damaged("a count exceeds the remaining bytes"));
         }
-        // A corrupt count must not cause an allocation much larger than the batch.
+        // A corrupt count must not cause an allocation much larger than the log entry.
         let mut all = Vec::with_capacity(count.min(1024));
         for _ in 0..count {
             all.push(read(self)?);

@@ -122,7 +122,8 @@ fn rounded(mantissa: u64, lost: bool, exponent: i64) -> f64 {
     if bits < 0 {
         return 0.0;
     }
-    // The high 64 bits are kept, and the low 64 bits decide the rounding.
+    // After the shift, the high 64 bits hold the result's mantissa, and the low 64 bits decide the
+    // rounding.
     let wide = u128::from(mantissa << zeros | u64::from(lost)) << bits;
     let (kept, rest) = ((wide >> 64) as u64, wide as u64);
     let half = 1 << 63;
@@ -166,7 +167,7 @@ mod tests {
             ("0x1p-1074", f64::from_bits(1)),
             ("0x1.8p-1075", f64::from_bits(1)),
             ("0x1.fffffffffffffp1023", f64::MAX),
-            // These are at or just above the midpoint between two numbers.
+            // These inputs are at or just above the midpoint between two adjacent `f64` values.
             ("0x1.00000000000008", 1.0),
             ("0x1.00000000000018", 1.0 + 2.0 * f64::EPSILON),
             ("0x1.000000000000080000001", 1.0 + f64::EPSILON),

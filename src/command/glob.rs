@@ -109,7 +109,7 @@ pub fn literal_prefix(pattern: &[u8]) -> Vec<u8> {
 const NAME_PATTERN_BYTES_MAX: usize = 1024;
 
 /// Returns whether a pattern matches the name of a command, setting, event or cluster. An overlong
-/// pattern matches nothing, because callers try it against many names without a budget.
+/// pattern matches nothing, because callers try it against many names with no limit on CPU time.
 pub fn matches_name(pattern: &[u8], name: &str) -> bool {
     pattern.len() <= NAME_PATTERN_BYTES_MAX && matches(pattern, name.as_bytes())
 }
@@ -183,7 +183,7 @@ mod tests {
         assert!(!matches(pattern.as_bytes(), "a".repeat(10_000).as_bytes()));
     }
 
-    /// A simple recursive matcher to compare with.
+    /// A simple recursive matcher that serves as the reference implementation.
     fn plain(pattern: &[u8], text: &[u8]) -> bool {
         match (pattern, text) {
             ([], _) => text.is_empty(),

@@ -36,8 +36,8 @@ pub fn is_limit_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if PREFIXES.iter().any(|it| text.starts_with(it)))
 }
 
-/// Returns whether a reply may be a limit error, including those of scripts. A script can also
-/// return the same text deliberately.
+/// Returns whether a reply may report one of this server's limits, including the limits on scripts.
+/// The result is not certain, because a script can return the same text deliberately.
 pub fn may_be_limit_error(reply: &Reply) -> bool {
     let of_script =
         ["ERR the script took more than ", "ERR the script's commands wrote more than "];
@@ -46,13 +46,14 @@ pub fn may_be_limit_error(reply: &Reply) -> bool {
 }
 
 /// Returns the error for pipelined writes that were not proposed, because the replies to the
-/// earlier writes of the same submission already take too much memory.
+/// earlier writes in the same pipeline already take too much memory.
 pub fn held_replies_too_large() -> Reply {
     limit_error("the replies to a run of pipelined writes may hold 512 MiB (send fewer at once)")
 }
 
-/// Renumbers the failed command in an error from [`rolled_back`]. `position_of` maps its old
-/// position to the new one, both counted from 0. Other replies stay as they are.
+/// Renumbers the failed command in a transaction's error from [`rolled_back`]. `position_of` maps
+/// the command's old position to its new position, both counted from 0. Other replies are returned
+/// unchanged.
 pub fn reposition(reply: Reply, position_of: impl FnOnce(usize) -> Option<usize>) -> Reply {
     const BEFORE: &str = " the transaction was rolled back at its command ";
     let changed = |text: &str| {
@@ -77,7 +78,8 @@ pub fn too_large_to_restore(limit: &str) -> Reply {
     limit_error(format!("RESTORE accepts at most {limit} (write the value in parts)"))
 }
 
-/// Returns the error for a command or transaction that exceeded its budget.
+/// Returns the error for a command or transaction that exceeded its limit on work, memory or row
+/// size.
 pub fn over_budget(limit: Limit) -> Reply {
     limit_error(match limit {
         Limit::Steps(steps) => format!(
@@ -98,7 +100,7 @@ const TOO_MANY_STEPS: &str =
 const RESULT_TOO_LARGE: &str = "ERR limit exceeded: the result is too large (the limit is 512 MiB, counting 64 \
      bytes for each element); nothing was changed";
 
-/// Returns the error for a read that exceeded the budget of its view.
+/// Returns the error for a read that examined too much data or produced too large a reply.
 pub fn read_exceeded(what: Exceeded) -> Reply {
     Reply::error(match what {
         Exceeded::Steps => TOO_MANY_STEPS,
@@ -106,7 +108,8 @@ pub fn read_exceeded(what: Exceeded) -> Reply {
     })
 }
 
-/// Translates [`read_exceeded`] into the texts of cluster version 1, which has lower limits.
+/// Replaces an error from [`read_exceeded`] with its wording in cluster version 1, which has lower
+/// limits.
 pub fn in_version_1(reply: Reply) -> Reply {
     match &reply {
         Reply::Error(text) if text == TOO_MANY_STEPS => Reply::error(v1_texts::TOO_MANY_STEPS),

@@ -7,15 +7,16 @@ use super::limits::read_exceeded;
 use crate::keyspace::{Exceeded, Keyspace, ReadError, ReadQuota, View};
 use crate::store::StoreError;
 
-/// Runs a read.
+/// The handler of a read command.
 pub type Read = fn(&View, &[Bytes]) -> Result<Reply, StoreError>;
 /// Validates the arguments of a write before it enters the log.
 pub type Check = fn(&[Bytes]) -> Result<(), Reply>;
-/// Runs a write from the log.
+/// The handler of a write command, which every node runs when it applies the log entry.
 pub type Apply = fn(&mut Keyspace, &[Bytes]) -> Result<Reply, StoreError>;
 
-/// Tries a write on a view. Returns its reply if it would change nothing, in which case it need not
-/// enter the log. Returns `None` if it may change something.
+/// Tries a write command on a read-only view of the keyspace. Returns the reply if the command
+/// would change nothing, in which case it need not enter the log. Returns `None` if it may change
+/// something.
 pub type DryRun = fn(&View, &[Bytes]) -> Result<Option<Reply>, Failure>;
 
 /// The result of a command handler.
@@ -24,11 +25,11 @@ pub type Outcome = Result<Reply, Failure>;
 /// The reason why a handler returned early.
 #[derive(Debug)]
 pub enum Failure {
-    /// The command failed with this error and changed nothing. This is the same on every node.
+    /// The command failed with this error and changed nothing. Every node gets the same error.
     Refused(Reply),
     /// The store failed, which stops the node.
     Store(StoreError),
-    /// A read exceeded the budget of its view.
+    /// A read examined too much data or produced too large a reply.
     Exceeded(Exceeded),
 }
 
@@ -56,8 +57,8 @@ impl From<ReadError> for Failure {
 /// The first word of a failed assertion's error.
 pub const ASSERT_FAILED: &str = "ASSERTFAILED";
 
-/// The reply to a PUBLISH that runs from the log. Subscriptions are not replicated, so the
-/// receivers cannot be counted there.
+/// The reply to a PUBLISH that is applied from the log. Subscriptions are not replicated, so the
+/// number of receivers is unknown and is reported as 0.
 pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
 
 /// The error for a command that panicked, or that failed after it had changed something.
@@ -78,14 +79,14 @@ pub fn settle(outcome: Outcome) -> Result<Reply, StoreError> {
     }
 }
 
-/// Runs a read, and counts its reply against the view's budget.
+/// Runs a read command, and counts its reply against the view's limit on reply bytes.
 pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreError> {
     let before = view.left();
     within_quota(read(view, args)?, view, before)
 }
 
-/// Subtracts the size of a reply from `before`, the view's budget before the read. Returns the
-/// reply, or a limit error if the reply is too large.
+/// Subtracts the size of a reply from `before`, the quota that the view had left before the read.
+/// Returns the reply, or a limit error if the reply is too large.
 pub fn within_quota(reply: Reply, view: &View, before: ReadQuota) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
         Err(ReadError::Exceeded(what)) => Ok(read_exceeded(what)),

@@ -131,7 +131,8 @@ pub fn check_command(bytes: usize) -> Result<(), Reply> {
     }
 }
 
-/// The parser of a write that checks nothing before it enters the log.
+/// Returns the arguments unchanged. This is the parser for write commands that need no validation
+/// before they enter the log.
 pub fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     Ok(args)
 }
@@ -188,8 +189,8 @@ impl Time {
         Ok(Time { milliseconds, relative: form.relative })
     }
 
-    /// Returns the expiry time on the log clock. A time at or before the epoch becomes 1, because 0
-    /// means no expiry.
+    /// Returns the absolute expiry time in milliseconds on the replicated clock. A time at or
+    /// before the epoch becomes 1, because 0 means no expiry.
     pub fn deadline_ms(self, clock: LogClock, name: &str) -> Result<u64, Reply> {
         let start_ms = match self.relative {
             true => i64::try_from(clock.now_ms).unwrap_or(i64::MAX),
@@ -201,8 +202,8 @@ impl Time {
     }
 }
 
-/// Takes the value of a time option. The option may be repeated in the same format, and the last
-/// value wins.
+/// Consumes the value of a time option such as EX. The same option may be repeated, and the last
+/// value wins. A different time option than `before` is a syntax error.
 pub fn next_time<'a>(
     options: &mut std::slice::Iter<'a, Bytes>,
     form: TimeFormat,
@@ -223,8 +224,8 @@ pub struct DeadlineOptions<'a> {
 }
 
 impl<'a> DeadlineOptions<'a> {
-    /// Consumes an expiry option and its value. Returns false if `option` is not one, or conflicts
-    /// with KEEPTTL.
+    /// Consumes an expiry option and its value. Returns false if `option` is not an expiry option,
+    /// or conflicts with KEEPTTL.
     pub fn take(
         &mut self,
         option: &Bytes,

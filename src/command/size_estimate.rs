@@ -12,10 +12,12 @@ use super::parse::PAIR_BYTES_LIMIT;
 use super::spec::{Spec, Values};
 use crate::keyspace::{ReadError, View};
 
-/// A submission or entry takes no further commands once their estimates reach this many bytes.
+/// No more commands are added to a log entry, or to a group of pipelined writes, once their
+/// estimated result sizes add up to this many bytes.
 pub const ENTRY_ESTIMATE_MAX: usize = 64 << 20;
 
-/// Returns whether stored values can make the result large.
+/// Returns whether the size of the command's result depends on stored values, and not only on its
+/// arguments.
 pub fn depends_on_values(spec: &Spec, args: &[Bytes]) -> bool {
     spec.cost.depends_on_values(args)
 }
@@ -28,8 +30,8 @@ pub fn of_arguments(spec: &Spec, args: &[Bytes]) -> usize {
 /// Estimates the bytes that a command writes and returns when it runs on this view. Parts that are
 /// about as long as its arguments are not counted. The arity must be valid.
 pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, ReadError> {
-    // Changing a collection rewrites only its key's own row, so the size of the whole collection
-    // counts only if it is copied.
+    // A change to a collection rewrites only the row of its key, not all its elements. The size of
+    // the whole collection therefore counts only if the command copies the collection.
     let copies = (spec.cost.values)(args) == Values::Copied;
     let size = |key: &Bytes| -> Result<usize, ReadError> {
         let Some(stored) = view.find(key)? else { return Ok(0) };
@@ -51,13 +53,14 @@ pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, Read
     Ok(stored.max(of_arguments(spec, args)))
 }
 
-/// Returns the worst case of [`of_values`], for when no view is available.
+/// Returns the largest possible result of [`of_values`], for callers that cannot read the stored
+/// values.
 pub fn worst(spec: &Spec, args: &[Bytes]) -> usize {
     if depends_on_values(spec, args) { PAIR_BYTES_LIMIT } else { of_arguments(spec, args) }
 }
 
-/// Returns the estimated reply size of a read of many keys or a range, for when the read runs from
-/// the log. Returns 0 for other commands.
+/// Returns the estimated reply size of a command that reads many keys or a key range, for use when
+/// the read is part of a log entry. Returns 0 for other commands.
 pub fn of_multi_key_read(spec: &Spec, args: &[Bytes]) -> usize {
     if (spec.cost.values)(args) == Values::Many { ENTRY_ESTIMATE_MAX } else { 0 }
 }

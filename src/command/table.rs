@@ -67,7 +67,7 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
     files.into_iter().flatten()
 }
 
-/// Returns all specs, with each container followed by its subcommands.
+/// Returns all command specs, with each parent command followed by its subcommands.
 pub fn all_with_subcommands() -> impl Iterator<Item = &'static Spec> {
     all().flat_map(|spec| std::iter::once(spec).chain(spec.more.subcommands))
 }
@@ -78,8 +78,8 @@ const NAME_BYTES_MAX: usize = 24;
 /// probe sequences are short.
 const SLOTS: usize = 1024;
 
-/// The lookup structure. A command's index is its slot, and the indexes of subcommands follow the
-/// last slot.
+/// The index of commands by name. A command's numeric index is its position in `slots`, and
+/// subcommands are numbered from `SLOTS` on.
 struct Lookup {
     /// A hash table by name, with linear probing.
     slots: Box<[Option<&'static Spec>]>,
@@ -126,15 +126,16 @@ pub fn find_with_index(name: &[u8]) -> Option<(usize, &'static Spec)> {
     None
 }
 
-/// Returns the index of a call's subcommand, or `index` if it has none. `index` and `spec` may be
-/// those of the container or already those of the subcommand.
+/// Returns the table index of a call's subcommand, or `index` if the call has no subcommand.
+/// `index` and `spec` may describe either the parent command or the subcommand itself.
 pub fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     let asked = spec.of_call(args);
     if std::ptr::eq(asked, spec) {
         return index;
     }
     let subcommands = &LOOKUP.get_or_init(build_lookup).subcommands;
-    // Compare by name, because the call may use a variant of the subcommand's spec.
+    // Compare by name, not by address, because some arguments select an alternative spec of the
+    // same subcommand.
     let at = subcommands.iter().position(|it| it.name == asked.name);
     at.map_or(index, |at| SLOTS + at)
 }
@@ -148,7 +149,7 @@ pub fn at(index: usize) -> Option<&'static Spec> {
     }
 }
 
-/// Returns the number of indexes, including unused ones.
+/// Returns the exclusive upper bound of the command indexes. Not every index below it is in use.
 pub fn index_count() -> usize {
     SLOTS + LOOKUP.get_or_init(build_lookup).subcommands.len()
 }

@@ -21,8 +21,8 @@ pub struct ClientMode {
     pub in_transaction: bool,
 }
 
-/// The node's settings and state that admission checks. Each method is called only for the commands
-/// that depend on it.
+/// The node's settings and state that decide whether a client may run a command. Each method is
+/// called only for the commands that depend on it.
 pub trait NodePolicy {
     /// Returns whether the configuration lets this client use DEBUG.
     fn allows_debug(&self) -> bool;

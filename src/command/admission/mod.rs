@@ -72,7 +72,7 @@ pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Reje
 
 /// A request that [`admit`] has refused.
 pub struct Rejection<'a> {
-    /// The request with its command; `None` if no command has that name.
+    /// The request and its command spec, or `None` if the command name is unknown.
     pub call: Option<Resolved<'a>>,
     /// The check that failed.
     pub reason: Reason,
@@ -83,19 +83,21 @@ pub struct Rejection<'a> {
 /// Why a request was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// No command has this name, or a script calls one that the cluster version does not have yet.
+    /// No command has this name, or a script calls a command that is newer than the cluster
+    /// version.
     Unknown,
     /// The number of arguments is wrong, or the subcommand does not exist.
     Malformed,
     /// The client is a RESP2 subscriber, which may use only a few commands.
     Subscribed,
-    /// The origin may not call this command.
+    /// The client or script is not allowed to call this command.
     Forbidden,
     /// The call needs this cluster version, which the cluster has not reached.
     NeedsVersion(u16),
 }
 
-/// A request whose command is known. It describes the call, but cannot run it.
+/// A request whose command spec has been found. It cannot be run until it has passed the checks in
+/// `admit`.
 #[derive(Clone, Copy)]
 pub struct Resolved<'a> {
     spec: &'static Spec,
@@ -119,7 +121,7 @@ impl<'a> Resolved<'a> {
         Some(Resolved { spec: command.of_call(args), table_index, args })
     }
 
-    /// Returns the spec of the call: that of its subcommand, if it names one.
+    /// Returns the spec of the command, or of its subcommand if the call names a subcommand.
     pub fn spec(&self) -> &'static Spec {
         self.spec
     }
@@ -134,21 +136,21 @@ impl<'a> Resolved<'a> {
         self.table_index
     }
 
-    /// Returns the index under which statistics count the call. Subcommands have their own.
+    /// Returns the index of this call in the command statistics. Each subcommand has its own index.
     pub fn stats_index(&self) -> usize {
         let index = self.table_index;
         table::at(index).map_or(index, |command| table::index_of_call(index, command, self.args))
     }
 }
 
-/// A call that has passed [`admit`].
+/// A call that has passed the checks in [`admit`] and may be run.
 #[derive(Clone, Copy)]
 pub struct Admitted<'a>(Resolved<'a>);
 
-/// How to run an admitted call.
+/// How to run a call that has passed the checks in `admit`.
 #[derive(Clone, Copy)]
 pub enum Action {
-    /// Run this function on a view.
+    /// A read command: run this handler on a read-only view of the keyspace.
     Read(Read),
     /// Check the arguments, then apply the call from the log.
     Write {
@@ -171,7 +173,8 @@ impl<'a> Admitted<'a> {
         }
     }
 
-    /// Returns the function that tries a write on a view, if the command has one.
+    /// Returns the function that checks whether this write would change nothing, if the command has
+    /// such a function.
     pub fn dry_run(&self) -> Option<DryRun> {
         self.spec.more.dry_run
     }
@@ -211,7 +214,8 @@ impl<'a> Deref for Admitted<'a> {
     }
 }
 
-/// An admitted call that is kept for later: in a transaction, or for a blocked client.
+/// A validated call that owns its arguments, so that it can be queued in a transaction or kept for
+/// a blocked client.
 pub struct OwnedCall {
     spec: &'static Spec,
     table_index: usize,

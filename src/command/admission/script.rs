@@ -56,7 +56,8 @@ pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(),
 }
 
 /// Refuses a command or option that is newer than the cluster version, with the error that an older
-/// node gives. Scripts exist since version 1, so only later additions are affected.
+/// node returns. Scripts were introduced in cluster version 1, so only commands and options added
+/// after that version are affected.
 fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (Reason, Reply)> {
     if (mode.is_at_least)(CLUSTER_VERSION) || plants(Bug::ScriptBypassesVersionGate) {
         return Ok(());

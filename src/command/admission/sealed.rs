@@ -1,7 +1,9 @@
-//! A wrapper that keeps a command's function from being called without admission.
+//! A wrapper that prevents calling a command's handler before the request has passed the checks in
+//! `admit`.
 
-/// A function in a command spec. Any module can create one, but only
-/// [`Admitted::action`](super::Admitted::action) can take the function out.
+/// A command handler in a command spec. Any module can wrap a handler, but only
+/// [`Admitted::action`](super::Admitted::action) can unwrap it, so no caller can bypass the request
+/// checks.
 #[derive(Clone, Copy)]
 pub struct Sealed<F>(pub(super) F);
 

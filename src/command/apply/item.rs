@@ -1,9 +1,9 @@
 //! Applies a client's command or transaction atomically, from cluster version 2 on.
 //!
-//! Each item has its own budget, and its changes can be undone. It is rolled back if it hits a
-//! limit, if an assertion in it fails, or if a command breaks the rule that an error changes
-//! nothing. Reads inside a transaction can hit a limit, so every node runs them, even if no client
-//! waits for their replies.
+//! Each command or transaction has its own budget of work and memory. It is rolled back if it hits
+//! a limit, if an assertion in it fails, or if a command returns an error after changing data.
+//! Reads inside a transaction can hit a limit, so every node runs them, even if no client waits for
+//! their replies.
 
 use resp::Reply;
 
@@ -20,12 +20,13 @@ use crate::keyspace::{ITEM_BYTES_MAX, Limit};
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::store::StoreError;
 
-/// The fixed cost, in budget steps, of loading function libraries. Their code runs while the
-/// command is parsed, where the budget cannot measure it.
+/// The fixed amount of work charged for loading function libraries, in steps (a step is one row or
+/// 8 KiB of data). Library code runs while the command is parsed, where its work cannot be
+/// measured.
 const LIBRARY_LOAD_STEPS: u64 = 40_000;
 
 /// `Ok` holds the reply of a command or transaction whose changes are kept. `Err` holds the error
-/// of one that must be rolled back.
+/// reply if the changes must be rolled back.
 type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
@@ -116,14 +117,15 @@ impl Applying<'_> {
         }
         panic_if_planted(&call.args);
         if let Some(removal) = keyspace.take_replies_later() {
-            // `item` is a placeholder; the loop over the entry sets the real position.
+            // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the position in
+            // the log entry.
             self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
         }
         // As in Redis, a script keeps what it wrote before it raised an error.
         let must_not_fail = keyspace.changes() != changes && !is_script;
         Ok(match self.enforce_limits(result, is_script)? {
             Ok(Reply::Error(text)) if must_not_fail => {
-                tracing::error!(command = spec.name, error = %text, "command failed after a change and was rolled back; please report this bug");
+                tracing::error!(command = spec.name, error = %text, "a command returned an error after changing data, so its changes were rolled back; please report this bug");
                 Err(Reply::error(FAILED_AFTER_CHANGE))
             }
             Ok(reply) if spec.is_assertion() => Ok(reply),
@@ -131,7 +133,8 @@ impl Applying<'_> {
         })
     }
 
-    /// Counts a reply against the budget, and turns any limit that the command hit into a rollback.
+    /// Counts a reply against the memory budget. Returns an inner `Err`, which causes a rollback,
+    /// if the command hit any limit.
     fn enforce_limits(
         &self,
         result: Result<Reply, StoreError>,

@@ -1,12 +1,12 @@
 //! Applies a log entry to the keyspace.
 //!
-//! The result depends only on the entry and the rows, so it is the same on every node. A command's
-//! error is an ordinary reply. `item.rs` runs one command or transaction, and `version_1.rs` does
-//! so for older cluster versions.
+//! The result depends only on the entry and the stored rows, so it is the same on every node. A
+//! command's error is an ordinary reply. `item.rs` runs one command or transaction, and
+//! `version_1.rs` does so for older cluster versions.
 //!
-//! An entry keeps all its changes and replies in memory until it ends. Once its items have used up
-//! the entry's budget, the remaining items are deferred: they do not run, and the master proposes
-//! them again. This bounds memory, and no item fails because of another.
+//! All changes and replies of an entry stay in memory until the entry is fully applied. Once the
+//! entry's budget is used up, its remaining commands are deferred: they do not run, and the master
+//! proposes them again. This bounds memory, and no command fails because of another.
 
 mod item;
 mod version_1;
@@ -29,20 +29,21 @@ use crate::keyspace::{
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// The number of rows that one `Item::Clock` examines to continue the deletion of large key ranges.
-/// This is about a millisecond of work. All nodes must use the same value.
+/// Large key ranges are deleted in the background, and each clock operation in the log
+/// (`Item::Clock`) examines this many of their rows. This is about a millisecond of work. All nodes
+/// must use the same value.
 pub const REMOVED_PER_CLOCK_MAX: usize = 250;
 
-/// The approximate number of rows that are prefetched into the processor's caches together. They
-/// fill only a small part of the caches, and a larger number is no faster.
+/// The approximate number of rows that are prefetched into the CPU caches together. They fill only
+/// a small part of the caches, and prefetching more rows is no faster.
 const PREFETCH_ROWS: usize = 64;
 
 /// The replies and side effects of an applied entry.
 #[derive(Debug, PartialEq)]
 pub struct Effects {
-    /// One reply for each item (command, transaction or internal operation) that was not deferred.
-    /// A transaction's reply is an array, `NullArray` if a watched key changed, or the error that
-    /// rolled it back. Internal operations reply OK.
+    /// One reply for each command, transaction or internal operation that ran; those deferred to a
+    /// later entry have no reply. A transaction's reply is an array, `NullArray` if a watched key
+    /// changed, or the error that rolled it back. Internal operations reply OK.
     pub replies: Vec<Reply>,
     /// The range deletions that continue in later entries, so that their replies are not known yet.
     /// They are in the order of the entry's commands.
@@ -52,7 +53,7 @@ pub struct Effects {
     pub removal_ended: bool,
     /// Whether the state after this entry must be frozen and written as a snapshot.
     pub snapshot_requested: bool,
-    /// The log clock after the entry, as Unix time in milliseconds.
+    /// The replicated clock after the entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
     /// A lower bound on when the next key expires or a range deletion must continue. The master
     /// proposes an `Item::Clock` at that time to do this work. `None` means that nothing is
@@ -62,7 +63,7 @@ pub struct Effects {
     pub expired_keys: usize,
     /// The number of hash fields that were deleted because they had expired.
     pub expired_fields: usize,
-    /// The number of other changes to keys.
+    /// The number of changes to keys, not counting deletions due to expiry.
     pub changes: u64,
     /// How far the log clock is known to be ahead of real time, in milliseconds.
     pub ahead_ms: i64,
@@ -106,18 +107,19 @@ pub enum ApplyError {
     /// The entry is corrupt, or has a format that this node does not know.
     #[error(transparent)]
     Batch(#[from] BatchError),
-    /// A newer release wrote a command to the log that this one does not have.
+    /// A newer release wrote a command to the log that this release does not support.
     #[error(
         "the log contains the command '{0}', which this release does not support; upgrade this node"
     )]
     UnknownCommand(String),
-    /// Below cluster version 2, a command returned an error after it had changed something. This
-    /// happens on every node alike. Making every command undoable would slow all of them down, so
-    /// the caller instead applies the entry again to the previous rows with
+    /// Below cluster version 2, a command returned an error after it had changed data. Every node
+    /// gets the same error. Making every command undoable would slow all commands down, so the
+    /// caller instead discards the changes and applies the entry again with
     /// [`Mode::undo_each_command`].
     #[error("the command '{0}' returned an error after it had changed data")]
     FailedAfterChange(&'static str),
-    /// The code around the commands panicked, so there is no command to skip.
+    /// Applying the entry panicked outside of any command, so skipping a command cannot avoid the
+    /// panic.
     #[error("applying entry {0} panicked outside of any command")]
     Panicked(u64),
 }
@@ -179,8 +181,8 @@ pub fn apply_batch_as(
     apply_batch_observed(index, batch, rows, mode, &|_| (), &Progress::default())
 }
 
-/// Lets the caller find the command or transaction that panicked, and apply the entry again without
-/// it.
+/// Lets the caller find the command or transaction that panicked, and apply the log entry again
+/// while skipping that command or transaction.
 #[derive(Debug, Default)]
 pub struct Progress {
     /// The position in the entry of the command or transaction that is running.
@@ -216,7 +218,7 @@ pub fn apply_batch_observed(
         held_bytes: 0,
         shared: SharedBudget::new(undo_each_command),
     };
-    // Cap the preallocation. A `Reply` takes more memory than the smallest encoded item, so a
+    // Cap the preallocation. A `Reply` takes more memory than the smallest encoded operation, so a
     // corrupt count could otherwise allocate far more than the entry's size.
     let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
     let mut snapshot_requested = false;
@@ -329,7 +331,8 @@ struct NextItem {
 }
 
 impl Next {
-    /// Decodes the next items and prefetches their keys. Returns false if no item is left.
+    /// Decodes the entry's next operations and prefetches their keys. Returns false if no operation
+    /// is left.
     fn read(&mut self, batch: &mut Batch, keyspace: &mut Keyspace) -> Result<bool, ApplyError> {
         self.rows.clear();
         while self.rows.len() < PREFETCH_ROWS && self.items.len() < PREFETCH_ROWS {
@@ -364,8 +367,9 @@ fn spec_of(call: &Call) -> Option<&'static Spec> {
     Resolved::find(&call.args).map(|call| call.spec())
 }
 
-/// Admits a call from the log. The inner error is the call's reply. An unknown command stops the
-/// node, because other nodes may know it.
+/// Looks up a command from the log and checks its arity. The inner error is the reply for the
+/// client. An unknown command stops this node, because newer nodes may run the command and this
+/// node would diverge.
 fn admit_from_log(call: &Call) -> Result<Result<Admitted<'_>, Reply>, ApplyError> {
     match admit(&call.args, Origin::Log) {
         Err(rejection) if rejection.reason == Reason::Unknown => Err(unknown(call)),
@@ -388,10 +392,10 @@ struct Applying<'a> {
     /// The position of the running command in its transaction.
     part: usize,
     pending_counts: Vec<PendingCount>,
-    /// The bytes of changes and replies that the finished commands and transactions held, including
-    /// those that were rolled back. It counts against the entry's budget.
+    /// The total bytes of changes and replies of the entry's finished commands and transactions,
+    /// including those that were rolled back. It counts against the entry's memory limit.
     held_bytes: u64,
-    /// Used below cluster version 2 only.
+    /// The limits that all commands of the entry share. Used only below cluster version 2.
     shared: SharedBudget,
 }
 

@@ -251,7 +251,7 @@ fn any_line() -> impl Strategy<Value = String> {
     ]
 }
 
-/// Checks the counts in the meta row against the rows themselves.
+/// Checks that the key counts in the metadata row match the stored rows.
 fn check_counts(rows: &Map) {
     let meta = crate::keyspace::Meta::read(rows).unwrap();
     for database in meta.databases {
@@ -309,7 +309,7 @@ proptest! {
     }
 }
 
-/// Applies transactions, each an entry of its own, and returns the last reply.
+/// Applies each transaction as a separate log entry, and returns the last reply.
 fn run(rows: &mut Map, level: u8, transactions: &[&[Vec<Bytes>]], replies: Replies) -> Reply {
     let mut last = Reply::Null;
     for (index, calls) in transactions.iter().enumerate() {
@@ -389,8 +389,8 @@ fn results_that_are_too_large_undo_their_transaction() {
     assert_eq!(crate::keyspace::Meta::read(&rows).unwrap().databases[0].keys, 1);
 }
 
-/// A transaction with a level below 3 was logged by an older release, and must replay as it first
-/// ran.
+/// A transaction whose semantics version ("level") is below 3 was logged by an older release, and
+/// must replay as it first ran.
 #[test]
 fn a_malformed_assertion_rolls_back_only_from_level_3_on() {
     for (level, keys) in [(1, 1), (3, 0)] {

@@ -1,9 +1,9 @@
 //! Applies a client's command or transaction in cluster versions 0 and 1. Old logs replay through
-//! this code, and a cluster uses it until its version is raised, so its effects on the rows must
+//! this code, and a cluster uses it until it is upgraded, so its effects on the stored rows must
 //! never change.
 //!
-//! The items of an entry share one budget here, and a read that exceeds it does not roll its
-//! transaction back.
+//! Here all commands of a log entry share one budget, and a read that exceeds the budget does not
+//! roll its transaction back.
 
 use resp::Reply;
 
@@ -23,9 +23,9 @@ use crate::planted::panic_if_planted;
 
 /// The limit on the results of one transaction, in bytes.
 const TRANSACTION_RESULTS_MAX: usize = 512 << 20;
-/// The limit, in bytes, on the total results of an entry's commands and transactions of level
-/// [`LEVEL_BOUNDED`] or higher. One that would exceed the limit is refused. All nodes must use the
-/// same value.
+/// The limit, in bytes, on the total size of the results in one log entry. It covers only commands
+/// logged with semantics version [`LEVEL_BOUNDED`] or higher. A command or transaction that would
+/// exceed the limit is refused. All nodes must use the same value.
 const RESULTS_MAX: usize = TRANSACTION_RESULTS_MAX + ENTRY_ESTIMATE_MAX;
 /// The limit on the replies to the reads of one transaction, in bytes.
 const TRANSACTION_REPLY_BYTES_MAX: u64 = 64 << 20;
@@ -35,8 +35,8 @@ const ENTRY_REPLY_BYTES_MAX: u64 = 512 << 20;
 const TRANSACTION_STEPS_MAX: u64 = 100_000;
 /// The number of rows that all reads of one entry may examine.
 const ENTRY_STEPS_MAX: u64 = 200_000;
-/// The number of rows that one assertion may examine before it fails, including those of expired or
-/// deleted keys. All nodes must use the same value.
+/// The number of rows that one assertion may examine before it fails, including the rows of expired
+/// or deleted keys. All nodes must use the same value.
 const ASSERTION_STEPS_MAX: u64 = 100_000;
 
 const TRY_LATER: &str = "TRYAGAIN the results of the commands that were committed together with this one are \
@@ -47,11 +47,11 @@ const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; noth
 pub(super) struct SharedBudget {
     /// Whether every command can be undone; see [`super::Mode::undo_each_command`].
     undo_each_command: bool,
-    /// The remaining budget for the reads of all transactions. It is counted only on a node that
-    /// needs the replies.
+    /// The rows and reply bytes that the reads in this entry's transactions may still use. Only a
+    /// node that has to reply to clients tracks this quota.
     read_budget: ReadQuota,
-    /// The total size, in bytes, of the results of the commands of level [`LEVEL_BOUNDED`] or
-    /// higher. It is the same on every node.
+    /// The total size, in bytes, of the results so far of the commands logged with semantics
+    /// version [`LEVEL_BOUNDED`] or higher. It is the same on every node.
     results: usize,
 }
 
@@ -191,19 +191,21 @@ impl Applying<'_> {
                     let reply = apply(keyspace, &call.args);
                     (self.on_script)(None);
                     let reply = reply?;
-                    // The size of a script's result is known only after the script has run, so it
-                    // can only cause later commands to be refused.
+                    // The size of a script's result is known only after the script has run, so the
+                    // size limit cannot refuse the script itself, only later commands.
                     self.shared.results +=
                         reply.memory_bytes() + keyspace.take_script_bytes() as usize;
-                    // A script may return an error after a change, so that is not checked here. The
-                    // script host checks each command that the script calls instead.
+                    // Unlike other commands, a script may return an error after changing data, so
+                    // that case is not checked here. Each command that the script calls is checked
+                    // instead.
                     return Ok(CommandResult::Replied(reply));
                 }
                 let changes = keyspace.changes();
                 let reply = apply(keyspace, &call.args)?;
                 panic_if_planted(&call.args);
                 if let Some(removal) = keyspace.take_replies_later() {
-                    // `item` is a placeholder; the loop over the entry sets the real position.
+                    // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the
+                    // position in the log entry.
                     self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
                 }
                 match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {

@@ -138,7 +138,8 @@ fn list(view: &View, range: &KeyRange, options: &[Bytes]) -> Outcome {
         if with_values {
             found.push(match header.kind {
                 Type::String => Reply::Bulk(value.clone()),
-                // Values of other types must be read with their own commands.
+                // WITHVALUES returns only string values. Other types must be read with their own
+                // commands.
                 _ => Reply::Null,
             });
         }

@@ -9,17 +9,18 @@ const LOADED_BYTES_MAX: u64 = 64 << 20;
 /// The estimated overhead of a loaded member, in bytes.
 const MEMBER_BYTES: u64 = 64;
 
-/// The union of several sets or sorted sets, for membership tests.
+/// The union of several sets or sorted sets, for the membership tests of SDIFF and ZDIFF.
 ///
-/// An input that is no larger than the first is loaded once, so that many small inputs cost the sum
-/// of their sizes. A larger one is searched for each member of the first.
+/// An input that is no larger than the command's first set is loaded into memory once, so that many
+/// small inputs cost only the sum of their sizes. A larger input stays in the store and is queried
+/// for each member of the first set.
 pub struct Excluded<'v, 'a> {
     loaded: std::collections::HashSet<Bytes>,
     searched: Vec<Elements<'v, 'a>>,
 }
 
 impl<'v, 'a> Excluded<'v, 'a> {
-    /// Prepares to test `tests` members against the inputs.
+    /// Prepares the inputs for membership tests. `tests` is the expected number of lookups.
     pub fn new(
         inputs: impl IntoIterator<Item = Elements<'v, 'a>>,
         tests: u64,

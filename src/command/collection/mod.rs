@@ -52,7 +52,8 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
     }
 }
 
-/// How much one write may read, and how much it may change or return, in cluster version 1.
+/// The limits of one write command in cluster version 1: the rows that it may examine, and the
+/// bytes that it may change or return.
 pub const V1_WRITE_BUDGET: ReadQuota = ReadQuota { steps: 500_000, reply_bytes: 64 << 20 };
 
 /// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster
@@ -77,7 +78,7 @@ impl Default for WorkLimit {
 }
 
 impl WorkLimit {
-    /// Returns a limit of which nothing is used yet.
+    /// Returns a limit with its full quota available.
     pub fn new() -> WorkLimit {
         WorkLimit(V1_WRITE_BUDGET)
     }
@@ -90,7 +91,7 @@ impl WorkLimit {
     }
 }
 
-/// The size of the elements that a pop has collected for its reply.
+/// Tracks the total size of the elements that a pop command has collected for its reply.
 #[derive(Default)]
 pub struct Popped {
     bytes: u64,

@@ -67,7 +67,7 @@ fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
     let milliseconds = (seconds * 1000.0).ceil();
     match milliseconds {
         ..0.0 => Err(Reply::error("ERR timeout is negative")),
-        // 2^63
+        // This bound is 2^63, the smallest value that does not fit in an `i64`.
         9_223_372_036_854_775_808.0.. => Err(Reply::error("ERR timeout is out of range")),
         _ => Ok(milliseconds as u64),
     }
@@ -78,19 +78,19 @@ pub fn check_timeout(argument: &Bytes) -> Result<(), Reply> {
     timeout_ms(argument).map(drop)
 }
 
-/// Returns what `BLPOP key ... timeout` waits for.
+/// Returns the keys and the timeout that `BLPOP key ... timeout` blocks on.
 pub fn keys_and_timeout(args: &[Bytes]) -> Option<Waits<'_>> {
     let (timeout, keys) = args[1..].split_last()?;
     Some(waits(keys, timeout))
 }
 
-/// Returns what `BLMPOP timeout numkeys key ...` waits for.
+/// Returns the keys and the timeout that `BLMPOP timeout numkeys key ...` blocks on.
 pub fn timeout_and_keys(args: &[Bytes]) -> Option<Waits<'_>> {
     let keys = counted_keys(&args[2..]).map_or(&[][..], |(keys, _)| keys);
     Some(waits(keys, &args[1]))
 }
 
-/// Returns what `BLMOVE source destination ... timeout` waits for.
+/// Returns the key and the timeout that `BLMOVE source destination ... timeout` blocks on.
 pub fn source_and_timeout(args: &[Bytes]) -> Option<Waits<'_>> {
     Some(waits(&args[1..2], args.last()?))
 }

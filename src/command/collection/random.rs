@@ -34,7 +34,7 @@ impl Sample {
         Ok(Sample::of(count))
     }
 
-    /// Interprets a count. A negative one allows repetitions.
+    /// Interprets a count argument. A negative count allows repetitions.
     pub fn of(count: i64) -> Sample {
         match count < 0 {
             true => Sample::WithRepeats(count.unsigned_abs()),

@@ -5,8 +5,8 @@ use resp::Reply;
 use super::super::spec::{Begin, Find, KeySpec};
 use super::{pairs, statuses};
 
-/// The legacy description: the positions of the first and last key (negative counts from the end),
-/// and the step.
+/// The key positions as COMMAND INFO described them before Redis 7: the first key, the last key
+/// (negative counts from the end), and the step between keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Positions {
     pub(super) first: i32,
@@ -14,8 +14,8 @@ pub(super) struct Positions {
     pub(super) step: i32,
 }
 
-/// Returns the legacy positions of a command's keys, and whether it has keys that they cannot
-/// describe. Adjacent key specs are merged.
+/// Returns the first key, last key and step that COMMAND INFO reports, and whether the command has
+/// further keys that these three numbers cannot describe. Adjacent key specs are merged.
 pub(super) fn positions(specs: &[KeySpec]) -> (Positions, bool) {
     let mut legacy = Positions::default();
     let mut movable = false;
@@ -42,7 +42,7 @@ pub(super) fn describe(spec: &KeySpec) -> Reply {
         Begin::Keyword { word, start } => {
             ("keyword", pairs([("keyword", Reply::bulk(word)), ("startfrom", integer(start))]))
         }
-        // Redis' key specs cannot express these.
+        // Redis' key specs cannot express these ways of locating keys.
         Begin::Derived | Begin::Option { .. } => ("unknown", pairs([])),
     };
     let (find, found) = match spec.find {

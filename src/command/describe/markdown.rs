@@ -82,7 +82,8 @@ pub fn page(examples: &str) -> String {
     page + &format!("{EXAMPLES_INTRODUCTION}\n```text\n{examples}```\n")
 }
 
-/// Returns the kinds that calls of a command can have, separated by commas.
+/// Returns which of `read`, `write` and `local` apply to a command, its subcommands and its
+/// options, separated by commas.
 fn kinds(command: &Spec) -> String {
     let subcommands = command.more.subcommands;
     let specs = if subcommands.is_empty() { std::slice::from_ref(command) } else { subcommands };

@@ -75,7 +75,7 @@ fn list(rest: &[Bytes]) -> Reply {
         _ => return SYNTAX,
     };
     match () {
-        // There are no modules.
+        // This server does not support Redis modules.
         () if is(by, "MODULE") => Reply::Array(Vec::new()),
         () if is(by, "ACLCAT") => {
             list_category(&String::from_utf8_lossy(value).to_ascii_lowercase())

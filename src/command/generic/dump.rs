@@ -51,8 +51,8 @@ pub static COMMANDS: &[Spec] = &[
 /// The highest RDB version that RESTORE accepts in cluster version 0.
 const V0_RDB_VERSION_MAX: u16 = 12;
 
-/// The decoding rules before cluster version 2. Those versions had no limit on elements, and their
-/// entries must replay unchanged.
+/// The RDB decoding rules before cluster version 2. Those versions had no limit on the number of
+/// elements, and their log entries must replay unchanged.
 const RULES_BEFORE_V2: Rules = Rules { elements_max: u64::MAX, reads_new_streams: false };
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
@@ -126,8 +126,8 @@ fn load(dump: &Bytes, is_at_least: impl Fn(u16) -> bool) -> Result<Value, Reply>
     }
 }
 
-/// Returns a limit error, or Redis' error for a payload that cannot be read, followed by the
-/// reason.
+/// Converts an RDB decoding error to a reply: a limit error if the payload is too large, and
+/// otherwise Redis' "Bad data format" error followed by the reason.
 fn decode_error_reply(error: DecodeError) -> Reply {
     let reason = match error {
         DecodeError::Format => "the payload is truncated or malformed".to_owned(),
@@ -194,7 +194,8 @@ impl<'a> RestoreCall<'a> {
         Ok(match time_ms {
             0 => 0,
             time_ms if self.absolute => clock.at_real_ms(time_ms).max(1),
-            // In Redis the sum overflows, which gives a time in the past.
+            // If the TTL plus the current time overflows, Redis gets a time in the past. Return a
+            // past time too.
             time_ms => match time_ms.checked_add(clock.now_ms) {
                 Some(deadline_ms) if deadline_ms <= i64::MAX as u64 => deadline_ms,
                 _ => 1,

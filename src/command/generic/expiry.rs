@@ -270,8 +270,8 @@ fn persist(keyspace: &mut Keyspace, key: &Bytes) -> Outcome {
 const NO_KEY: Reply = Reply::Integer(-2);
 const NO_DEADLINE: Reply = Reply::Integer(-1);
 
-/// Replies with `convert` applied to a key's expiry time, which is in milliseconds on the log
-/// clock.
+/// Replies with `convert` applied to a key's expiry time, which is in milliseconds on the
+/// replicated clock. Replies -2 for a missing key and -1 for a key without expiry.
 fn with_deadline(view: &View, key: &Bytes, convert: impl FnOnce(u64) -> u64) -> Outcome {
     Ok(match view.find(key)? {
         None => NO_KEY,
@@ -304,7 +304,8 @@ fn pexpiretime(view: &View, args: &[Bytes]) -> Outcome {
     with_deadline(view, &args[1], |deadline_ms| clock.real_ms(deadline_ms))
 }
 
-/// Returns the log clock, against which keys expire. Unlike a wall clock, it never goes back.
+/// Returns the log clock, the replicated time by which keys expire. Unlike a wall clock, it never
+/// goes back.
 fn clock(view: &View, _args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(view.clock().now_ms as i64))
 }

@@ -192,7 +192,8 @@ fn type_of(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Simple(stored.map_or("none", |stored| stored.header.kind.name()).into()))
 }
 
-/// With at most this many keys, RANDOMKEY picks one by its rank, so that all are equally likely.
+/// In a database with at most this many keys, RANDOMKEY picks a key by its rank, so that all keys
+/// are equally likely.
 const COUNTED_KEYS_MAX: u64 = 256;
 
 fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
@@ -205,8 +206,8 @@ fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
     }
     let mut skip = random.below(view.keys().clamp(1, COUNTED_KEYS_MAX));
     let mut found = None;
-    // The key count includes expired keys, and few keys may follow a random starting point. If the
-    // scan ends early, the last key that it saw is returned.
+    // The scan can end before it has skipped `skip` keys, because the key count includes expired
+    // keys and the random starting point may be near the end. The last key seen is then returned.
     view.scan(&range, false, &mut |key, _, _| {
         found = Some(Bytes::copy_from_slice(key));
         skip = skip.wrapping_sub(1);
@@ -241,8 +242,8 @@ fn dbsize(view: &View, _: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(view.keys() as i64))
 }
 
-/// Parses ASYNC or SYNC. Both behave the same: the keys disappear at once, and their space is freed
-/// later.
+/// Parses ASYNC or SYNC. Both behave the same: the keys disappear at once, and their disk space is
+/// freed later.
 fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
     match &args[1..] {
         [] => Ok(()),

@@ -120,8 +120,8 @@ const HELP: &[&str] = &[
 
 /// The longest string that Redis stores as `embstr`.
 const EMBEDDED_BYTES_MAX: usize = 44;
-/// The most fields of a `listpack` hash, or members of an `intset`. Sets and sorted sets are a
-/// `listpack` up to a quarter of this.
+/// The maximum number of fields in a `listpack` hash, or of members in an `intset`. Sets and sorted
+/// sets use `listpack` for up to a quarter of this number.
 const LISTPACK_ELEMENTS_MAX: u64 = 512;
 /// The longest element of a `listpack` hash, set or sorted set, in bytes.
 const LISTPACK_ELEMENT_BYTES_MAX: usize = 64;
@@ -178,8 +178,8 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     }
     let (mut short, mut numbers) = (true, kind == Type::Set);
     if elements.count() <= LISTPACK_ELEMENTS_MAX && elements.has_stale_entries() {
-        // Scan in score order, because a page of this sorted set's member index could hold only
-        // stale entries.
+        // This sorted set's index by member name still has entries for deleted members, and a page
+        // of that index might contain no live member. Scan in score order instead.
         elements.scan_scored(0, false, &mut |member, _| {
             short = member.len() <= LISTPACK_ELEMENT_BYTES_MAX;
             Ok(short)

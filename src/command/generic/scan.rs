@@ -75,8 +75,8 @@ pub static COMMANDS: &[Spec] = &[
 /// small where many rows belong to deleted or expired keys.
 const ROWS_MIN: usize = 1000;
 
-/// The progress of a scan. The session replaces the cursor argument with its encoding, or with an
-/// empty string to start a scan.
+/// The state of a SCAN between two pages. The session replaces the client's numeric cursor with the
+/// encoded state, or with an empty string to start a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Position {
     /// The scan resumes after this key. `None` starts at the first key.
@@ -89,8 +89,8 @@ struct Position {
     since: Option<Version>,
 }
 
-/// The maximum length of a scan's upper bound, which is stored for every cursor. If the last key is
-/// longer, it is rounded up to a shorter bound.
+/// The maximum length of a scan's upper bound, which is stored for every cursor. If the database's
+/// last key is longer, the bound is a truncated prefix of that key, rounded up.
 const END_BYTES_MAX: usize = 256;
 
 impl Position {

@@ -167,7 +167,8 @@ impl<'a> Pattern<'a> {
         };
         let (prefix, rest) = (&pattern[..asterisk], &pattern[asterisk + 1..]);
         let arrow = rest.windows(ARROW.len()).position(|bytes| bytes == ARROW);
-        // An arrow at the very end is part of the key name.
+        // A `->` at the very end of the pattern is part of the key name, and does not select a hash
+        // field.
         match arrow.filter(|arrow| arrow + ARROW.len() < rest.len()) {
             Some(arrow) => {
                 let field = Some(&rest[arrow + ARROW.len()..]);
@@ -241,8 +242,8 @@ fn sorted(view: &View, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
     let range = call.range(elements.count() as usize);
     if call.keeps_order && kind == Type::Set && (call.destination.is_some() || view.is_for_script())
     {
-        // A set has no order to keep, so it is sorted as with ALPHA to make the result
-        // deterministic.
+        // BY without `*` keeps the stored order, but a set has no defined order. Sort the set as
+        // with ALPHA to make the stored or script-visible result deterministic.
         (call.keeps_order, call.by_bytes, call.by) = (false, true, None);
     }
     if call.keeps_order {

@@ -71,8 +71,8 @@ impl Point {
         Cell::of(self, STEP_MAX).number() as f64
     }
 
-    /// Returns the centre of the cell with this score. Any score decodes to some position, even one
-    /// that no cell has.
+    /// Returns the centre of the geohash cell with this score. Every score decodes to some
+    /// position, even a score that is not a valid geohash.
     pub fn of_score(score: f64) -> Point {
         let cell = Cell::numbered(truncated(score), STEP_MAX);
         Point {
@@ -275,7 +275,8 @@ impl Area {
         let covered = cell.bounds();
         let mut cells = vec![cell];
         for (east, north) in NEIGHBOURS {
-            // A neighbour is not needed if the area ends inside the centre's cell on that side.
+            // Skip a neighbouring cell if the search area does not extend beyond the centre's cell
+            // in that direction.
             let needless = east < 0 && covered.west < bounds.west
                 || east > 0 && covered.east > bounds.east
                 || north < 0 && covered.south < bounds.south

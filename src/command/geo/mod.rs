@@ -41,7 +41,8 @@ fn coordinates(point: Point) -> Reply {
     Reply::Array(vec![coordinate(point.longitude), coordinate(point.latitude)])
 }
 
-/// Returns the distance function of the view's cluster version.
+/// Returns the distance function for the current cluster version. Before version 2, the distance
+/// between opposite points of the earth can be NaN.
 fn measure(view: &View) -> geohash::Measure {
     if view.is_at_least(V2) { Point::distance } else { Point::distance_or_nan }
 }

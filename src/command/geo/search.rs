@@ -164,7 +164,7 @@ struct Details {
     coordinates: bool,
 }
 
-/// The option syntax of a command.
+/// The family of geo commands being parsed, which determines the options that are accepted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Options {
     /// GEORADIUS and its variants, where the centre and the radius precede the options.
@@ -415,8 +415,8 @@ struct Match {
     metres: f64,
 }
 
-/// Appends the members in this score range that are inside the area, until `found` has `enough` of
-/// them.
+/// Appends the members in this score range that are inside the area, and stops once the length of
+/// `found` reaches `enough`.
 fn find(
     set: &Elements,
     area: &Area,
@@ -476,8 +476,9 @@ fn geosearch(view: &View, args: &[Bytes]) -> Outcome {
 fn search_and_store(keyspace: &mut Keyspace, call: Search) -> Outcome {
     let destination = call.destination.expect("the parser sets this field");
     let found = call.run(&source_view(keyspace))?.into_iter();
-    // Replace a NaN distance in every cluster version. This needs no version check: storing a NaN
-    // score crashed every node of cluster version 1, so no stored result changes.
+    // Replace a NaN distance with half the earth's circumference. This needs no cluster version
+    // check: storing a NaN score crashed every node at cluster version 1, so no stored result
+    // changes.
     let distance = |it: &Match| super::geohash::defined(it.metres) / call.unit;
     let score = |it: &Match| if call.stores_distance { distance(it) } else { it.score };
     let members: Vec<(Bytes, f64)> = found.map(|it| (it.member.clone(), score(&it))).collect();

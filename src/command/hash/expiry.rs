@@ -12,7 +12,7 @@ use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::{Keyspace, Type, View};
 
-/// The spec of HEXPIRE. The other write commands in this module take their defaults from it.
+/// The spec of HEXPIRE, which is also the template for the other write commands in this module.
 const HEXPIRE: Spec = Spec {
     name: "hexpire",
     arity: -6,
@@ -28,7 +28,7 @@ const HEXPIRE: Spec = Spec {
     more: More::NONE,
 };
 
-/// The spec of HTTL. The other read commands in this module take their defaults from it.
+/// The spec of HTTL, which is also the template for the other read commands in this module.
 const HTTL: Spec = Spec {
     name: "httl",
     arity: -5,
@@ -230,7 +230,7 @@ fn persist(keyspace: &mut Keyspace, (key, fields): (&Bytes, &[Bytes])) -> Outcom
 }
 
 /// Builds the reply of HTTL and its variants. `convert` turns each field's expiry time, in
-/// milliseconds on the log clock, into the number to return.
+/// milliseconds on the replicated clock, into the number to return.
 fn with_deadlines(view: &View, args: &[Bytes], convert: impl Fn(u64) -> u64) -> Outcome {
     let (key, fields) = key_and_fields(args)?;
     let Some(hash) = elements(view, key, Type::Hash)? else {

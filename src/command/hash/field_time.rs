@@ -36,7 +36,8 @@ impl FieldTime {
         Ok(FieldTime { milliseconds, relative: form.relative, command })
     }
 
-    /// Returns the expiry time on the log clock. It is at least 1, because 0 means no expiry.
+    /// Returns the absolute expiry time in milliseconds on the replicated clock. It is at least 1,
+    /// because 0 means no expiry.
     pub fn deadline_ms(self, clock: LogClock) -> Result<u64, Reply> {
         let milliseconds = self.milliseconds as u64;
         let deadline_ms = match self.relative {

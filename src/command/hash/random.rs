@@ -20,10 +20,10 @@ pub fn random_fields(
         }
         return Ok(());
     }
-    // Expired fields stay stored until the background expiry deletes them through the log, so a
-    // random position may hold one. Drawing again in that case (rejection sampling) needs few tries
-    // for each field if at most half of the stored fields have expired and at most half of the live
-    // ones are requested.
+    // Expired fields stay stored until background expiry deletes them, so a random position may
+    // hold an expired field. Drawing again in that case (rejection sampling) needs few tries per
+    // field, provided that at most half of the stored fields have expired and at most half of the
+    // live fields are requested.
     let few = match wanted {
         Sample::WithRepeats(_) => true,
         Sample::Distinct(wanted) => wanted <= count / 2,

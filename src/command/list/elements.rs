@@ -226,8 +226,8 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
     if count == 0 {
         return Ok(list.remove_equal(0..length, element)?);
     }
-    // Find the range to remove from. `span` runs from the first match to the last, in positions
-    // counted from the end of the list at which the search starts.
+    // Find the index range that contains the matches to remove. `span` runs from the first match to
+    // the last. Its positions count from the head, or from the tail if `count` is negative.
     let (mut span, mut distance, mut matches) = (0..0, 0, 0);
     list.scan(0, count < 0, &mut |found| {
         if found.name == element {
@@ -246,7 +246,7 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
 }
 
 /// Implements LREM for cluster version 1, which removes the occurrences one at a time and fails if
-/// they exceed its work limit.
+/// their total size exceeds that version's limit for one command.
 fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
     let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
     let (mut found, mut examined, mut work) = (Vec::new(), 0, WorkLimit::new());

@@ -214,7 +214,8 @@ pub(super) fn take(list: &mut Collection, end: End, count: u64) -> Result<Vec<Re
 }
 
 fn pops_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    // A key of another type gives WRONGTYPE without going through the log.
+    // If the key holds another type, return WRONGTYPE here, so that the command need not enter the
+    // log.
     elements(view, &args[1], Type::List)?;
     Ok(all_absent(view, [&args[1]])?.then(|| nothing(args.len() > 2)))
 }

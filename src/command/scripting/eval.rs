@@ -105,14 +105,16 @@ fn cached_script(view: &View, name: &Bytes) -> Result<(Name, Bytes), Failure> {
     Ok((lower, script.ok_or_else(no_script)?))
 }
 
-/// Tries EVAL on a view. Returns `None` if the script writes.
+/// Tries to run EVAL as a read, without going through the log. Returns `None` if the script needs
+/// to write.
 pub(super) fn writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let name = name_of(call.script);
     run_on_view(view, &call.job(&name, call.script, false)?)
 }
 
-/// Tries EVALSHA on a view. Returns `None` if the script writes.
+/// Tries to run EVALSHA as a read, without going through the log. Returns `None` if the script
+/// needs to write.
 pub(super) fn named_writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let (name, script) = cached_script(view, call.script)?;

@@ -1,5 +1,5 @@
-//! Runs the commands that a script calls, either from the log ([`FromLog`]) or on a view
-//! ([`OnView`]).
+//! Runs the commands that a script calls, either while a log entry is applied ([`FromLog`]) or on a
+//! read-only view of the keyspace ([`OnView`]).
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -24,16 +24,16 @@ use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
-/// The number of Lua instructions that a script is charged for each budget step (one row or 8 KiB
-/// of data) of the commands that it calls. A step takes about as long as this many of the slowest
-/// instructions.
+/// The number of Lua instructions that a script is charged for each step of work (one row or 8 KiB
+/// of data) done by the commands that it calls. A step takes about as long as this many of the
+/// slowest Lua instructions.
 pub(super) const STEP_COST: u64 = 25;
-/// The instructions that a scan costs for each row that the script has deleted, because the scan
-/// may have to skip it. Rows that earlier entries deleted are not counted, because their number
-/// differs between nodes.
+/// The number of Lua instructions that a key scan is charged for each row that the script has
+/// deleted, because the scan may have to skip that row's tombstone. Rows deleted by earlier log
+/// entries are not counted, because their number differs between nodes.
 const DELETED_ROW_COST: u64 = 2;
 
-/// Admits a call of a script that runs from the log.
+/// Looks up and validates a command called by a script that is being applied from the log.
 fn admit_from_log<'a>(
     keyspace: &Keyspace,
     args: &'a [Bytes],
@@ -42,7 +42,8 @@ fn admit_from_log<'a>(
     admit(args, Origin::Script(ScriptMode { is_at_least: &is_at_least, is_from_log: true }))
 }
 
-/// Admits a call of a script that runs on a view.
+/// Looks up and validates a command called by a script that runs on a read-only view of the
+/// keyspace.
 fn admit_on_view<'a>(view: &View, args: &'a [Bytes]) -> Result<Admitted<'a>, Rejection<'a>> {
     let is_at_least = |version| view.is_at_least(version);
     admit(args, Origin::Script(ScriptMode { is_at_least: &is_at_least, is_from_log: false }))
@@ -54,14 +55,15 @@ fn is_known(admitted: &Result<Admitted, Rejection>) -> bool {
 
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
-/// Runs a session command for a script. Only commands with the same reply on every node are
-/// supported.
+/// Runs a command that does not use the keyspace, such as PING or TIME, for a script. Only commands
+/// with the same reply on every node are supported.
 fn session_reply(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
     match (command, &args[1..]) {
         (Connection::Ping, []) => Reply::Simple("PONG".into()),
         (Connection::Ping | Connection::Echo, [text]) => Reply::Bulk(text.clone()),
         (Connection::Ping, _) => wrong_arity("ping"),
-        // A script's writes are not known to be on other nodes until it has ended.
+        // WAIT reports 0 replicas, because a script's writes are not known to be on other nodes
+        // until the script has ended.
         (Connection::Wait, [count, timeout_ms]) => match (integer(count), integer(timeout_ms)) {
             (None, _) => NOT_AN_INTEGER,
             (_, None) => Reply::error("ERR timeout is not an integer or out of range"),
@@ -125,7 +127,7 @@ fn read_for_script(
     })
 }
 
-/// The host of a script that is applied from the log.
+/// Executes the commands of a script that is being applied from the log.
 pub(super) struct FromLog<'k, 'a> {
     keyspace: &'k mut Keyspace<'a>,
     read_only: bool,
@@ -160,20 +162,21 @@ impl<'k, 'a> FromLog<'k, 'a> {
         }
     }
 
-    /// Records how many bytes the script wrote. Call this only if the script ended without being
-    /// stopped.
+    /// Records how many bytes the script wrote. Do not call this if the script was aborted by a
+    /// limit or a failure.
     pub(super) fn finish(self) {
         let written = self.limits.written_bytes - self.write_budget.bytes;
         self.keyspace.add_script_bytes(written.max(self.keyspace.held_bytes()));
     }
 
-    /// Returns the failure that stopped the script. It is `None` if the script wrote too much.
+    /// Returns the failure that stopped the script, or `None` if the script was stopped for writing
+    /// too many bytes.
     pub(super) fn take_failure(&mut self) -> Option<Failure> {
         self.failure.take()
     }
 
-    /// Runs a command. From cluster version 2 on, a limit error stops the script, so that all of it
-    /// is undone.
+    /// Runs a command for the script. From cluster version 2 on, a limit error stops the script, so
+    /// that all the script's changes are rolled back.
     fn run_within_limits(&mut self, call: Admitted) -> Result<Reply, Failure> {
         if !self.keyspace.is_at_least(V2) {
             return self.run(call).map(in_version_1);
@@ -274,7 +277,7 @@ impl Host for FromLog<'_, '_> {
     }
 }
 
-/// The reason why the host stopped a script on a view.
+/// The reason why a script that runs on a read-only view was stopped.
 pub(super) enum StopReason {
     /// The script needs to write, so it must run from the log.
     Writes,
@@ -282,7 +285,7 @@ pub(super) enum StopReason {
     Failed(Failure),
 }
 
-/// The host of a script that runs on a view.
+/// Executes the commands of a script that runs on a read-only view of the keyspace.
 pub(super) struct OnView<'v, 'a> {
     view: &'v View<'a>,
     read_only: bool,
@@ -324,7 +327,8 @@ impl<'v, 'a> OnView<'v, 'a> {
             }
             None => run(self.view),
         };
-        // A reply that the script keeps counts as Lua memory, not against the view's budget.
+        // Restore the view's quota of reply bytes. A reply that the script keeps counts against the
+        // Lua memory limit instead.
         self.view.allow(ReadQuota { reply_bytes, ..self.view.left() });
         match self.view.exceeded().map_or(result, |what| Err(Failure::Exceeded(what))) {
             Ok(Some(reply)) | Err(Failure::Refused(reply)) => Ok(reply),
@@ -398,8 +402,8 @@ impl Host for OnView<'_, '_> {
         self.view.seed()
     }
 
-    /// From cluster version 2 on, a limit error stops the script, as it does when the script runs
-    /// from the log.
+    /// Runs a command for the script. From cluster version 2 on, a limit error stops the script,
+    /// just as it does when the script is applied from the log.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
         match self.run(args)? {
             reply if self.view.is_at_least(V2) && is_limit_error(&reply) => {

@@ -1,8 +1,9 @@
 //! Lua scripts: EVAL, its variants and SCRIPT. Function libraries are in `functions`.
 //!
-//! The master first tries a script on a view. If the script writes nothing, that run gives the
-//! reply and the log is not involved. A script that writes becomes one item of the log and runs on
-//! every node. The `lua` module makes its result deterministic.
+//! The master first tries a script on a read-only view of the keyspace. If the script writes
+//! nothing, that execution gives the reply and the log is not involved. A script that writes is
+//! appended to the log as one command and runs on every node. The `lua` module makes its result
+//! deterministic.
 
 mod eval;
 pub mod functions;

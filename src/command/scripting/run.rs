@@ -1,4 +1,5 @@
-//! Runs a script or function under its limits, either from the log or on a view.
+//! Runs a script or function under its resource limits, either while a log entry is applied or on a
+//! read-only view of the keyspace.
 
 use std::cell::RefCell;
 
@@ -11,11 +12,12 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Budget, Exceeded, Keyspace, ReadQuota, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
-/// The number of Lua instructions that count as one step (the work of reading one row) of a view's
-/// budget. A step takes about as long as this many of the fastest instructions.
+/// The number of Lua instructions that count as reading one row against the work limit of a read.
+/// Reading a row takes about as long as this many of the fastest instructions.
 const INSTRUCTIONS_PER_STEP: u64 = 200;
 
-/// The error of EVAL_RO and FCALL_RO for a program that declares flags without `no-writes`.
+/// The error of EVAL_RO and FCALL_RO for a script or function that declares flags without
+/// `no-writes`.
 pub(super) const MAY_WRITE: &str =
     "ERR Can not execute a script with write flag using *_ro command.";
 
@@ -32,7 +34,7 @@ pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
     result
 }
 
-/// A program with its keys and arguments.
+/// A script or function to run, with its keys and arguments.
 pub(super) struct Job<'a> {
     pub program: Program<'a>,
     pub keys: &'a [Bytes],
@@ -78,9 +80,10 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     }
 }
 
-/// Raises the budget of the enclosing command or transaction, so that a single script hits its own
-/// configurable limits first. Also counts the cost of compiling, whether or not this node has the
-/// script cached. Returns the budget steps used so far.
+/// Increases the work and memory limits of the enclosing command or transaction, so that a single
+/// script hits its own configurable limits first. Also charges the cost of compiling the script,
+/// whether or not this node has it cached. Returns the work used so far, in steps (one row or 8 KiB
+/// of data each).
 fn prepare_budget(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
     const TEXT_BYTES_PER_STEP: u64 = 256;
     let (Program::Script { text, .. } | Program::Function { library: text, .. }) = job.program;
@@ -90,13 +93,13 @@ fn prepare_budget(budget: &Budget, job: &Job, limits: ScriptLimits) -> u64 {
     budget.steps()
 }
 
-/// Counts a script's instructions against the budget of the enclosing command or transaction, which
-/// bounds a transaction of many scripts. `instructions` includes the work of the commands that the
-/// script called; the budget has already counted that part.
+/// Counts a script's instructions against the work limit of the enclosing command or transaction,
+/// which bounds a transaction of many scripts. `instructions` includes the work of the commands
+/// that the script called, which `budget` has already counted.
 ///
-/// `instructions` is `None` for a script that was stopped, because its count can differ between
-/// nodes. Such a script is charged the whole step budget of an entry, so the entry's remaining
-/// commands are deferred. Its own command or transaction is rolled back.
+/// `instructions` is `None` for an aborted script, because its count can differ between nodes. Such
+/// a script is charged the whole work limit of a log entry, so the entry's remaining commands are
+/// deferred to a later entry. The script's own command or transaction is rolled back.
 fn count_instructions(budget: &Budget, first_step: u64, instructions: Option<u64>) {
     if instructions.is_none() {
         budget.note_stopped_script();
@@ -120,7 +123,8 @@ fn exceeded(stop: Stop, limits: ScriptLimits) -> Reply {
     })
 }
 
-/// Runs a program on a view. Returns `None` if it needs to write.
+/// Runs a script or function on a read-only view of the keyspace. Returns `None` if it needs to
+/// write.
 pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failure> {
     let steps = view.left().steps;
     let instructions = steps.saturating_mul(INSTRUCTIONS_PER_STEP);
@@ -133,7 +137,8 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
         (ended, engine.instructions_used())
     });
-    // Reduce the view's budget for later scripts in the same transaction.
+    // Charge the script's instructions to the view's work limit, which later scripts in the same
+    // transaction share.
     let steps = view.left().steps.min(steps.saturating_sub(used / INSTRUCTIONS_PER_STEP));
     view.allow(ReadQuota { steps, ..view.left() });
     if ended.is_err() {
@@ -145,8 +150,9 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
         (Err(_), Some(StopReason::Failed(failure))) => Err(failure),
         (Err(stop), None) => {
             if stop == Stop::Instructions && is_brief {
-                // The script hit the view's limit, not its own. Report that, so that it is retried
-                // as a long read.
+                // The script hit the work limit for quick reads, not its own instruction limit.
+                // Mark the view's limit as exceeded, so that the caller retries the script as a
+                // long-running read.
                 view.spend(u64::MAX)?;
             }
             Err(exceeded(stop, allowed).into())
@@ -154,7 +160,7 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     }
 }
 
-/// Runs a program that may not write.
+/// Runs a script or function that is not allowed to write.
 pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
     if let Some(budget) = view.item_budget() {
         return run_read_only_from_log(view, budget, job);
@@ -162,9 +168,9 @@ pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
     Ok(run_on_view(view, job)?.expect("the writes of a read-only script are refused"))
 }
 
-/// Runs a read-only script in a transaction that writes. Hitting a limit rolls that transaction
-/// back, so the outcome must not depend on the state of this thread's engine; see
-/// [`Limits::conservative`].
+/// Runs a read-only script inside a transaction that writes. Hitting a limit rolls that transaction
+/// back, so the outcome must be the same on every node and must not depend on the state of this
+/// thread's Lua interpreter; see [`Limits::conservative`].
 fn run_read_only_from_log(view: &View, budget: &Budget, job: &Job) -> Outcome {
     let limits = view.script_limits()?;
     let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);

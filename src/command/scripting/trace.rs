@@ -7,7 +7,8 @@ use bytes::Bytes;
 
 use crate::command::parse::command_bytes;
 
-/// Recording stops at this many bytes, which is also the most that may be queued for a monitor.
+/// Recording stops at this many bytes, which is also the most that may be queued for a MONITOR
+/// client.
 const BYTES_MAX: usize = 64 << 20;
 /// The overhead of a recorded call, in addition to its arguments.
 const CALL_BYTES: usize = 128;
@@ -17,7 +18,8 @@ pub type Calls = Vec<(u8, Vec<Bytes>)>;
 
 #[derive(Default)]
 struct Trace {
-    /// The database of a script on a view, until the script selects another.
+    /// The database in which a script that runs as a read starts. It applies until the script calls
+    /// SELECT.
     db: u8,
     calls: Calls,
     bytes: usize,
@@ -33,7 +35,7 @@ pub fn begin() {
     TRACE.set(Some(Trace::default()));
 }
 
-/// Sets the database in which the next scripts on a view start.
+/// Sets the initial database that is recorded for subsequent scripts that run as reads.
 pub fn select(db: u8) {
     TRACE.with_borrow_mut(|trace| trace.iter_mut().for_each(|trace| trace.db = db));
 }

@@ -65,7 +65,8 @@ static SET_CLUSTER_SETTING: Spec = Spec {
     more: More { behaviours: &[Behaviour::NeedsV1], ..More::NONE },
 };
 
-/// Returns `SET_CLUSTER_SETTING` if the call names a cluster-wide setting; see [`More::variant`].
+/// Returns the spec that treats CONFIG SET as a replicated write, if the call names a cluster-wide
+/// setting; see [`More::variant`].
 pub(super) fn cluster_setting_spec(args: &[Bytes]) -> Option<&'static Spec> {
     let mut names = args[2..].iter().step_by(2);
     names

@@ -19,7 +19,7 @@ const PLAIN: &[Flag] = &[Flag::NoScript, Flag::Loading, Flag::Stale];
 
 const CONNECTION: &[Category] = &[Category::Connection];
 
-/// The complexity of a command that returns a list.
+/// The time complexity that COMMAND DOCS reports for a command that returns a list.
 const LISTING: &str = "O(N) for N listed items";
 
 /// The properties that a command's subcommands share: their handler, their group and their default

@@ -259,8 +259,8 @@ fn inputs<'v, 'a>(
     keys.iter().map(input).collect()
 }
 
-/// Computes the result in score order, and returns it with whether WITHSCORES was given. `args`
-/// starts at `numkeys`.
+/// Returns the union, intersection or difference in score order, and whether WITHSCORES was given.
+/// `args` starts at `numkeys`.
 fn combine(
     view: &View,
     args: &[Bytes],
@@ -276,8 +276,8 @@ fn combine(
     }
     let follows_redis = view.is_at_least(V2);
     if follows_redis && operation != Operation::Difference {
-        // Floating-point sums depend on their order. Redis adds from the smallest input to the
-        // largest.
+        // A floating-point sum depends on the order of its terms. Like Redis, process the input
+        // sets from the smallest to the largest.
         inputs.sort_by_key(|input| input.as_ref().map_or(0, |input| input.elements.count()));
     }
     let mut members: Vec<(Bytes, f64)> = Vec::new();
@@ -325,8 +325,8 @@ fn combine(
         }
     }
     members.sort_by(|(one, score), (other, other_score)| {
-        // Adding 0.0 turns a score of -0 into 0, so that both sort as equal, as in Redis. Cluster
-        // version 1 adds -0.0, which changes nothing.
+        // Adding 0.0 turns a score of -0 into 0, so that -0 and 0 sort as equal, as in Redis.
+        // Cluster version 1 must keep sorting -0 first, so it adds -0.0, which changes nothing.
         let zero = if follows_redis { 0.0 } else { -0.0 };
         (score + zero).total_cmp(&(other_score + zero)).then_with(|| one.cmp(other))
     });

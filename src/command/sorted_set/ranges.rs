@@ -344,8 +344,8 @@ struct Query<'a> {
 }
 
 impl<'a> Query<'a> {
-    /// Parses two bounds and the options. `by` and `reverse` are set if the command name already
-    /// decides them.
+    /// Parses two bounds and the options. `by` and `reverse` are `Some` if the command name implies
+    /// them, as in ZREVRANGEBYSCORE.
     fn parse(args: &'a [Bytes], by: Option<By>, reverse: Option<bool>) -> Result<Query<'a>, Reply> {
         let (mut found_by, mut backwards) = (by.unwrap_or(By::Rank), reverse.unwrap_or(false));
         let (mut limited, mut with_scores, mut offset, mut limit) = (false, false, 0, -1);

@@ -50,8 +50,8 @@ impl Group {
 }
 
 named! {
-    /// An ACL category, which access rules can allow or deny as a whole. The order is that of
-    /// Redis.
+    /// An ACL category, which access rules can allow or deny as a whole. The categories are in the
+    /// same order as in Redis.
     #[expect(missing_docs, reason = "the names are self-explanatory")]
     Category {
         Keyspace = "keyspace",

@@ -1,4 +1,5 @@
-//! Describes what makes a command's result large, so that the memory of one entry can be limited.
+//! Describes what makes a command's result large, so that the memory used by one log entry can be
+//! limited.
 
 use bytes::Bytes;
 
@@ -23,21 +24,22 @@ pub enum Values {
     Copied,
     /// The first key's value is both returned and rewritten.
     FirstTwice,
-    /// The result is as long as the longest value among the keys from this argument on.
+    /// The result is as long as the longest value of the keys at this argument position and after
+    /// it.
     LongestFrom(usize),
-    /// The values of many keys or elements are returned. Only reads may use this, because a write
-    /// must be bounded when it is applied.
+    /// The values of many keys or elements are returned. Only reads may use this variant, because
+    /// the result size of a write must be bounded when the write is applied.
     Many,
 }
 
 impl Cost {
     /// The result is about as large as the arguments.
     pub const ARGUMENTS: Cost = Cost { asked: |_| 0, values: |_| Values::Nothing };
-    /// See [`Values::First`].
+    /// The command returns or rewrites its first key's value; see [`Values::First`].
     pub const VALUE: Cost = Cost { values: |_| Values::First, ..Cost::ARGUMENTS };
-    /// See [`Values::Copied`].
+    /// The command copies its first key's value; see [`Values::Copied`].
     pub const COPY: Cost = Cost { values: |_| Values::Copied, ..Cost::ARGUMENTS };
-    /// See [`Values::Many`].
+    /// The command may return many values; see [`Values::Many`].
     pub const MANY: Cost = Cost { values: |_| Values::Many, ..Cost::ARGUMENTS };
 
     /// Returns whether the values at a call's keys can make its result large.

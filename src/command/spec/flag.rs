@@ -3,12 +3,14 @@
 use super::named;
 
 named! {
-    /// A flag that COMMAND INFO reports. Specs list their flags in this order, which is that of
-    /// Redis.
+    /// A flag that COMMAND INFO reports. Command specs list their flags in this order, which is the
+    /// order that Redis uses.
     Flag {
-        /// Implied by [`super::Kind::Write`]; no spec lists it.
+        /// The command may modify data. [`super::Kind::Write`] implies this flag, so no command
+        /// spec lists it.
         Write = "write",
-        /// Implied by [`super::Kind::Read`]; only session commands list it.
+        /// The command only reads data. [`super::Kind::Read`] implies this flag, so only commands
+        /// that the session handles list it.
         ReadOnly = "readonly",
         /// The command may add data, so it is refused when the disk is nearly full.
         DenyOom = "denyoom",
@@ -38,7 +40,8 @@ named! {
         NoMulti = "no_multi",
         /// The command is allowed while a long script runs.
         AllowBusy = "allow_busy",
-        /// Implied by [`super::Spec::keys`] without fixed positions; no spec lists it.
+        /// The command's keys are not at fixed positions. The flag is derived from
+        /// [`super::Spec::keys`], so no command spec lists it.
         MovableKeys = "movablekeys",
     }
 }
@@ -51,7 +54,8 @@ pub enum Behaviour {
     /// The first argument is a numeric cursor, which the session replaces with the encoded scan
     /// position.
     HasCursor,
-    /// The reply may be known only after a later entry, so the session must wait for it.
+    /// The reply may be known only after a later log entry is applied, so the session must wait for
+    /// that entry.
     RepliesLater,
     /// The first argument is the source of a script.
     RunsScript,
@@ -59,15 +63,15 @@ pub enum Behaviour {
     RunsNamedScript,
     /// The first argument is the name of a function.
     RunsFunction,
-    /// The command reports which scripts exist. The session adds those that only this node has
-    /// cached.
+    /// The command reports which scripts exist. The session also reports the scripts that are
+    /// cached only on this node.
     ChecksScriptsExist,
     /// The session fills the first field of the reply with the function that is running on this
     /// node.
     ShowsRunningFunction,
     /// The command loads libraries, so a function name may then refer to different code.
     LoadsFunctions,
-    /// The command compiles its last argument.
+    /// The command compiles its last argument as a Lua script.
     LoadsScript,
     /// The command only deletes data, although its key specs do not say so.
     Deletes,

@@ -32,7 +32,8 @@ named! {
     }
 }
 
-/// One of the first four flags followed by any that refine it, or [`KeyFlag::NotKey`] alone.
+/// How a key is accessed: one of `RO`, `RW`, `OW` and `RM`, followed by any flags that refine it,
+/// or [`KeyFlag::NotKey`] alone.
 pub type KeyFlags = &'static [KeyFlag];
 
 /// The common combinations of key flags.
@@ -42,9 +43,9 @@ pub mod access {
     };
     use super::KeyFlags;
 
-    /// Returns the value.
+    /// The command returns the key's value.
     pub const READ: KeyFlags = &[ReadOnly, Access];
-    /// Returns only the key's existence, type or length.
+    /// The command returns only the key's existence, type or length.
     pub const INSPECT: KeyFlags = &[ReadOnly];
     /// Modifies the value, and returns the old or new data.
     pub const CHANGE: KeyFlags = &[ReadWrite, Access, Update];
@@ -77,7 +78,7 @@ pub struct KeySpec {
     pub flags_of_call: Option<fn(&[Bytes]) -> KeyFlags>,
     /// Where the keys start.
     pub begin: Begin,
-    /// Which arguments from there on are keys.
+    /// Which arguments are keys, starting at `begin`.
     pub find: Find,
 }
 
@@ -101,8 +102,8 @@ pub enum Begin {
         word: &'static str,
         /// The position of the first option.
         start: usize,
-        /// The other options whose values could be mistaken for this one, with their numbers of
-        /// values.
+        /// The other options whose values could be mistaken for `word`, each with the number of
+        /// values that it takes.
         others: &'static [(&'static str, usize)],
     },
 }
@@ -110,7 +111,7 @@ pub enum Begin {
 /// Which arguments are keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Find {
-    /// Every `step`th argument up to a last one.
+    /// Every `step`th argument is a key, up to the position given by `last`.
     Range {
         /// The offset of the last key from the first, or from the end of the call if negative.
         last: i32,
@@ -144,7 +145,7 @@ impl KeySpec {
         KeySpec { flags, flags_of_call: None, begin: Begin::Index(index), find }
     }
 
-    /// Describes the same keys when each is followed by a value.
+    /// Returns this key spec adapted for key-value pairs, in which every second argument is a key.
     pub const fn with_values(self) -> KeySpec {
         let find = match self.find {
             Find::Range { last, limit, .. } => Find::Range { last, step: 2, limit },

@@ -25,9 +25,9 @@ use crate::keyspace::V1;
 /// Where a command runs, and its handler.
 #[derive(Clone, Copy)]
 pub enum Kind {
-    /// Runs on a view of the applied state, normally on the master.
+    /// The command runs on a read-only view of the applied state, normally on the master.
     Read(Sealed<Read>),
-    /// Runs from the log on every node.
+    /// The command is appended to the log, and every node runs it when the entry is applied.
     Write {
         /// Validates the arguments before the command enters the log.
         check: Check,
@@ -51,7 +51,7 @@ pub struct Spec {
     pub cost: Cost,
     /// Which arguments are keys, and how they are accessed.
     pub keys: &'static [KeySpec],
-    /// The flags that `kind` and `keys` do not imply.
+    /// The flags that COMMAND INFO reports, except those derived from `kind` and `keys`.
     pub flags: &'static [Flag],
     /// The section of the documentation.
     pub group: Group,
@@ -67,11 +67,12 @@ pub struct Spec {
     pub more: More,
 }
 
-/// Returns the spec to use for a call whose options change the command's kind, or `None` to use the
-/// command's own spec.
+/// A function that picks another spec for a call whose options change whether it writes, such as
+/// SORT without STORE. It returns `None` to use the command's own spec.
 pub type SelectVariant = fn(&[Bytes]) -> Option<&'static Spec>;
 
-/// Returns what a call blocks on, or `None` if it does not block.
+/// A function that returns the keys and timeout that a call blocks on, or `None` if the call does
+/// not block.
 pub type WaitsOf = fn(&[Bytes]) -> Option<Waits>;
 
 /// The optional properties of a command. Most commands use [`More::NONE`].
@@ -85,9 +86,9 @@ pub struct More {
     /// The ACL categories that the flags do not imply. If empty, the command is in its group's
     /// category.
     pub categories: &'static [Category],
-    /// Set for a command whose options decide whether it writes, such as SORT. It selects the
-    /// alternative spec for a call, which has the same name, arity and keys, apart from the keys
-    /// that are written.
+    /// Set for a command whose options decide whether it writes, such as SORT. The function selects
+    /// the alternative spec for a call. That spec has the same name, arity and keys, except for the
+    /// keys that are written.
     pub variant: Option<SelectVariant>,
     /// Hints for cluster clients.
     pub tips: &'static [Tip],
@@ -97,13 +98,15 @@ pub struct More {
     /// a call; see [`batch`]. It is above 1 for calls that an earlier release would interpret
     /// differently.
     pub level: fn(&[Bytes]) -> u8,
-    /// Returns the cluster version that introduced the command, or the newest option in the call.
-    /// Given only the command name, it returns the command's version. See [`Spec::min_version`].
+    /// Returns the cluster version that introduced the command or, if later, the newest option used
+    /// in the call. Given only the command name, it returns the version that introduced the
+    /// command. See [`Spec::min_version`].
     pub min_version: fn(&[Bytes]) -> u16,
     /// Set if the command is an assertion, whose failure rolls back its transaction. The function
     /// validates the arguments before the transaction runs.
     pub assertion: Option<Check>,
-    /// For a write that often changes nothing, tries it on a view so that it can skip the log.
+    /// Set for a write that often changes nothing. The function checks for that case on a read-only
+    /// view, so that the call can skip the log.
     pub(super) dry_run: Option<DryRun>,
     /// For a blocking command, returns what a call blocks on. Where blocking is impossible, as in a
     /// transaction, the command returns null.
@@ -126,11 +129,11 @@ pub struct Waits<'a> {
 /// How the clients that block on one key share new data.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sharing {
-    /// Each element goes to one client.
+    /// Each list or sorted set element goes to exactly one client.
     Queue,
-    /// Each entry goes to one consumer of this group.
+    /// Each stream entry goes to one consumer of this consumer group.
     Group(Bytes),
-    /// Every client reads every entry.
+    /// Every client receives every stream entry, as with XREAD.
     Readers,
 }
 
@@ -217,13 +220,14 @@ impl Spec {
         matches!(self.kind, Kind::Write { .. })
     }
 
-    /// Returns whether the command publishes a message, either directly or when its entry is
-    /// applied.
+    /// Returns whether the command is PUBLISH or SPUBLISH, which send a message either immediately
+    /// or when their log entry is applied.
     pub fn publishes(&self) -> bool {
         matches!(self.kind, Kind::Connection(Connection::Publish | Connection::SPublish))
     }
 
-    /// Returns whether it is SUBSCRIBE, UNSUBSCRIBE or one of their pattern and shard variants.
+    /// Returns whether the command is SUBSCRIBE, UNSUBSCRIBE or one of their pattern and shard
+    /// variants.
     pub fn changes_subscriptions(&self) -> bool {
         use Connection::{
             PSubscribe, PUnsubscribe, SSubscribe, SUnsubscribe, Subscribe, Unsubscribe,
@@ -235,7 +239,7 @@ impl Spec {
         )
     }
 
-    /// Returns whether the spec lists this flag. Implied flags do not count.
+    /// Returns whether the spec lists this flag. Flags derived from `kind` and `keys` do not count.
     pub fn has(&self, flag: Flag) -> bool {
         self.flags.contains(&flag)
     }
@@ -264,8 +268,8 @@ impl Spec {
         self.more.waits.and_then(|waits| waits(args))
     }
 
-    /// Returns the lowest cluster version in which every node knows this call. The call may enter
-    /// the log only from that version on.
+    /// Returns the lowest cluster version in which every node supports this command and its
+    /// options. The call may enter the log only from that version on.
     pub fn min_version(&self, args: &[Bytes]) -> u16 {
         use Group::{Geo, Hash, HyperLogLog, List, Scripting, Set, SortedSet, Stream};
         let is_of_v1 = self.does(Behaviour::NeedsV1)
@@ -281,9 +285,9 @@ impl Spec {
         self.more.assertion.map_or(Ok(()), |check| check(args))
     }
 
-    /// Returns whether a short call can write or return a large stored value. The size of such a
-    /// result is limited when the call is applied. An earlier view cannot predict it, because other
-    /// writes may be applied first.
+    /// Returns whether this is a write whose result size depends on stored values, so that a short
+    /// call can write or return a large value. That size is limited when the call is applied. It
+    /// cannot be checked earlier, because other writes may be applied first.
     pub fn is_bounded(&self, args: &[Bytes]) -> bool {
         self.is_write() && self.cost.depends_on_values(args)
     }
@@ -322,8 +326,8 @@ impl Spec {
         self.more.subcommands.iter().find(|it| parse::is(name, it.short_name()))
     }
 
-    /// Returns the spec that applies to a call: its subcommand's, the one from [`More::variant`],
-    /// or this one.
+    /// Returns the spec that applies to a call: the spec of its subcommand, the alternative spec
+    /// that [`More::variant`] selects, or `self`.
     pub fn of_call<'a>(&'a self, args: &[Bytes]) -> &'a Spec {
         if let Some(variant) = self.more.variant.filter(|_| self.takes(args.len())) {
             return variant(args).unwrap_or(self);
@@ -335,7 +339,7 @@ impl Spec {
         subcommand.map_or(self, |subcommand| subcommand.of_call(args))
     }
 
-    /// Returns the name without the container's prefix.
+    /// Returns the name without the parent command: `get` for `config|get`.
     pub fn short_name(&self) -> &'static str {
         self.name.split_once('|').map_or(self.name, |(_, name)| name)
     }
@@ -347,8 +351,9 @@ impl Spec {
     }
 }
 
-/// Builds a [`Kind::Write`] from a parser and a handler for the parsed call. The check and the
-/// handler share the parser, so they cannot disagree.
+/// Builds a [`Kind::Write`] from a parser and a handler for the parsed call. The same parser
+/// validates the call before it enters the log and parses it when it is applied, so the two cannot
+/// disagree.
 macro_rules! write_kind {
     ($parse:path, $run:path) => {
         $crate::command::spec::Kind::Write {

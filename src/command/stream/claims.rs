@@ -47,7 +47,7 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// XAUTOCLAIM examines at most this many pending entries for each one that COUNT asks for.
+/// XAUTOCLAIM examines at most COUNT times this many pending entries.
 const ATTEMPTS_PER_ENTRY: u64 = 10;
 
 fn milliseconds(argument: &Bytes, what: &str) -> Result<u64, Reply> {

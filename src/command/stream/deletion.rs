@@ -84,10 +84,11 @@ struct Delete<'a> {
     ids: &'a [Bytes],
 }
 
-/// The entry does not exist or, for XACKDEL, is not pending in the group.
+/// The result for an id whose stream entry does not exist or, for XACKDEL, is not pending in the
+/// group.
 const NOT_FOUND: Reply = Reply::Integer(-1);
 const DELETED: Reply = Reply::Integer(1);
-/// The entry was kept, because a consumer group still needs it.
+/// The result for an id whose stream entry was kept, because a consumer group still needs it.
 const KEPT: Reply = Reply::Integer(2);
 
 impl<'a> Delete<'a> {

@@ -6,8 +6,8 @@ use crate::command::collection::WorkLimit;
 use crate::command::limits::over_budget;
 use crate::keyspace::{ITEM_BYTES_MAX, Keyspace, Limit, V2};
 
-/// A command stops delivering after the entry that brings its total to this size. All nodes must
-/// use the same value.
+/// A command returns no further stream entries once those in its reply add up to this many bytes.
+/// All nodes must use the same value.
 const DELIVERY_BYTES: usize = 64 << 20;
 /// Until an XREADGROUP has delivered this many bytes in total, each of its remaining streams still
 /// delivers one entry, so that a backlog in the first stream does not starve the others.
@@ -15,17 +15,18 @@ const FIRST_ENTRIES_BYTES: usize = 2 * DELIVERY_BYTES;
 /// The estimated overhead of each part of a reply, in bytes.
 const PART_BYTES: usize = 64;
 
-/// Tracks how many bytes a command has delivered so far, and decides what happens at the size
-/// limit.
+/// Tracks the size of the stream entries that a command has added to its reply, and decides what
+/// happens at the size limit.
 pub(super) enum Delivery {
     /// In cluster version 1, a command that exceeds the size limit fails.
     Refusing(WorkLimit),
     /// From cluster version 2 on, the command stops at the size limit and returns the entries it
     /// has so far. The next command can read the remaining ones.
     Stopping { bytes: usize },
-    /// Inside a transaction or script, the command must not stop early, because a later command may
-    /// delete the entries that it left out. It delivers everything, or else exceeds the byte budget
-    /// of the transaction or script, which is then rolled back.
+    /// Inside a transaction or script, the command must not truncate its reply, because a later
+    /// command may delete the stream entries that were left out. The command either returns all
+    /// entries, or exceeds the memory limit of the transaction or script, which is then rolled
+    /// back.
     Complete { bytes_left: u64 },
 }
 
@@ -53,12 +54,13 @@ impl Delivery {
         Ok(())
     }
 
-    /// Returns whether the command must stop delivering entries of the current stream.
+    /// Returns whether the reply has reached its size limit, so that the command must stop reading
+    /// the current stream.
     pub fn is_full(&self) -> bool {
         matches!(self, Delivery::Stopping { bytes: DELIVERY_BYTES.. })
     }
 
-    /// Returns whether the command must skip all remaining streams.
+    /// Returns whether the reply is so large that XREADGROUP must skip all remaining streams.
     pub fn is_exhausted(&self) -> bool {
         matches!(self, Delivery::Stopping { bytes: FIRST_ENTRIES_BYTES.. })
     }

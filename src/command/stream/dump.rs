@@ -45,8 +45,8 @@ pub(in crate::command) fn value_of(view: &View, stream: &Elements) -> Result<rdb
     })
 }
 
-/// Clamps a counter to the range that a dump can hold. Cluster version 1 let counters grow past
-/// that range.
+/// Clamps a stream's count of entries or deliveries to the range that an RDB dump can hold. Cluster
+/// version 1 let these counts grow past that range.
 fn counter(view: &View, count: u64) -> u64 {
     if view.is_at_least(V2) { count.min(COUNTER_MAX) } else { count }
 }

@@ -312,8 +312,9 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(deleted as i64))
 }
 
-/// Deletes a consumer's pending entries one at a time, under the work limit of cluster version 1,
-/// and returns their number.
+/// Deletes a consumer's pending entries one at a time, and returns their number. This is the
+/// behaviour of cluster version 1, which fails if their total size exceeds its limit for one
+/// command.
 fn delete_pending_singly(
     stream: &mut Collection,
     group: StreamGroup,

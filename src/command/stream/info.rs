@@ -245,8 +245,8 @@ fn all_of_groups(view: &View, stream: &Elements, state: &StreamState, count: usi
     Ok(Reply::Array(groups))
 }
 
-/// Returns the first `count` pending entries of a consumer or, with the consumers' names, of the
-/// whole group.
+/// Returns the first `count` pending entries of `consumer`. If `consumer` is `None`, it returns the
+/// first entries of the whole group, each with its consumer's name.
 fn first_pending(
     view: &View,
     stream: &Elements,

@@ -60,14 +60,14 @@ const fn stream_keys(start: usize) -> KeySpec {
 }
 
 /// An XREADGROUP that finds no entries must still update the time at which its consumer was last
-/// seen. That takes a write to the log, so it is done at most once in this interval.
+/// seen. That update is a write to the log, so it is done at most once in this interval.
 const SEEN_EVERY_MS: u64 = 50;
 /// Replaces `SEEN_EVERY_MS` for an XREADGROUP with BLOCK. It is longer, because idle consumers
 /// repeat that call indefinitely.
 const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
-/// When a consumer reads its pending entries again, they are looked up this many at a time, because
-/// the reply may reach its size limit after only a few.
+/// When a consumer rereads its pending entries, they are fetched in batches of this size instead of
+/// all at once, because the reply may reach its size limit after only a few entries.
 const HISTORY_BATCH: usize = 1024;
 
 /// The position from which a stream is read.
@@ -83,7 +83,7 @@ enum Start {
     New,
 }
 
-/// Which command's arguments are parsed.
+/// The command whose arguments are being parsed: XREAD or XREADGROUP.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syntax {
     Read,
@@ -194,7 +194,8 @@ fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
     u64::try_from(timeout).map_err(|_| Reply::error("ERR timeout is negative"))
 }
 
-/// Returns what a call with BLOCK waits for. XREADGROUP blocks only if all its ids are `>`.
+/// Returns the keys and timeout that a call with BLOCK waits on. XREADGROUP blocks only if all its
+/// ids are `>`.
 fn waits(args: &[Bytes]) -> Option<Waits<'_>> {
     let for_group = is(&args[0], "XREADGROUP");
     let call = Call::parse_as(args, if for_group { Syntax::Group } else { Syntax::Read }).ok()?;
@@ -269,8 +270,9 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
     Reply::error(format!("{text} in XREADGROUP with GROUP option"))
 }
 
-/// The dry run of XREADGROUP. Returns the null reply if no stream has new entries and the consumer
-/// was seen recently, in which case the call need not enter the log.
+/// Checks whether XREADGROUP would change nothing. Returns the null reply if no stream has new
+/// entries and the consumer's last-seen time is recent, in which case the call need not enter the
+/// log.
 fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("the parser requires GROUP");

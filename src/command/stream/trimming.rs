@@ -31,7 +31,8 @@ pub static COMMANDS: &[Spec] = &[Spec {
 /// The default number of entries in one node of Redis' radix tree. Trimming with `~` deletes only
 /// whole nodes.
 const ENTRIES_PER_NODE: u64 = 100;
-/// The maximum number of radix tree nodes that one call with `~` deletes, unless it has a LIMIT.
+/// The maximum number of Redis radix tree nodes, of `ENTRIES_PER_NODE` entries each, that
+/// approximate trimming (`~`) deletes in one call without LIMIT.
 const NODES_MAX: u64 = 100;
 
 /// With ACKED, trimming skips the entries that a group still needs. XADD and approximate trimming
@@ -48,8 +49,8 @@ enum Threshold {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trimming {
     threshold: Threshold,
-    /// With `~`, the maximum number of entries to delete; the number is rounded down to whole radix
-    /// tree nodes. `None` means exact trimming.
+    /// For approximate trimming (`~`), the maximum number of entries to delete. As in Redis, the
+    /// number is rounded down to whole radix tree nodes. `None` means exact trimming.
     approximate: Option<u64>,
     references: References,
 }
@@ -104,8 +105,9 @@ impl Trimming {
         }
     }
 
-    /// Does the same as `in_nodes` by the rules of cluster version 1, which ignore the size of the
-    /// entries.
+    /// Returns how many entries approximate trimming (`~`) deletes in cluster version 1. Unlike
+    /// `in_nodes`, it assumes a fixed number of entries in each radix tree node, whatever their
+    /// size.
     fn in_nodes_v1(self, count: u64, limit: u64, added: u64, entries: u64) -> u64 {
         if count == entries && count <= limit {
             return count;

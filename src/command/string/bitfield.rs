@@ -56,7 +56,7 @@ enum Overflow {
     Fail,
 }
 
-/// The position and encoding of one integer.
+/// The position and encoding of one integer that BITFIELD reads or writes.
 #[derive(Clone, Copy)]
 struct Field {
     signed: bool,

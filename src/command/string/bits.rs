@@ -192,7 +192,8 @@ fn bitcount(view: &View, args: &[Bytes]) -> Outcome {
         [] => (0, -1, false),
         [first, last, unit @ ..] if unit.len() < 2 => {
             let (first, last) = (integer_argument(first)?, integer_argument(last)?);
-            // As in Redis, this returns before the unit is validated.
+            // As in Redis, an empty range of negative offsets returns 0 before the BYTE or BIT
+            // argument is validated.
             if first < 0 && last < 0 && first > last {
                 return Ok(Reply::Integer(0));
             }
@@ -276,8 +277,8 @@ impl<'a> BitopCall<'a> {
 }
 
 fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
-    // Sources are combined one by one, so only one is in memory at a time, and the work for each is
-    // proportional to its own length.
+    // The source strings are combined one at a time, so only one source is in memory, and each
+    // source costs time proportional to its own length.
     let (mut result, mut shortest) = (Vec::new(), usize::MAX);
     for (position, key) in call.sources.iter().enumerate() {
         let stored = keyspace.find(key)?;

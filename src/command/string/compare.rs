@@ -141,8 +141,8 @@ fn delifeq(keyspace: &mut Keyspace, (key, value): (&Bytes, &Bytes)) -> Outcome {
 
 struct DelexCall<'a> {
     key: &'a Bytes,
-    /// `None` deletes unconditionally. An unknown option (the inner `None`) is an error only if the
-    /// key exists.
+    /// The comparison and its operand, or `None` to delete unconditionally. An unknown option (the
+    /// inner `None`) is an error only if the key exists.
     condition: Option<(Option<CompareKind>, &'a Bytes)>,
 }
 

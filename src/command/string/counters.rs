@@ -131,7 +131,7 @@ fn add(keyspace: &mut Keyspace, step: Increment) -> Outcome {
     Ok(Reply::Integer(new))
 }
 
-/// An upper bound on the length of a printed result.
+/// An upper bound on the length of the formatted result of INCRBYFLOAT, in bytes.
 const FLOAT_BYTES_MAX: usize = 5 * 1024;
 
 fn key_and_amount(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Reply> {
@@ -146,7 +146,8 @@ fn add_float(keyspace: &mut Keyspace, (key, amount): (&Bytes, &Bytes)) -> Outcom
         Some(stored) => LongDouble::parse(&string_of(stored)?).ok_or_else(invalid)?,
         None => LongDouble::ZERO,
     };
-    // The increment is validated only here, because a WRONGTYPE error takes precedence.
+    // The increment is validated here and not in the parser, because a WRONGTYPE error takes
+    // precedence.
     let amount = LongDouble::parse(amount).ok_or_else(invalid)?;
     let infinite = || Reply::error("ERR increment would produce NaN or Infinity");
     let text = old.add(&amount).ok_or_else(infinite)?.print();

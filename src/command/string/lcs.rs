@@ -26,8 +26,8 @@ pub static COMMANDS: &[Spec] = &[Spec {
     more: More::NONE,
 }];
 
-/// Filling this many bytes of the dynamic programming table counts as one step (unit of work)
-/// against the command's budget.
+/// Filling this many bytes of the dynamic programming table counts as examining one row against the
+/// command's work limit.
 const TABLE_BYTES_PER_STEP: u64 = 1024;
 
 #[derive(Default)]
@@ -106,8 +106,8 @@ struct Table {
 }
 
 impl Table {
-    /// Fills the table. The caller has already charged this work to the command's budget; `view` is
-    /// used only to notice that the read was cancelled.
+    /// Fills the dynamic programming table. The caller has already counted this work against the
+    /// command's limit, so `view` is used only to detect that the read was cancelled.
     fn new(a: &[u8], b: &[u8], view: &View) -> Result<Table, ReadError> {
         let width = b.len() + 1;
         let mut lengths = vec![0; (a.len() + 1) * width];

@@ -18,7 +18,7 @@ const EXPONENT_MAX: i64 = 16_383 - 63;
 const EXPONENT_MIN: i64 = -16_382 - 63;
 /// The number of decimal places that are printed, before trailing zeros are removed.
 const DECIMAL_PLACES: usize = 17;
-/// A text of this length or more is rejected.
+/// An input of this many bytes or more is rejected.
 const TEXT_BYTES_LIMIT: usize = 5 * 1024;
 /// A decimal exponent beyond this magnitude always overflows or underflows.
 const DECIMAL_EXPONENT_MAX: i64 = 5_000;

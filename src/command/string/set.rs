@@ -100,9 +100,9 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// Returns the level (the version of the command set in the log) that a node must support to apply
-/// this call. IFEQ and the other comparisons need level 2: a node that knows only level 1 would
-/// reject them as a syntax error and diverge from the other nodes.
+/// Returns the version of command semantics ("level") that a node must support to apply this SET.
+/// IFEQ and the other comparisons need level 2: a node that knows only level 1 would reject them as
+/// a syntax error and diverge from the other nodes.
 fn level_of_set(args: &[Bytes]) -> u8 {
     let compares = args.iter().skip(3).any(|option| CompareKind::of_option(option).is_some());
     if compares { 2 } else { 1 }
@@ -146,8 +146,8 @@ impl<'a> Condition<'a> {
         Ok(Some(Condition::If(Comparison { kind, operand })))
     }
 
-    /// Identifies the kind of condition. One kind may be repeated, and the last occurrence wins.
-    /// Two different kinds are a syntax error.
+    /// Returns a value that identifies the condition's option, such as NX or IFEQ. SET may repeat
+    /// the same option, and the last occurrence wins. Two different conditions are a syntax error.
     fn kind(&self) -> (u8, Option<CompareKind>) {
         match self {
             Condition::Absent => (0, None),
@@ -251,8 +251,8 @@ impl<'a> SetCall<'a> {
         Ok(SetResult { done: allowed, old: value })
     }
 
-    /// Does the same as `run` without loading the old value, for calls that neither return nor
-    /// compare it.
+    /// Sets the key if the condition holds, without loading the old value. It is for calls that
+    /// neither return nor compare the old value.
     fn run_without_old_value(
         &self,
         keyspace: &mut Keyspace,

@@ -1,4 +1,5 @@
-//! Commands that read a string or modify it in place. The commands that overwrite one are in `set`.
+//! Commands that read a string or modify it in place. The commands that overwrite a whole string
+//! are in the `set` module.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -147,8 +148,8 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// Redis' default limit on the length of a string. A longer one gets Redis' error text. Our own
-/// limit is lower; see [`check_pair`].
+/// Redis' default limit on the length of a string. A longer string is rejected with Redis' error
+/// text. This server's own limit is lower; see [`check_pair`].
 pub(super) const STRING_BYTES_MAX: u64 = 512 << 20;
 
 /// Returns the value of a string key, or WRONGTYPE.
@@ -204,7 +205,8 @@ fn values_of_getex(args: &[Bytes]) -> Values {
 enum Deadline {
     Keep,
     Remove,
-    /// As in Redis, an invalid time is an error only if the key exists.
+    /// The new expiry time, or the error from parsing it. As in Redis, that error is returned only
+    /// if the key exists.
     Set(Result<Time, Reply>),
 }
 

@@ -10,7 +10,7 @@ use crate::command::scripting::run::{Job, MAY_WRITE, run_from_log, run_on_view, 
 use crate::keyspace::{Keyspace, View};
 use crate::lua::Program;
 
-/// The flag `no-writes`.
+/// The bit of a function's flags that stands for `no-writes`.
 const NO_WRITES: u8 = 1;
 
 /// A parsed call of FCALL or FCALL_RO.
@@ -66,7 +66,8 @@ pub(in super::super) fn fcall(keyspace: &mut Keyspace, call: Call) -> Outcome {
     run_from_log(keyspace, &found.job(&call))
 }
 
-/// Tries FCALL on a view. Returns `None` if the function writes.
+/// Tries to run FCALL as a read, without going through the log. Returns `None` if the function
+/// needs to write.
 pub(in super::super) fn writes_nothing(
     view: &View,
     args: &[Bytes],

@@ -9,8 +9,8 @@ use crate::command::scripting::run::with_engine;
 use crate::keyspace::Function;
 use crate::lua::{Engine, Limits, Registered, Stop};
 
-/// The limits for running a library's code to register its functions. All nodes must use the same
-/// values. The code runs again before each call.
+/// The limits for running a library's top-level code, which registers its functions and runs again
+/// before each function call. All nodes must use the same values.
 const INSTRUCTIONS: u64 = 10_000_000;
 const MEMORY_BYTES: usize = 64 << 20;
 /// The instruction limit that all libraries of one FUNCTION RESTORE share.

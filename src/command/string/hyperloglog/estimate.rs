@@ -74,8 +74,8 @@ fn sigma(share: f64) -> f64 {
     }
 }
 
-/// Returns the correction for registers of the highest rank. `share` is the fraction of all other
-/// registers.
+/// Returns the correction for registers that hold the highest possible value. `share` is the
+/// fraction of registers that do not hold it.
 fn tau(share: f64) -> f64 {
     if share == 0.0 || share == 1.0 {
         return 0.0;

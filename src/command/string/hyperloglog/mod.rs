@@ -100,8 +100,8 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-/// The work, in steps of the command's budget, that is charged for decoding the registers of one
-/// HyperLogLog.
+/// Decoding the registers of one HyperLogLog counts as examining this many rows against the
+/// command's work limit.
 const STEPS_PER_VALUE: u64 = 10;
 
 fn sketch_of(stored: &Stored) -> Result<Sketch, Reply> {
@@ -109,7 +109,7 @@ fn sketch_of(stored: &Stored) -> Result<Sketch, Reply> {
     sketch.ok_or_else(|| Reply::error("WRONGTYPE Key is not a valid HyperLogLog string value."))
 }
 
-/// Stores a modified sketch and keeps the key's expiry time.
+/// Stores a modified HyperLogLog and keeps the key's expiry time.
 fn put(
     keyspace: &mut Keyspace,
     key: &[u8],
@@ -201,8 +201,8 @@ fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
             return Err(Reply::error("ERR HLL encoding is not sparse").into());
         }
         () if is(what, "DECODE") => {
-            // Validate the value first to keep the reply small: a corrupt value can have millions
-            // of runs.
+            // Validate the value first to keep the reply small: a corrupt run-length encoding can
+            // have millions of runs.
             sketch.registers()?;
             return Ok(Reply::bulk(decoded(&sketch)));
         }
@@ -224,8 +224,9 @@ fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(reply)
 }
 
-/// Formats the runs of a sparse value. `z` and `Z` are runs of zeros in one and two bytes, and `v`
-/// is a run with a rank.
+/// Formats the run-length encoding of a sparse HyperLogLog for PFDEBUG DECODE. `z` and `Z` are runs
+/// of zero registers, encoded in one and two bytes, and `v` is a run of registers with a nonzero
+/// value.
 fn decoded(sketch: &Sketch) -> String {
     let runs = sparse::runs(sketch.bytes()).map_while(Result::ok);
     let texts: Vec<String> = runs
@@ -238,8 +239,8 @@ fn decoded(sketch: &Sketch) -> String {
     texts.join(" ")
 }
 
-/// The work, in steps of the command's budget, that is charged for PFSELFTEST, which takes about a
-/// fifth of a second.
+/// PFSELFTEST, which takes about a fifth of a second, counts as examining this many rows against
+/// the command's work limit.
 const SELFTEST_STEPS: u64 = 200_000;
 
 fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
@@ -258,7 +259,8 @@ fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
     let (standard_error, seed) = (1.04 / (REGISTERS as f64).sqrt(), random.bits());
     let mut added = 0i64;
     for elements in [1i64, 10, 100, 1_000, 10_000, 100_000, 1_000_000] {
-        // This charges no work. It only checks whether the read was cancelled.
+        // Spending 0 does not count against the work limit. The call only checks whether the read
+        // was cancelled.
         view.spend(0)?;
         while added < elements {
             added += 1;

@@ -10,7 +10,8 @@ pub const REGISTERS: usize = 1 << 14;
 /// The length of the header that precedes the registers in a stored value.
 pub const HEADER_BYTES: usize = 16;
 
-/// For each register, the highest rank of any element that hashed to it, or 0 if none did.
+/// For each register, the highest rank (the position of the hash's lowest set bit) of any element
+/// that hashed to the register, or 0 if no element did.
 pub type Registers = [u8; REGISTERS];
 
 /// Returns registers that are all 0.

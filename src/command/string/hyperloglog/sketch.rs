@@ -85,8 +85,8 @@ impl Sketch {
         Ok(())
     }
 
-    /// For each pair of register and rank, in order, sets the register to that rank if it holds a
-    /// lower one. Returns whether any register changed.
+    /// Applies `(register, value)` updates in order. Each update changes its register only if the
+    /// new value is higher. Returns whether any register changed.
     pub fn raise(&mut self, ranks: impl Iterator<Item = (usize, u8)>) -> Result<bool, Corrupt> {
         let (mut ranks, mut changed) = (ranks, false);
         if !self.is_dense() {
@@ -94,7 +94,8 @@ impl Sketch {
             // array lookup, so all registers are decoded once, to skip the updates that change
             // nothing.
             let mut known = zeros();
-            // Corruption is reported only if an update reaches the corrupt part.
+            // Ignore decoding errors here. Corruption is reported only if an update reaches the
+            // corrupt part.
             let _ = sparse::read(&self.0, &mut known);
             for (register, rank) in ranks.by_ref().filter(|(_, rank)| *rank > 0) {
                 if known[register] >= rank {

@@ -1,4 +1,5 @@
-//! The sparse encoding: runs of registers with the same rank, most of them 0.
+//! The sparse encoding of a HyperLogLog: a run-length encoding of the registers, most of which are
+//! zero. A register's value is called its rank.
 //!
 //! ```text
 //! 00llllll            l + 1 registers are 0
@@ -14,19 +15,19 @@ use super::registers::{Corrupt, HEADER_BYTES, REGISTERS, Registers};
 /// A value that would grow beyond this length becomes dense. This is Redis' default for
 /// `hll-sparse-max-bytes`.
 const BYTES_MAX: usize = 3000;
-/// The highest rank that a run can have.
+/// The highest register value that the sparse encoding can represent.
 const RANK_MAX: u8 = 32;
 /// The longest run of nonzero registers.
 const RANKED_LENGTH_MAX: usize = 4;
 /// The longest run of zeros that is encoded in one byte.
 const SHORT_LENGTH_MAX: usize = 64;
-/// The number of runs that are examined for merging after a change.
+/// The number of run-length encoded runs that are checked for merging after a register changes.
 const JOINED_RUNS: usize = 5;
 
-/// Consecutive registers with the same rank.
+/// One run of the run-length encoding: consecutive registers with the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Run {
-    /// The rank of each register.
+    /// The value of each register in the run.
     pub rank: u8,
     /// The number of registers.
     pub length: usize,
@@ -93,8 +94,8 @@ pub fn write_zeros(out: &mut Vec<u8>) {
     Run::write(0, REGISTERS, out);
 }
 
-/// Raises a register to a higher rank. Returns false, and changes nothing, if that needs the dense
-/// encoding.
+/// Sets a register to `rank`, which must be higher than its current value. Returns false, and
+/// changes nothing, if the result would need the dense encoding.
 pub fn raise(value: &mut Vec<u8>, register: usize, rank: u8) -> Result<bool, Corrupt> {
     if rank > RANK_MAX {
         return Ok(false);
@@ -119,7 +120,8 @@ pub fn raise(value: &mut Vec<u8>, register: usize, rank: u8) -> Result<bool, Cor
     Ok(true)
 }
 
-/// Merges adjacent runs of equal rank that fit in one run, starting at byte offset `at`.
+/// Merges adjacent runs of registers with the same nonzero value if they fit in one run, starting
+/// at byte offset `at`.
 fn join(value: &mut Vec<u8>, mut at: usize) {
     for _ in 0..JOINED_RUNS {
         let Ok(run) = Run::read(&value[at..]) else { return };

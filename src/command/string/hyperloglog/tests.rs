@@ -43,7 +43,7 @@ fn counts_of_extreme_registers_match_redis() {
     assert_eq!(uniform(1, 0), 23_637);
     assert_eq!(uniform(51, REGISTERS / 2), 13_268);
     assert_eq!(uniform(32, 1), 193_622_694);
-    // Redis returns a negative number here.
+    // For this input Redis returns a negative count, whereas this implementation saturates.
     assert_eq!(uniform(63, 0), i64::MAX);
 }
 
@@ -70,7 +70,7 @@ fn invalid_headers_and_lengths_are_rejected() {
     assert!(Sketch::read(&dense.bytes()[..dense::BYTES - 1]).is_none());
 }
 
-/// Generates updates whose registers are often adjacent.
+/// Generates `(register, value)` updates, many of which hit adjacent registers.
 fn ranks() -> impl Strategy<Value = Vec<(usize, u8)>> {
     let register = prop_oneof![0..40usize, 5000..5200usize, REGISTERS - 9..REGISTERS, 0..REGISTERS];
     let rank = prop_oneof![20 => 1..4u8, 20 => 1..33u8, 1 => 33..52u8];
