@@ -247,3 +247,33 @@ fn the_entries_before_damage_in_the_log_are_recovered() {
         assert!((2..=last).all(has) && !has(last + 1));
     }
 }
+
+#[test]
+fn damage_in_a_segment_that_the_snapshot_covers_loses_nothing() {
+    let machine = Machine::with_log(1, 40, 40);
+    let mut opened = machine.open().unwrap();
+    for entry in opened.log.reader().read(Index(1), Index(25), 1 << 20).unwrap() {
+        drop(opened.applier.apply(ApplyJob { entries: vec![(entry, Vec::new())] }).unwrap());
+    }
+    let snapshots = SnapshotDirectory::open(machine.disk(), &directory().join("heads"), "demo");
+    let position = Position { index: Index(25), ballot: ballot(1) };
+    let frozen = FrozenState { position, stamp_ms: 25, changes: 0, view: opened.store.freeze() };
+    snapshots.unwrap().write(&frozen, |_| Ok(())).unwrap();
+    drop((frozen, opened));
+
+    let log = directory().join("log");
+    let names = machine.disk.list(&log).unwrap();
+    let file = log.join(names.iter().filter(|name| name.ends_with(".log")).nth(1).unwrap());
+    let mut bytes = machine.disk.contents(&file).unwrap();
+    bytes[5000] ^= 1;
+    machine.disk.put(&file, bytes);
+    assert!(machine.open().is_err());
+
+    let salvaged = salvage(&machine.disk(), directory(), "demo", "n1").unwrap();
+    assert_eq!(salvaged.ends_at, None);
+    machine.recover(machine.open_on(&salvaged.disk).unwrap(), &mut |_| ()).unwrap();
+    let opened = machine.open().unwrap();
+    let rows = opened.store.read();
+    let view = View::open(&rows, 0, 0, 0).unwrap();
+    assert!((2..=40).all(|index| view.find(format!("k{index}").as_bytes()).unwrap().is_some()));
+}

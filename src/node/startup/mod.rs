@@ -212,6 +212,15 @@ fn open_log(
         // An incarnation that never had a vote has made no promises, so its log can be discarded.
         let outlived = identity.incarnation <= above && !found.state.voting;
         if !outlived {
+            if let Some(tail) = &found.torn_tail {
+                tracing::info!(
+                    file = %tail.file.display(),
+                    offset = tail.offset,
+                    bytes = tail.bytes,
+                    "discarded an incomplete write that a crash left at the end of the \
+                     transaction log; no action is needed"
+                );
+            }
             return Ok((log, found));
         }
         drop(log);

@@ -30,6 +30,8 @@ pub struct DeletionQueue(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     next_ticket: u64,
+    /// How many times any ticket has been given slots.
+    grants: u64,
     /// The latest time at which any session tried to reserve slots.
     now_us: u64,
     tickets: BTreeMap<u64, Entry>,
@@ -104,18 +106,19 @@ impl Ticket {
         // Count the reservations before the deletions in the store, so that a reservation that
         // turns into a running deletion meanwhile is counted at least once. Only the first session
         // in the queue adds reservations.
-        let reserved = state.reserved();
+        let (reserved, grants) = (state.reserved(), state.grants);
         drop(state);
         let slots = slots.min(REMOVALS_MAX);
         if reserved + in_progress() + slots > REMOVALS_MAX {
             return false;
         }
         let mut state = self.state.lock();
-        if state.reserved() > reserved {
+        if state.grants != grants {
             // While the lock was released, an earlier session that had timed out resumed and
             // reserved slots.
             return false;
         }
+        state.grants += 1;
         state.tickets.get_mut(&self.number).expect("a ticket has an entry").slots = slots;
         state.wake_first();
         true
@@ -143,5 +146,18 @@ mod tests {
         assert!(!active.reserve(1, TICKET_TIMEOUT_US - 1, || 0));
         assert!(active.reserve(1, TICKET_TIMEOUT_US, || 0));
         assert!(!holding.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || 0), "its slots have expired");
+    }
+
+    #[test]
+    fn slots_that_another_ticket_took_during_the_check_are_not_given_twice() {
+        let queue = DeletionQueue::default();
+        let [older, checking] = [(); 2].map(|()| queue.join(None));
+        let is_granted = checking.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || {
+            // The older ticket takes all slots and passes them to the store after it was counted.
+            assert!(older.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || 0));
+            drop(older);
+            0
+        });
+        assert!(!is_granted);
     }
 }
