@@ -5,8 +5,8 @@
 //! Zero-filling doubles the log's write volume. Some old segments are therefore kept for reuse
 //! ("spares") while disk space allows, and new files are preferably filled while the log is idle. A
 //! file is filled in small chunks with one sync each, so that a sync of the log waits for at most
-//! one chunk. If the log needs the file before it is complete, the log's writer thread finishes
-//! filling it.
+//! one chunk. If the log needs the file before it is complete, the log's writer thread fills the rest
+//! with a single sync, because all writes wait for it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -279,12 +279,23 @@ impl SegmentPreparer {
         if !is_filled && let Some(spare) = self.take_spare(bytes)? {
             return rename(spare);
         }
-        while self.fill_slice(&mut next, bytes)? {}
+        self.fill(&mut next, bytes, u64::MAX)?;
         rename(next.take().expect("filled just now under the same lock"))
     }
 
     fn fill_slice(&self, next: &mut Option<Preparing>, bytes: u64) -> Result<bool, LogError> {
-        let result = self.try_fill_slice(next, bytes);
+        self.fill(next, bytes, SLICE_BYTES)
+    }
+
+    /// Writes and syncs at most `count_max` more zeros to a file that is to hold `bytes`. Returns
+    /// whether the file is still incomplete.
+    fn fill(
+        &self,
+        next: &mut Option<Preparing>,
+        bytes: u64,
+        count_max: u64,
+    ) -> Result<bool, LogError> {
+        let result = self.try_fill(next, bytes, count_max);
         if result.is_err() && next.take().is_some() {
             // Delete the partly filled file to free its space. The next attempt starts over with a
             // new file.
@@ -293,7 +304,12 @@ impl SegmentPreparer {
         result
     }
 
-    fn try_fill_slice(&self, next: &mut Option<Preparing>, bytes: u64) -> Result<bool, LogError> {
+    fn try_fill(
+        &self,
+        next: &mut Option<Preparing>,
+        bytes: u64,
+        count_max: u64,
+    ) -> Result<bool, LogError> {
         let Shared { disk, directory, path, .. } = &*self.shared;
         let preparing = match next {
             Some(preparing) => preparing,
@@ -318,7 +334,7 @@ impl SegmentPreparer {
         if preparing.filled_bytes >= bytes {
             return Ok(false);
         }
-        let count = (bytes - preparing.filled_bytes).min(SLICE_BYTES);
+        let count = (bytes - preparing.filled_bytes).min(count_max);
         preparing
             .file
             .fill_with_zeros(preparing.filled_bytes, count)

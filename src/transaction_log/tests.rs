@@ -373,6 +373,22 @@ fn the_next_segment_is_filled_gradually_and_in_time() {
 }
 
 #[test]
+fn a_segment_that_is_needed_at_once_is_not_synced_chunk_by_chunk() {
+    const SEGMENT_BYTES: u64 = 16 << 20;
+    let disk = SimulatedDisk::new(1);
+    let options = Options { segment_bytes: SEGMENT_BYTES, first_segment_bytes: SEGMENT_BYTES };
+    let shared = Arc::new(disk.clone());
+    let mut log =
+        TransactionLog::create(shared, Path::new(DIRECTORY), &options, identity()).unwrap();
+    log.append(&save(1, 1, 1, 15 << 20)).unwrap();
+    let before = disk.changes();
+    log.append(&save(2, 2, 1, 2 << 20)).unwrap();
+    // Each of the 64 chunks would take a write and a sync.
+    let changes = disk.changes() - before;
+    assert!((4..128).contains(&changes), "{changes} writes and syncs");
+}
+
+#[test]
 fn segments_double_until_they_reach_full_size() {
     let disk = SimulatedDisk::new(1);
     let options = Options { segment_bytes: 256 << 10, first_segment_bytes: 32 << 10 };
