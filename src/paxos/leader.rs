@@ -48,6 +48,9 @@ pub(super) struct LeaderState {
     elected_at_us: u64,
     /// The last time at which an entry was chosen, or at which no entry was pending.
     chosen_at_us: u64,
+    /// The most bytes that were in flight to one follower since `chosen_at_us`. The current number
+    /// is no measure of the followers' work, because it drops whenever entries are resent.
+    pending_bytes: usize,
     /// The index up to which the leader's own log is durable. The leader's own vote counts up to
     /// here.
     own: Index,
@@ -133,6 +136,7 @@ impl Replica {
             heartbeat_at_us: now_us,
             elected_at_us: now_us,
             chosen_at_us: now_us,
+            pending_bytes: 0,
             own: Index(0),
             proposed_bytes: 0,
         };
@@ -242,10 +246,11 @@ impl Replica {
         let timeout_us = self.stuck_timeout_us();
         let Role::Leader(leading) = &mut self.role else { return false };
         if !has_pending || !own_disk_is_healthy {
-            leading.chosen_at_us = now_us;
+            (leading.chosen_at_us, leading.pending_bytes) = (now_us, 0);
         }
         let bytes = leading.progress.iter().map(|progress| progress.in_flight_bytes).max();
-        if now_us <= leading.chosen_at_us + timeout_us + bytes.unwrap_or_default() as u64 {
+        leading.pending_bytes = leading.pending_bytes.max(bytes.unwrap_or_default());
+        if now_us <= leading.chosen_at_us + timeout_us + leading.pending_bytes as u64 {
             return false;
         }
         let is_healthy = |progress: &Progress| {
@@ -506,7 +511,7 @@ impl Replica {
                     self.advance_chosen(index);
                     self.stuck_count = 0;
                     if let Role::Leader(leading) = &mut self.role {
-                        leading.chosen_at_us = self.now_us;
+                        (leading.chosen_at_us, leading.pending_bytes) = (self.now_us, 0);
                     }
                 }
                 break;

@@ -21,7 +21,7 @@
 //! - `crash n2`, `restart n2`, `wipe n2 [INCARNATION]`: a crash loses unsynced saves, and a wipe
 //!   the whole disk.
 //! - `recover n2`: does what `arakoon recover` does to a stopped node.
-//! - `propose n1 a b`, `step-down n1`, `hand-over n1`: calls that method of the replica.
+//! - `propose n1 a b [repeat=N]`, `step-down n1`, `hand-over n1`: calls that method of the replica.
 //! - `compact n1 5`: drops the log up to that index.
 //! - `snapshot n2 from=n1`: installs a snapshot of n1 on n2.
 //! - `state`, `log n2`, `heartbeats on`: prints all nodes' state, a node's log, or heartbeats from
@@ -168,8 +168,9 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
         }
         "propose" => {
             let node = next_node(&mut arguments)?;
+            let repeat = arguments.take_key("repeat").unwrap_or("1").parse()?;
             while let Some(value) = arguments.next_pos() {
-                let value = Value::Batch(value.as_bytes().to_vec().into());
+                let value = Value::Batch(value.as_bytes().repeat(repeat).into());
                 let position = cluster.replica(node)?.propose(value)?;
                 cluster.note(format!("{node}: proposed at {}", position.index));
             }
