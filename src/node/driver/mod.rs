@@ -50,8 +50,9 @@ pub use self::proposals::write_timeout_us;
 /// A node with more than this many chosen entries left to apply does not stand for election. This
 /// is about 100 ms of work.
 const CANDIDATE_BACKLOG_MAX: u64 = 256;
-/// How long a graceful stop waits for proposed entries, at most.
-const STOP_WAIT_US: u64 = 100_000;
+/// How long a graceful stop waits for proposed entries, at most. It also waits no longer than a
+/// lease.
+const STOP_WAIT_US: u64 = 1_000_000;
 /// The interval between iterations of the driver's loop while [`Driver::is_waiting`].
 const SOON_US: u64 = 2_000;
 /// The most entries that may be proposed and not applied. Further writes wait in the queue.

@@ -8,6 +8,7 @@ use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
 use crate::node::environment::Environment;
 use crate::paxos::Value;
+use crate::planted::{Bug, plants};
 
 /// The most entries that may be proposed and not yet durable on this node. Writes that arrive
 /// meanwhile are combined into the next entry. Entries thus grow with the load, and a write pays
@@ -24,6 +25,11 @@ impl Driver {
             return;
         }
         if !self.serves() {
+            // A lease that expired under load is usually renewed soon. Queued writes wait for that
+            // until their deadline, or until leadership ends.
+            if self.established() && !plants(Bug::RefusedWritesProposedLater) {
+                return;
+            }
             let refusal = self.refusal();
             return self.proposals.refuse_queued(&refusal);
         }

@@ -143,6 +143,11 @@ impl Driver {
                 ),
             }
         }
+        if established && self.status.role == Role::Master && self.role() == Role::Leader {
+            tracing::warn!(
+                "the master's lease has expired, so it refuses requests until a majority replies; check the other nodes, the network and the processor load"
+            );
+        }
         let refusal = match self.serves() {
             true => Refusal::ClusterDown("the master has lost contact with a quorum"),
             false => self.refusal(),
