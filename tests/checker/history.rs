@@ -91,8 +91,8 @@ impl History {
         op
     }
 
-    /// Records and checks the outcome of an operation. `clock_ms` is an upper bound on the log
-    /// clock, and `connection` is a unique number for the client's connection.
+    /// Records and checks the outcome of an operation. `clock_ms` is the latest time by which the
+    /// cluster can have expired keys when the reply arrived, and `connection` is a unique number for the client's connection.
     pub fn complete(
         &mut self,
         op: usize,

@@ -349,6 +349,11 @@ impl Blocked {
             drop(queues);
             return then();
         }
+        // A command with several keys may pop from another key than the one it was picked for, so
+        // it must not run before the command of a client that has waited longer.
+        if served.iter().any(|(number, _)| !waiters[number].has_one_key()) {
+            served.sort_by_key(|(number, _)| *number);
+        }
         let (mut items, mut tracking_clients) = (BytesMut::new(), TrackingClients::default());
         for (position, (number, _)) in served.iter().enumerate() {
             let waiter = waiters.get_mut(number).expect("the lock has been held since the lookup");
@@ -390,7 +395,9 @@ impl Blocked {
         for (number, meant) in served {
             let waiter = queues.waiters.get_mut(&number);
             let has_one_key = || waiter.as_ref().is_some_and(|waiter| waiter.has_one_key());
-            // A key that now has another type counts as empty.
+            // If the client's only key now has another type, the client keeps waiting as if the key
+            // were empty. With several keys it gets the error, because that key would stop every
+            // later attempt before it reaches the others.
             let reply = replies.next().filter(|reply| *reply != WRONG_TYPE || !has_one_key());
             if let Some((db, key)) = &meant {
                 let name = Reply::Bulk(key.clone());

@@ -49,6 +49,16 @@ fn a_waiter_is_woken_only_by_its_own_type() {
 }
 
 #[test]
+fn a_waiter_on_several_keys_does_not_overtake_an_older_one() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    let mut older = block(&cluster, &mut wire, "BLPOP b 5", 1);
+    let mut younger = block(&cluster, &mut wire, "BLPOP b a 5", 2);
+    wire.ask("MULTI; RPUSH a A; RPUSH b B; EXEC");
+    assert_eq!([older.reply(), younger.reply()], [popped("b", "B"), popped("a", "A")]);
+}
+
+#[test]
 fn a_waiter_is_served_before_the_write_that_follows_a_push() {
     let cluster = Cluster::start();
     let mut wire = Wire::to_master(&cluster);
