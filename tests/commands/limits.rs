@@ -36,6 +36,28 @@ fn a_transaction_whose_reads_are_too_large_applies_none_of_its_writes() {
 }
 
 #[test]
+fn a_transaction_without_writes_is_rolled_back_too() {
+    let mut client = Client::new();
+    client.run_with("SET large", &[vec![b'x'; 15 * MIB]]);
+    let mget = format!("MGET{}", " large".repeat(40));
+    let reply = exec(&mut client, ["PING", &mget, "SELECT 3"]);
+    assert_error(&reply, &["rolled back at its command 2 (MGET)", "the result is too large"]);
+    assert_eq!(client.run("DBSIZE"), Reply::Integer(1), "the database is still 0");
+}
+
+#[test]
+fn too_many_large_ranges_in_one_transaction_are_not_worth_a_retry() {
+    let mut client = Client::new();
+    for prefix in 0..65 {
+        let pairs = (0..1001).flat_map(|key| [format!("{prefix}:{key}"), "1".to_owned()]);
+        client.run_with("MSET", &pairs.collect::<Vec<_>>());
+    }
+    let reply = exec(&mut client, (0..65).map(|prefix| format!("AK.DELPREFIX {prefix}:")));
+    assert_error(&reply, &["ERR the transaction was rolled back at its command 65", "64 ranges"]);
+    assert_eq!(client.run("DBSIZE"), Reply::Integer(65 * 1001));
+}
+
+#[test]
 fn a_transaction_can_return_and_delete_more_than_64_mib() {
     let mut client = Client::new();
     for _ in 0..7 {

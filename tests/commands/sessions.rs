@@ -296,21 +296,6 @@ fn client_names_have_a_length_limit() {
 }
 
 #[test]
-fn only_the_read_that_exceeds_its_budget_fails() {
-    let mut client = Client::new();
-    client.ask(&[b"SET", b"small", b"1"]);
-    client.ask(&[b"SET", b"large", &vec![b'x'; 15 << 20]]);
-    let mget = format!("MGET{}", " large".repeat(40));
-    let lines = ["MULTI", "GET small", &mget, "GET small", "KEYS *", "EXEC"];
-    let mut replies = client.send(lines.into_iter().map(request).collect()).1;
-    let Some(Reply::Array(replies)) = replies.pop() else { panic!("EXEC did not return an array") };
-    let small = Reply::bulk("1");
-    assert_eq!((&replies[0], &replies[2]), (&small, &small));
-    assert!(is_error(&replies[1], "the result is too large"), "{:?}", replies[1]);
-    assert_eq!(replies[3], Reply::Array(vec![Reply::bulk("large"), Reply::bulk("small")]));
-}
-
-#[test]
 fn deleting_a_large_range_requires_short_bounds() {
     let mut client = Client::new();
     let set = |key: usize| Request {

@@ -11,7 +11,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, read_kind, write_kind};
 use crate::keyspace::{
-    BOUND_BYTES_MAX, KeyRange, Keyspace, REMOVALS_MAX, Removed, Type, View, next_key,
+    BOUND_BYTES_MAX, KeyRange, Keyspace, REMOVALS_MAX, Removed, Type, V2, View, next_key,
 };
 
 /// The specs of the commands in this module.
@@ -172,6 +172,12 @@ fn delete_range(keyspace: &mut Keyspace, range: KeyRange) -> Outcome {
 "the bounds of a range with more than {AT_ONCE_ROWS_MAX} keys may be at most {BOUND_BYTES_MAX} bytes each"
         ))
         .into()),
+        Removed::Refused if keyspace.is_at_least(V2) && keyspace.has_started_all_removals() => {
+            Err(limit_error(format!(
+                "one transaction or script may delete {REMOVALS_MAX} ranges of more than {AT_ONCE_ROWS_MAX} keys"
+            ))
+            .into())
+        }
         Removed::Refused => Err(Reply::error(format!(
             "TRYAGAIN {REMOVALS_MAX} large ranges are being deleted already"
         ))

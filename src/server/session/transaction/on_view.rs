@@ -13,11 +13,11 @@ use super::watches::{self, Watches};
 use super::{Transaction, db_after};
 use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
-use crate::command::limits::may_be_limit_error;
+use crate::command::limits::{may_be_limit_error, rolled_back};
 use crate::command::outcome::run_read;
 use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Spec};
-use crate::keyspace::{ChannelMessage, Exceeded, ReadError, ReadQuota, View};
+use crate::keyspace::{ChannelMessage, ClusterRecord, Exceeded, ReadError, ReadQuota, V2, View};
 use crate::server::session::commands;
 use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
@@ -192,15 +192,31 @@ impl<'a> Job<'a> {
                 break;
             }
         }
-        // A transaction can be rolled back only when it is applied from the log. So one that hits a
-        // limit and has a script that may write must go to the log.
-        let hit_limit =
-            parts.iter().any(|part| part.reply.as_ref().is_some_and(may_be_limit_error));
         let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
-        match self.transaction.calls().find(|call| call.spec().is_write()) {
-            Some(script) if hit_limit && !is_read_again => Ok(Viewed::Writes(script)),
-            _ => Ok(Viewed::Parts(parts)),
+        if !is_read_again && let Some(stopped) = self.stop_at_limit(&parts, views.rows)? {
+            return Ok(stopped);
         }
+        Ok(Viewed::Parts(parts))
+    }
+
+    /// Returns what becomes of the whole transaction if one of its commands has hit a limit.
+    fn stop_at_limit(
+        &self,
+        parts: &[Part],
+        rows: &dyn Rows,
+    ) -> Result<Option<Viewed<'a>>, StoreError> {
+        let replies = self.transaction.calls().zip(parts).enumerate();
+        let mut failed = replies.filter_map(|(position, (call, part))| {
+            Some((position, call, part.reply.as_ref().filter(|it| may_be_limit_error(it))?))
+        });
+        let Some((position, call, error)) = failed.next() else { return Ok(None) };
+        // A script that may write can have returned the same text on purpose. Only a run from the
+        // log can tell the difference.
+        if let Some(script) = self.transaction.calls().find(|call| call.spec().is_write()) {
+            return Ok(Some(Viewed::Writes(script)));
+        }
+        let rolls_back = ClusterRecord::read_version(rows)? >= V2;
+        Ok(rolls_back.then(|| Viewed::Aborted(rolled_back(position, call.spec().name, error))))
     }
 }
 
