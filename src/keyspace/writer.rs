@@ -218,6 +218,12 @@ impl<'a> Keyspace<'a> {
         self.events = before.events;
     }
 
+    /// Returns whether no range deletion was in progress when the current command or transaction
+    /// began.
+    pub fn began_without_removals(&self) -> bool {
+        self.parts.first().is_some_and(|start| start.removals.iter().all(|it| it.finished_ms != 0))
+    }
+
     /// Selects the logical database for the following calls. Its number must be below
     /// [`DATABASES`].
     pub fn select(&mut self, database: u8) {

@@ -172,7 +172,7 @@ fn delete_range(keyspace: &mut Keyspace, range: KeyRange) -> Outcome {
 "the bounds of a range with more than {AT_ONCE_ROWS_MAX} keys may be at most {BOUND_BYTES_MAX} bytes each"
         ))
         .into()),
-        Removed::Refused if keyspace.is_at_least(V2) && keyspace.has_started_all_removals() => {
+        Removed::Refused if keyspace.is_at_least(V2) && keyspace.began_without_removals() => {
             Err(limit_error(format!(
                 "one transaction or script may delete {REMOVALS_MAX} ranges of more than {AT_ONCE_ROWS_MAX} keys"
             ))

@@ -102,15 +102,6 @@ impl Keyspace<'_> {
         Ok(Removed::Later(version))
     }
 
-    /// Returns whether the current transaction or script has itself started all range deletions
-    /// that are in progress.
-    pub fn has_started_all_removals(&self) -> bool {
-        // Each deletion advances the version by one, and so does each new transaction. Only
-        // deletions of the current transaction can therefore have the latest versions without a gap.
-        let (Version { index, place }, count) = (self.version, self.unfinished().count() as u32);
-        self.unfinished().all(|it| it.version.index == index && it.version.place + count > place)
-    }
-
     /// Records that the current command must wait for this range deletion to finish, and then reply
     /// with the number of deleted keys.
     pub fn reply_later(&mut self, removal: Version) {
