@@ -128,11 +128,14 @@ impl Handle {
 
     /// Checks that this node currently accepts writes. A submission may still fail.
     pub fn may_write(&self) -> Result<(), Refusal> {
-        self.serves(u64::MAX)?;
-        match self.status().and_then(|status| status.write_refusal.clone()) {
-            Some(refusal) => Err(refusal),
-            None => Ok(()),
+        let serves = self.serves(u64::MAX);
+        let status = self.published.status.read();
+        let Some(status) = &*status else { return serves };
+        if serves.is_err() && (self.counts.is_unconfirmed() || !status.holds_writes(self.boot_us()))
+        {
+            return serves;
         }
+        status.write_refusal.clone().map_or(Ok(()), Err)
     }
 
     /// Returns the master's estimate of the log clock, in milliseconds since the epoch.

@@ -147,3 +147,16 @@ pub struct Status {
     /// small to report.
     pub clock_off_ms: i64,
 }
+
+impl Status {
+    /// Returns whether writes may be queued although the lease in this status may have expired.
+    ///
+    /// If the latest status still has the master's role, the driver has not run since the lease
+    /// expired, as happens when the processor is overloaded. It renews the lease when it runs
+    /// again, and proposes the queued writes only after that.
+    pub fn holds_writes(&self, now_us: u64) -> bool {
+        const DRIVER_DELAY_US_MAX: u64 = 1_000_000;
+        self.role == Role::Master
+            && now_us < self.serving_until_us.saturating_add(DRIVER_DELAY_US_MAX)
+    }
+}

@@ -129,6 +129,8 @@ pub struct Driver {
     log_full: bool,
     stopping_since_us: Option<u64>,
     handed_over: bool,
+    /// When this leader noticed that it has no lease; `None` while it has one or does not lead.
+    lease_lost_at_us: Option<u64>,
     hand_over: Option<HandOver>,
     /// Until this time the absence of a leader is attributed to a handover.
     successor_expected_until_us: u64,
@@ -215,6 +217,7 @@ impl Driver {
             log_full: false,
             stopping_since_us: None,
             handed_over: false,
+            lease_lost_at_us: None,
             hand_over: None,
             successor_expected_until_us: 0,
             master_ballot: Ballot::ZERO,

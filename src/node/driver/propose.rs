@@ -21,17 +21,20 @@ const UNCHOSEN_ENTRIES_MAX: u64 = 256;
 impl Driver {
     /// Proposes the queued client writes, then any expiry, clock or snapshot entry that is due.
     pub(super) fn propose(&mut self, environment: &mut dyn Environment) {
+        let lease_lost_at_us = self.lease_lost_at_us.take();
         if self.lead.is_none() {
             return;
         }
         if !self.serves() {
-            // A lease that expired under load is usually renewed soon. Queued writes wait for that
-            // until their deadline, or until leadership ends.
-            if self.established() && !plants(Bug::RefusedWritesProposedLater) {
-                return;
+            // A lease that expired under load is usually renewed by the next heartbeat, so queued
+            // writes wait half a lease for that.
+            let since_us = *self.lease_lost_at_us.insert(lease_lost_at_us.unwrap_or(self.now_us));
+            let may_renew = self.established() && self.now_us < since_us + self.lease_us() / 2;
+            if !may_renew || plants(Bug::RefusedWritesProposedLater) {
+                let refusal = self.refusal();
+                self.proposals.refuse_queued(&refusal);
             }
-            let refusal = self.refusal();
-            return self.proposals.refuse_queued(&refusal);
+            return;
         }
         if self.pauses_writes() {
             return;

@@ -49,7 +49,7 @@ impl Driver {
     }
 
     pub(super) fn write_refusal_now(&self) -> Option<Refusal> {
-        if !self.serves() {
+        if !(self.serves() || self.established() && self.status.holds_writes(self.now_us)) {
             return Some(self.refusal());
         }
         if self.stopping_since_us.is_some() {
