@@ -66,6 +66,7 @@ impl World {
             return self.violate("recovery", "recover refuses every survivor".to_owned());
         };
         self.recover(best);
+        let origin = self.applied.last().map_or(Ballot::ZERO, |(ballot, _)| *ballot);
         survivors.retain(|node| *node != best);
         // The nodes start in any order. The survivor that was not used for recovery is wiped only
         // after it has had time to contact the new cluster.
@@ -78,6 +79,13 @@ impl World {
         let delay_us = self.rng.u64(..3_000_000);
         self.run_until(self.now_us + delay_us);
         for node in survivors {
+            // A survivor that held no data joins the new cluster by itself. Wiping it then is an
+            // ordinary loss of a disk, which must not take the majority with it.
+            let members = &self.machines[node].durable.members;
+            let has_joined = members.get(best).is_some_and(|it| *it >= origin.incarnation);
+            if has_joined && !self.may_lose(node) {
+                continue;
+            }
             self.crash(node, false);
             self.machines[node].wipe();
         }

@@ -33,7 +33,7 @@ const SEEDS: std::ops::Range<u64> = 0..300;
 
 /// Seeds that once failed, with the cause. A change to the simulator changes what a seed does, so
 /// each of these bugs is also covered in another way; see `docs/testing.md`.
-const REGRESSION_SEEDS: [(u64, &str); 16] = [
+const REGRESSION_SEEDS: [(u64, &str); 17] = [
     (8539, "an incarnation number was used twice"),
     (8577, "a node was not told of a higher incarnation that was never admitted"),
     (35, "a new master's wall clock, half an hour off, became the log clock"),
@@ -50,6 +50,7 @@ const REGRESSION_SEEDS: [(u64, &str); 16] = [
     (149, "a forced handover to a node that was down blocked writes forever"),
     (5526, "the log clock check counted nodes that had the clock from a later leader"),
     (719, "the checker expected a group although XGROUP CREATE had not been acknowledged"),
+    (353, "the simulated operator wiped a survivor that the recovered cluster needed"),
 ];
 
 #[test]
