@@ -15,7 +15,7 @@ use crate::scripts;
 use crate::values::{Values, text, words};
 
 /// Generous, because three unoptimized nodes may share one busy processor.
-pub const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// The minimum number of requests on each connection in a round, however slow the machine is.
 const REQUESTS_MIN: usize = 3;
@@ -164,7 +164,9 @@ impl Sender {
             let is_small = call.iter().map(|argument| argument.len() + 8).sum::<usize>() < 1000;
             let blocks = arakoon::command::find(&call[0]).is_some_and(|it| it.more.waits.is_some());
             let many = if self.values.is_heavy { 3000 } else { 30 };
-            return vec![call; if is_small && !blocks { many } else { 3 }];
+            // A transaction may run this test 1,000 times, which takes minutes and checks nothing new.
+            let is_slow = call[0].eq_ignore_ascii_case(b"pfselftest");
+            return vec![call; if is_small && !blocks && !is_slow { many } else { 3 }];
         }
         let count = if self.values.is_heavy { 3 } else { self.values.pick(&[1, 3, 3, 10, 10, 50]) };
         let mut next =
