@@ -119,7 +119,7 @@ fn describe(name: &str, own: &Survivor) -> String {
         format!("; its last write was at {}", humantime::format_rfc3339_seconds(time))
     });
     format!(
-        "{name} has {} log entries that it knows to be committed, and {} further entries{updated}.\n{name}: {}\n",
+        "{name} has {} entries in its log that it knows to be committed, and {} further entries{updated}.\n{name}: {}\n",
         own.chosen,
         own.rank.index.0 - own.chosen.0,
         survivors::rank_text(own.rank),
