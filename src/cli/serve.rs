@@ -104,7 +104,8 @@ fn abort_on_panic() {
         if crate::node::panics::panic_is_contained() {
             return logging::log_panic(panic);
         }
-        // Record the panic before logging it, because logging may block on a slow reader.
+        // If a storage engine thread panicked, flag the engine for a rebuild. Do so before logging,
+        // which may block on a slow reader.
         record_engine_thread_panic();
         logging::log_panic(panic);
         std::process::abort();

@@ -1,10 +1,10 @@
 //! Estimates the size of a command's result before the command runs.
 //!
 //! A request of a few bytes can produce a value of 16 MiB. The master estimates each result from
-//! the command's [`super::spec::Cost`], and closes an entry when the estimates add up to
-//! [`ENTRY_ESTIMATE_MAX`]. An estimate may be wrong: from cluster version 2 on, the budgets in
-//! `apply` decide. Older versions enforce limits on the estimates themselves
-//! (`apply/version_1.rs`).
+//! the command's [`super::spec::Cost`], and stops adding commands to a log entry when the estimates
+//! add up to [`ENTRY_ESTIMATE_MAX`]. An estimate may be wrong: from cluster version 2 on, the
+//! budgets in `apply` enforce the real limits. Older versions enforce limits on the estimates
+//! themselves (`apply/version_1.rs`).
 
 use bytes::Bytes;
 
@@ -27,8 +27,8 @@ pub fn of_arguments(spec: &Spec, args: &[Bytes]) -> usize {
     (spec.cost.asked)(args).min(PAIR_BYTES_LIMIT)
 }
 
-/// Estimates the bytes that a command writes and returns when it runs on this view. Parts that are
-/// about as long as its arguments are not counted. The arity must be valid.
+/// Estimates how many bytes a command would write and return if it ran on `view`. Data that is
+/// about as long as the command's arguments is not counted. The number of arguments must be valid.
 pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, ReadError> {
     // A change to a collection rewrites only the row of its key, not all its elements. The size of
     // the whole collection therefore counts only if the command copies the collection.

@@ -66,7 +66,7 @@ pub struct ClusterRecord {
 }
 
 impl ClusterRecord {
-    /// The key of the record's row.
+    /// The key of the row that stores the cluster record.
     pub const ROW: &[u8] = &ROW;
 
     /// Returns the cluster version in the row's encoded value. Every format of the row stores it at
@@ -106,7 +106,7 @@ impl ClusterRecord {
         Ok(())
     }
 
-    /// Returns the row's value. Log entries use the same encoding.
+    /// Encodes the cluster record as the value of its row. Log entries use the same encoding.
     pub fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         bytes.put_u8(FORMAT);

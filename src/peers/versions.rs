@@ -19,7 +19,7 @@ type Open = Arc<Mutex<Vec<u16>>>;
 #[derive(Debug)]
 pub struct PeerVersions {
     cluster: watch::Sender<u16>,
-    /// Indexed by member id.
+    /// The cluster versions reported on each peer's open connections, indexed by member id.
     open: Vec<Open>,
 }
 

@@ -15,7 +15,7 @@ struct Source<'a> {
 
 /// Merges the scans of several memtables.
 struct Merged<'a> {
-    /// Newest first.
+    /// The sources of the rows to merge, newest first.
     sources: Vec<Source<'a>>,
     reverse: bool,
 }

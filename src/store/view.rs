@@ -39,7 +39,7 @@ pub struct ReadView<'a> {
 }
 
 impl ReadView<'_> {
-    /// Returns the index of the state that this view shows.
+    /// Returns the index of the last log entry that is applied in this view.
     pub fn applied(&self) -> u64 {
         self.memtables.applied
     }
@@ -105,7 +105,7 @@ pub struct FrozenView {
     shared: Arc<Shared>,
     applied: u64,
     generation: u64,
-    /// Newest first.
+    /// The memtables that this view reads, newest first.
     memtables: Vec<Arc<FrozenMemtable>>,
 }
 
@@ -154,7 +154,7 @@ impl Drop for FrozenView {
 }
 
 impl FrozenView {
-    /// Returns the index of the state that this view shows.
+    /// Returns the index of the last log entry that is applied in this view.
     pub fn applied(&self) -> u64 {
         self.applied
     }

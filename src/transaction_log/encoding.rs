@@ -164,7 +164,8 @@ pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
 /// earlier segments can be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Checkpoint {
-    /// The log's last position. The first entry of this segment follows it.
+    /// The position of the log's last entry when this segment was started. The segment's first
+    /// entry follows it.
     pub last: Position,
     pub chosen: Index,
     /// The end offset of the previous segment's records, or 0 in the first segment of a log.

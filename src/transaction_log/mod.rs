@@ -58,7 +58,8 @@ pub struct Identity {
     pub cluster_id: String,
     /// The node's name in the configuration; at most 1024 bytes.
     pub node_name: String,
-    /// The incarnation of the node that wrote this log.
+    /// The incarnation of the node that wrote this log: a number that identifies one lifetime of
+    /// the node's data.
     pub incarnation: Incarnation,
 }
 

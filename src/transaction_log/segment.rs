@@ -60,7 +60,8 @@ pub(super) fn segment_ids(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>,
     Ok(ids)
 }
 
-/// Removes the preallocated and spare files.
+/// Removes the files that are not segments yet: the one being preallocated, and the spares kept for
+/// reuse.
 pub(super) fn remove_unfinished(disk: &dyn Disk, directory: &Path) -> Result<(), LogError> {
     let names = disk.list(directory).map_err(|e| LogError::io("list", directory, e))?;
     for name in names {

@@ -383,7 +383,8 @@ fn a_segment_that_is_needed_at_once_is_not_synced_chunk_by_chunk() {
     log.append(&save(1, 1, 1, 15 << 20)).unwrap();
     let before = disk.changes();
     log.append(&save(2, 2, 1, 2 << 20)).unwrap();
-    // Each of the 64 chunks would take a write and a sync.
+    // Syncing chunk by chunk would take 128 operations: a write and a sync for each of the 64
+    // chunks.
     let changes = disk.changes() - before;
     assert!((4..128).contains(&changes), "{changes} writes and syncs");
 }

@@ -30,8 +30,8 @@ const CALM: Duration = Duration::from_secs(3);
 const OVERLAPPING_IN_TEN: u8 = 4;
 /// The range of delays, in seconds, from the start of a fault to the start of an overlapping one.
 const OVERLAPPING: (f64, f64) = (0.1, 1.5);
-/// The range of delays, in seconds, from the end of all faults to the next one. It exceeds the
-/// timeline's `AFTERMATH_US`.
+/// The range of delays, in seconds, from the end of all faults to the next fault. Every delay
+/// exceeds `AFTERMATH_US`, the time that the cluster is given to recover from a fault.
 const ALONE: (f64, f64) = (2.1, 4.0);
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 const LOGS_READ_EVERY: Duration = Duration::from_secs(1);

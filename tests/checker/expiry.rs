@@ -1,5 +1,5 @@
-//! Checks keys with a TTL. A key must disappear exactly when the log clock reaches its expiry time,
-//! and must never reappear.
+//! Checks keys with a TTL. A key must disappear exactly when the replicated clock reaches its
+//! expiry time, and must never reappear.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::{Checked, violation};
 
 #[derive(Clone, Copy, Default)]
 struct Key {
-    /// The expiry time on the log clock. It is known once the SET has been acknowledged.
+    /// The expiry time on the replicated clock. It is known once the SET has been acknowledged.
     deadline_ms: Option<u64>,
     /// The earliest completion time of an operation that showed the key to exist.
     present_us: Option<u64>,
@@ -31,14 +31,14 @@ pub struct Get {
     pub set: usize,
     /// The invocation and completion times.
     pub times: (u64, u64),
-    /// A lower bound on the log clock when the read was invoked.
+    /// A lower bound on the replicated clock when the read was invoked.
     pub clock_min_ms: u64,
-    /// An upper bound on the log clock when the read completed.
+    /// An upper bound on the replicated clock when the read completed.
     pub clock_ms: u64,
 }
 
 impl Expiring {
-    /// Returns the highest log clock value that any client has seen.
+    /// Returns the latest time on the replicated clock that any client has seen.
     pub fn clock_seen_ms(&self) -> u64 {
         self.clock_seen_ms
     }

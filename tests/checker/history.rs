@@ -37,7 +37,8 @@ pub struct Op {
     pub invoked_us: u64,
     pub completed_us: u64,
     pub outcome: Outcome,
-    /// The highest log clock value that any client had seen when the operation was invoked.
+    /// The latest time on the replicated clock that any client had seen when the operation was
+    /// invoked.
     pub clock_min_ms: u64,
 }
 
@@ -161,7 +162,8 @@ impl History {
                 self.registers.add(register, op, action, invoked_us, Some(completed_us));
                 return Ok(());
             }
-            // A stale read may be arbitrarily old, so it is only checked for being torn.
+            // A stale read may be arbitrarily old, so the only check is that it does not show a
+            // partly applied write.
             (Kind::StaleRange { key }, Outcome::Reply(reply)) => {
                 return match operation::range_value(*key, false, reply) {
                     Some(_) => Ok(()),
@@ -341,8 +343,8 @@ impl History {
                 let what = format!("{op} was refused, but is in list {key}");
                 return violation("refused is not applied", what);
             }
-            // For an acknowledged append, this checks that its position matches its reply. Any
-            // other append is added to the graph here.
+            // An acknowledged append is already in the dependency graph, so this checks that its
+            // position in the list matches its reply. Any other append is added to the graph here.
             self.graph.access(*op, ('l', key), Access::Write(index as u64 + 1))?;
             self.graph.time(*op, self.ops[*op].invoked_us, None);
         }
@@ -394,8 +396,8 @@ impl History {
         self.scans.check_refused()
     }
 
-    /// Checks counters and watched keys: each version without an acknowledged writer needs its own
-    /// write with an unknown outcome.
+    /// Checks counters and watched keys: every version that no acknowledged write produced must be
+    /// explained by a separate write whose outcome is unknown.
     fn check_unaccounted(&self) -> Checked<()> {
         let mut unanswered: BTreeMap<Object, u64> = BTreeMap::new();
         for Op { kind, outcome, .. } in &self.ops {

@@ -163,12 +163,12 @@ fn config(member_count: usize) -> Config {
     Config::parse("simulated.toml".as_ref(), &text).expect("the generated config is valid")
 }
 
-/// A read view of the store that was taken some time before the session runs, with the log clock at
-/// that time.
+/// A read view of the store that was taken some time before the session runs, with the time on the
+/// replicated clock at that moment.
 pub struct EarlierView {
     view: FrozenView,
     stamp_ms: u64,
-    /// The number of requests that had arrived when the view was taken.
+    /// The number of requests that had arrived when this read view of the store was taken.
     requests: usize,
 }
 

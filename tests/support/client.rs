@@ -86,7 +86,7 @@ impl Client {
 pub struct Report(BTreeMap<String, String>);
 
 impl Report {
-    /// Fetches the report of the node at `address` within `timeout`.
+    /// Fetches the status report (`INFO arakoon`) of the node at `address` within `timeout`.
     pub fn fetch(address: &str, timeout: Duration) -> io::Result<Report> {
         let reply = Client::connect(address, timeout)?.call(&["INFO", "arakoon"])?;
         let Reply::Bulk(text) = reply else {

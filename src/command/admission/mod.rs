@@ -43,7 +43,7 @@ pub enum Origin<'a> {
     Client(ClientMode, &'a dyn NodePolicy),
     /// A script or function.
     Script(ScriptMode<'a>),
-    /// An entry of the log that is being applied.
+    /// The request comes from a log entry that is being applied.
     Log,
 }
 
@@ -152,11 +152,11 @@ pub struct Admitted<'a>(Resolved<'a>);
 pub enum Action {
     /// A read command: run this handler on a read-only view of the keyspace.
     Read(Read),
-    /// Check the arguments, then apply the call from the log.
+    /// A write command: check its arguments, then replicate it and apply it from the log.
     Write {
-        /// Runs before the call enters the log.
+        /// Validates the command's arguments before the command is appended to the log.
         check: Check,
-        /// Runs on every node.
+        /// Applies the command from the log, on every node.
         apply: Apply,
     },
     /// The session handles the command.

@@ -55,8 +55,9 @@ impl Applying<'_> {
                 let spec = spec_of(call).ok_or_else(|| unknown(call))?;
                 applying.part = position;
                 if position > 0 {
-                    // Each command writes its own key version. Otherwise, after SWAPDB, two keys
-                    // with the same name in different databases could have the same version.
+                    // Each command stamps the keys that it writes with a new version number.
+                    // Otherwise, after SWAPDB, two keys with the same name in different databases
+                    // could have the same version.
                     applying.keyspace.next_item();
                 }
                 match applying.run(call)? {
@@ -117,8 +118,8 @@ impl Applying<'_> {
         }
         panic_if_planted(&call.args);
         if let Some(removal) = keyspace.take_replies_later() {
-            // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the position in
-            // the log entry.
+            // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the position of
+            // this command or transaction in the log entry.
             self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
         }
         // As in Redis, a script keeps what it wrote before it raised an error.

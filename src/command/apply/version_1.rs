@@ -35,8 +35,8 @@ const ENTRY_REPLY_BYTES_MAX: u64 = 512 << 20;
 const TRANSACTION_STEPS_MAX: u64 = 100_000;
 /// The number of rows that all reads of one entry may examine.
 const ENTRY_STEPS_MAX: u64 = 200_000;
-/// The number of rows that one assertion may examine before it fails, including the rows of expired
-/// or deleted keys. All nodes must use the same value.
+/// The number of rows that one assertion command (a check of a precondition) may examine before it
+/// fails, including the rows of expired or deleted keys. All nodes must use the same value.
 const ASSERTION_STEPS_MAX: u64 = 100_000;
 
 const TRY_LATER: &str = "TRYAGAIN the results of the commands that were committed together with this one are \
@@ -68,7 +68,7 @@ enum CommandResult {
     /// The command did not run, because its result of this many bytes would exceed the entry's
     /// limit.
     TooLarge(usize),
-    /// The command returned an error after a change, and must be rolled back.
+    /// The command returned an error after changing data, and must be rolled back.
     FailedAfterChange,
 }
 
@@ -118,8 +118,9 @@ impl Applying<'_> {
         for call in calls {
             self.part = replies.len();
             if bounded && !replies.is_empty() {
-                // Each command writes its own key version. Otherwise, after SWAPDB, two keys with
-                // the same name in different databases could have the same version.
+                // Each command stamps the keys that it writes with a new version number. Otherwise,
+                // after SWAPDB, two keys with the same name in different databases could have the
+                // same version.
                 self.keyspace.next_item();
             }
             match self.run_v1(call, &mut read_budget)? {
@@ -153,7 +154,8 @@ impl Applying<'_> {
         Ok(Reply::Array(replies))
     }
 
-    /// Returns whether this reply of an assertion rolls its transaction back.
+    /// Returns whether this reply to an assertion command (one that checks a precondition) rolls
+    /// back the enclosing transaction.
     fn undoes(&self, reply: &Reply) -> bool {
         match reply {
             Reply::Error(text) => {
@@ -205,7 +207,7 @@ impl Applying<'_> {
                 panic_if_planted(&call.args);
                 if let Some(removal) = keyspace.take_replies_later() {
                     // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the
-                    // position in the log entry.
+                    // position of this command or transaction in the log entry.
                     self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
                 }
                 match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {
@@ -214,8 +216,8 @@ impl Applying<'_> {
                     true => Err(ApplyError::FailedAfterChange(spec.name)),
                 }
             }
-            // An assertion decides whether its transaction commits, so every node runs it with the
-            // same budget.
+            // An assertion command checks a precondition and so decides whether its transaction
+            // commits. Every node therefore runs it with the same work limit.
             Action::Read(read) if spec.is_assertion() => {
                 let mut quota = ReadQuota::UNLIMITED;
                 if self.level >= LEVEL_BOUNDED {

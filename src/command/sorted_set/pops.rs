@@ -168,7 +168,8 @@ fn take_from_end(
 struct Pop<'a> {
     key: &'a Bytes,
     highest: bool,
-    /// `None` pops one member, and returns it and its score as a flat array.
+    /// The number of members to pop. With `None`, one member is popped, and the reply is a flat
+    /// array of that member and its score.
     count: Option<u64>,
 }
 

@@ -51,7 +51,7 @@ pub mod access {
     pub const CHANGE: KeyFlags = &[ReadWrite, Access, Update];
     /// Modifies the value without returning it.
     pub const UPDATE: KeyFlags = &[ReadWrite, Update];
-    /// Adds to the value.
+    /// The key flags of a command that adds data to the key's value.
     pub const ADD: KeyFlags = &[ReadWrite, Insert];
     /// Creates a key that does not exist.
     pub const INSERT: KeyFlags = &[Overwrite, Insert];
@@ -65,7 +65,7 @@ pub mod access {
     pub const EDIT: KeyFlags = &[ReadWrite, Update, Delete];
     /// Returns or copies data, and deletes it.
     pub const TAKE: KeyFlags = &[ReadWrite, Access, Delete];
-    /// Names a shard channel.
+    /// The key flags of an argument that names a shard channel rather than a key.
     pub const SHARD_CHANNEL: KeyFlags = &[NotKey];
 }
 
@@ -85,9 +85,9 @@ pub struct KeySpec {
 /// Where the keys start. The command name is at position 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begin {
-    /// At this position.
+    /// The keys start at this argument position.
     Index(usize),
-    /// After the first occurrence of a keyword.
+    /// The keys start after the first occurrence of a keyword.
     Keyword {
         /// The keyword in upper case.
         word: &'static str,
@@ -96,7 +96,8 @@ pub enum Begin {
     },
     /// The keys are not among the arguments; their names are derived from stored elements.
     Derived,
-    /// After an option that may appear among other options. The last occurrence wins.
+    /// The key follows an option that may appear among other options. If the option is repeated,
+    /// the last occurrence counts.
     Option {
         /// The option in upper case.
         word: &'static str,
@@ -120,7 +121,7 @@ pub enum Find {
         /// If above 1, the keys are in the first `1/limit` of the remaining arguments, as in XREAD.
         limit: usize,
     },
-    /// The first argument is the number of keys, and the keys follow it.
+    /// The argument at the start position gives the number of keys, and the keys follow it.
     Counted {
         /// The distance from one key to the next.
         step: usize,

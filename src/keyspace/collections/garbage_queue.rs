@@ -27,7 +27,7 @@ const LOCATION_BYTES: usize = 4 + 8 + 4;
 pub struct GarbageQueue {
     pub(super) first: u64,
     pub(super) next: u64,
-    /// The log clock at the latest round of garbage collection.
+    /// The time on the replicated clock at the latest round of garbage collection.
     pub(super) stepped_ms: u64,
 }
 

@@ -15,7 +15,8 @@ impl Keyspace<'_> {
         self.published.push(Published::Message(message));
     }
 
-    /// Returns the entry's messages and events in order. Call this at the end of the entry.
+    /// Returns the pub/sub messages and keyspace events of the current log entry, in order. Call
+    /// this after the entry is applied.
     pub fn take_published(&mut self) -> Vec<Published> {
         std::mem::take(&mut self.published)
     }
@@ -25,8 +26,8 @@ impl Keyspace<'_> {
         self.accesses.notes_reads = wanted;
     }
 
-    /// Attributes the following key accesses to the command or transaction at this position of the
-    /// entry, or to no client with `None`.
+    /// Attributes subsequent key accesses to the command or transaction at position `item` in the
+    /// log entry. With `None`, they are attributed to no client.
     pub fn attribute_accesses_to(&mut self, item: Option<u32>) {
         self.accesses.item = item;
     }
@@ -51,7 +52,8 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Returns the entry's key accesses. Call this at the end of the entry.
+    /// Returns the key accesses recorded for the current log entry. Call this after the entry is
+    /// applied.
     pub fn take_changed(&mut self) -> Changed {
         std::mem::take(&mut self.accesses.changed)
     }

@@ -2,9 +2,9 @@
 //!
 //! Deleting a million rows in one log entry would delay all later writes. Instead, the entry writes
 //! one range tombstone, which hides every key in the range that was last changed before its
-//! version. Each clock entry then deletes and counts a bounded number of the hidden keys, while the
-//! client waits for the final count. The progress is stored in rows and advanced by log entries, so
-//! it is the same on every node.
+//! version. Each log entry that the master proposes for background work then deletes and counts a
+//! bounded number of the hidden keys, while the client waits for the final count. The progress is
+//! stored in rows and advanced by log entries, so it is the same on every node.
 //!
 //! ```text
 //! row:    space 0, tag `R`, version: index u64, place u32
@@ -15,12 +15,13 @@
 //! value:  format u8 = 1, removed u64
 //! ```
 //!
-//! A removal continues after its database is flushed, and the space is retired only when the count
-//! is complete. The count of a finished removal is kept for a while, because a client may still be
-//! waiting for it.
+//! A removal continues after its database is flushed, and the database's row key prefix (its
+//! *space*) is discarded only when the count is complete. The count of a finished removal is kept
+//! for a while, because a client may still be waiting for it.
 //!
-//! Entries of a bounded level (`command::batch`) write format 2, a *bounded* removal. A removal of
-//! format 1 keeps the behaviour of the release that wrote it. Format 2 differs in three ways:
+//! Commands logged with semantics version `LEVEL_BOUNDED` or higher (`command::batch`) write format
+//! 2, a *bounded* removal. A removal of format 1 keeps the behaviour of the release that wrote it.
+//! Format 2 differs in three ways:
 //!
 //! - Its steps are also limited in bytes.
 //! - Its range ends after the last key that existed when it began, and a step may examine many more
@@ -71,16 +72,19 @@ pub struct Removal {
     pub space: u32,
     /// The keys that remain to be processed. The lower bound advances as rows are deleted.
     pub range: KeyRange,
-    /// The log clock when the range deletion began. Keys that had expired by then are not counted
-    /// as deleted.
+    /// The time on the replicated clock when the range deletion began. Keys that had expired by
+    /// then are not counted as deleted.
     pub clock_ms: u64,
-    /// The log clock at the latest round of deleting rows.
+    /// The time on the replicated clock when this range deletion last deleted a batch of rows, or
+    /// when its turn to do so came.
     pub stepped_ms: u64,
     /// The number of keys deleted so far.
     pub removed: u64,
-    /// The log clock when the range deletion finished, or 0 while it is unfinished.
+    /// The time on the replicated clock when the range deletion finished, or 0 while it is
+    /// unfinished.
     pub finished_ms: u64,
-    /// Whether the record has format 2, which also limits the bytes and rows that each round reads.
+    /// Whether the record is stored in format 2, in which each round of the range deletion also has
+    /// a limit on the bytes and rows that it reads.
     pub bounded: bool,
 }
 
@@ -92,8 +96,8 @@ impl Removal {
         self.finished_ms == 0 && older && self.range.contains(key)
     }
 
-    /// Returns when the next round of deleting rows is due or, once finished, when this record can
-    /// be deleted.
+    /// Returns when the range deletion's next round of deleting rows is due or, if the deletion has
+    /// finished, when this record can be deleted.
     pub fn due_ms(&self) -> u64 {
         match self.finished_ms {
             0 => self.stepped_ms.saturating_add(STEP_EVERY_MS),
@@ -181,8 +185,8 @@ impl Removal {
         }
     }
 
-    /// Returns the number of unfinished range deletions, and the log clock when one of them last
-    /// made progress (0 if there are none).
+    /// Returns the number of unfinished range deletions, and the time on the replicated clock when
+    /// one of them last made progress (0 if there are none).
     pub fn in_progress(rows: &dyn Rows) -> Result<(usize, u64), StoreError> {
         let removals = Removal::read_all(rows, Meta::read_removals(rows)?)?;
         let unfinished = removals.iter().filter(|removal| removal.finished_ms == 0);

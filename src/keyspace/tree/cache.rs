@@ -36,7 +36,7 @@ impl Cache {
         std::mem::replace(self, empty).write(rows);
     }
 
-    /// Returns the bytes of the nodes that are held in memory.
+    /// Returns the total size in bytes of the tree nodes that are held in memory.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -75,7 +75,8 @@ impl Cache {
         let node = self.next_node;
         self.next_node += 1;
         let data = match data {
-            // The bytes are not stored under the new number yet, so they have to be written.
+            // Nothing is stored under the new node number yet. Converting the data to `Data::Owned`
+            // marks it to be written.
             Data::Shared(bytes) => Data::Owned(bytes.into()),
             own => own,
         };

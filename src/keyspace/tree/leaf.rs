@@ -11,9 +11,11 @@ use crate::store::StoreError;
 pub struct Entry {
     /// The offset of the element's first length byte.
     pub start: usize,
-    /// The name, which is the whole element unless elements are pairs.
+    /// The byte range of the element's name. The name is the whole element unless the elements are
+    /// name-value pairs, as in a hash.
     pub name: Range<usize>,
-    /// The value, which is empty unless elements are pairs.
+    /// The byte range of the element's value. It is empty unless the elements are name-value pairs,
+    /// as in a hash.
     pub value: Range<usize>,
 }
 

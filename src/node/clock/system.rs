@@ -67,7 +67,8 @@ pub fn test_drift_ppm() -> Option<i64> {
 
 /// Returns the wall clock in milliseconds since the epoch.
 pub fn wall_ms() -> u64 {
-    // A wall clock before 1970 counts as 1970. The log clock would not follow it anyway.
+    // A wall clock before 1970 counts as 1970. The replicated clock would not follow such a time
+    // anyway.
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }
 

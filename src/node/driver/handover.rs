@@ -14,10 +14,11 @@ use crate::node::message::NodeMessage;
 use crate::node::status::HandOverState;
 use crate::paxos::{Ballot, FollowerStatus, Index, NodeId};
 
-/// Writes are paused once the successor lacks at most this many entries.
+/// During a leadership handover, writes are paused once the successor is at most this many log
+/// entries behind.
 const NEARLY_CURRENT_ENTRIES: u64 = 256;
-/// The longest pause of writes. After an unsuccessful pause, writes resume for the same length of
-/// time.
+/// The longest time for which a leadership handover pauses writes. If the handover does not
+/// complete during the pause, writes resume for the same length of time.
 const PAUSE_US_MAX: u64 = 200_000;
 /// How long a master waits for a replica that asked for leadership to catch up.
 const REQUEST_TIMEOUT_US: u64 = 10_000_000;

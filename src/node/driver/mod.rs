@@ -66,7 +66,7 @@ pub struct DriverSetup {
     pub membership: Arc<Membership>,
     /// The Paxos state that was recovered from the log.
     pub recovered: Recovered,
-    /// The progress of the store.
+    /// How far the store has got in applying the log.
     pub applied: Applied,
     /// This node's snapshots with their sizes, oldest first.
     pub snapshots: Vec<(SnapshotId, SnapshotSize)>,
@@ -78,7 +78,7 @@ pub struct DriverSetup {
     pub versions: VersionSettings,
     /// The seed for all random choices.
     pub seed: u64,
-    /// The current time on the boot clock.
+    /// The current time on the boot clock (the monotonic time since boot, including suspension).
     pub now_us: u64,
 }
 
@@ -86,10 +86,12 @@ pub struct DriverSetup {
 #[derive(Clone, Copy, Debug)]
 struct Leadership {
     establish: Index,
-    /// The latest log clock among the nodes that elected this leader; 0 if none was synchronized.
+    /// The latest time on the replicated clock among the nodes that elected this leader; 0 if none
+    /// of them had synchronized its clock.
     electors_time_ms: u64,
-    /// The log clock before the election. It is restored if leadership ends before the leader's
-    /// first entry is applied, because the clock may have jumped to a wrong wall clock time.
+    /// The replicated clock as it was before the election. It is restored if leadership ends before
+    /// the leader's first entry is applied, because the clock may have jumped to a wrong wall clock
+    /// time.
     clock_before: StampClock,
 }
 
@@ -117,8 +119,8 @@ pub struct Driver {
     /// already in flight.
     cluster_proposed_until_us: u64,
     version_gate: VersionGate,
-    /// The cluster version last recorded in the transaction log, which keeps older releases from
-    /// opening it.
+    /// The cluster version last recorded in the transaction log. Recording it keeps older releases
+    /// from opening the log.
     log_marked: u16,
 
     snapshots: SnapshotSchedule,
@@ -134,15 +136,17 @@ pub struct Driver {
     hand_over: Option<HandOver>,
     /// Until this time the absence of a leader is attributed to a handover.
     successor_expected_until_us: u64,
-    /// The last ballot whose leader has sent its log clock to this node. A leader sends its clock
-    /// only once it is ready to serve clients.
+    /// The last ballot whose leader has sent the time of the replicated clock to this node. A
+    /// leader sends that time only once it is ready to serve clients.
     master_ballot: Ballot,
     stamp_sent_at_us: u64,
     /// The node has logged that its wall clock is off, and has not logged a recovery since.
     clock_is_off: bool,
-    /// See [`Status::updates_lack`].
+    /// The unresponsive nodes that keep writes from being acknowledged; see
+    /// [`Status::updates_lack`].
     updates_lack: Vec<NodeId>,
-    /// See [`Status::followed_until_us`].
+    /// The time, on the monotonic boot clock, at which this node last led or knew a leader; see
+    /// [`Status::followed_until_us`].
     followed_until_us: u64,
     status: Arc<Status>,
     outlived: Option<Incarnation>,
@@ -261,8 +265,8 @@ impl Driver {
         self.note_contact();
         self.install_snapshot_in_log();
         self.flush(environment);
-        // Advance the log clock before timestamping any entry, because the clock may be far behind
-        // after the process was paused.
+        // Advance the replicated clock before timestamping any entry, because the clock may be far
+        // behind after the process was paused.
         self.advance_log_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
@@ -280,7 +284,8 @@ impl Driver {
         (self.settings.lease_us / 50).clamp(1_000, 10_000)
     }
 
-    /// Returns the shorter interval that applies while [`Driver::is_waiting`].
+    /// Returns the shorter tick interval that is used while work is due before the next regular
+    /// tick; see [`Driver::is_waiting`].
     pub fn tick_soon_us(&self) -> u64 {
         self.tick_every_us().min(SOON_US)
     }
@@ -311,8 +316,8 @@ impl Driver {
         self.handed_over
     }
 
-    /// Returns the incarnation that this node must exceed, if the cluster knows a later incarnation
-    /// of this member. The node must then restart.
+    /// If the cluster knows a later incarnation (lifetime of a node's data) of this member, returns
+    /// that incarnation. The node must then restart with a higher one.
     pub fn outlived(&self) -> Option<Incarnation> {
         self.outlived
     }
@@ -322,19 +327,20 @@ impl Driver {
         &self.status
     }
 
-    /// Returns whether this node's log clock has been synchronized with a leader since it started.
+    /// Returns whether this node has synchronized its replicated clock with a leader since the node
+    /// started.
     pub fn keeps_time(&self) -> bool {
         self.settled_clock().kept_ms(self.now_us).is_some()
     }
 
-    /// Returns the latest log clock among the nodes that elected this leader; 0 if none was
-    /// synchronized, or if this node does not lead.
+    /// Returns the latest time on the replicated clock among the nodes that elected this leader; 0
+    /// if none of them had synchronized its clock, or if this node does not lead.
     pub fn electors_time_ms(&self) -> u64 {
         self.lead.map_or(0, |lead| lead.electors_time_ms)
     }
 
-    /// Returns the log clock. Until a new leader's first entry is applied, this is the clock from
-    /// before its election, which cannot have jumped to a wrong wall clock.
+    /// Returns the replicated clock. Until a new leader's first entry is applied, this is the clock
+    /// as it was before the election, which cannot have jumped to a wrong wall clock time.
     fn settled_clock(&self) -> StampClock {
         match self.lead {
             Some(lead) if self.applied.index < lead.establish => lead.clock_before,
@@ -385,8 +391,8 @@ impl Driver {
                 self.on_chunk_stored(name, kept_bytes, size_bytes, environment);
             }
             Input::SnapshotInstalled(installed) => {
-                // A snapshot never lacks commands that only this node skipped after a panic, so
-                // installing a snapshot clears the record of skipped commands.
+                // A snapshot includes the effects of any command that only this node skipped after
+                // a panic, so installing a snapshot clears the record of skipped commands.
                 self.applied.skipped.take_if(|_| installed.is_some());
                 self.on_snapshot_installed(installed);
             }
@@ -461,7 +467,7 @@ impl Driver {
             NodeMessage::SkipsRejected { snapshot } => {
                 self.on_skips_rejected(from, snapshot, environment);
             }
-            // The server handles pub/sub messages.
+            // Pub/sub messages are handled by the server layer, so the driver ignores them.
             NodeMessage::Publish { .. } | NodeMessage::Received { .. } => {}
         }
     }
@@ -546,13 +552,14 @@ impl Driver {
         self.clock.stamp_ms(self.now_us).max(self.applied.stamp_ms)
     }
 
-    /// Returns the value that the log clock should have according to this node's wall clock.
+    /// Returns the time that the replicated clock should show according to this node's wall clock.
     fn log_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
         let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
         environment.wall_ms().saturating_add_signed(ahead_ms)
     }
 
-    /// Returns the log clock minus this node's wall clock.
+    /// Returns how far the replicated clock, by which keys expire, is ahead of this node's wall
+    /// clock.
     fn ahead_of_wall_ms(&self, environment: &dyn Environment) -> i64 {
         self.stamp_ms() as i64 - environment.wall_ms() as i64
     }

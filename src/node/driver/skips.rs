@@ -31,9 +31,9 @@ const RESIGN_AFTER_LEASES: u64 = 4;
 /// A node that skipped commands after a panic, without the cluster's agreement, stands for election
 /// only after this many lease periods without a leader.
 const STAND_AFTER_LEASES: u64 = 4;
-/// A follower that skipped commands that the leader did not skip stops applying entries for this
-/// many lease periods. The leader can then write a snapshot that is ahead of the follower's state,
-/// and so can replace that state.
+/// If a follower skipped commands after a panic and the leader did not, the follower stops applying
+/// entries for this many lease periods. That lets the leader write a snapshot that is ahead of the
+/// follower's state and can replace it.
 const HALT_LEASES: u64 = 4;
 
 /// The driver's state for reaching agreement on which commands to skip after a panic.
@@ -42,13 +42,15 @@ pub(super) struct SkipState {
     /// The operator allows this node, as leader, to make the cluster skip panicking commands even
     /// in entries from earlier ballots.
     pub confirms_any: bool,
-    /// On a leader: the digest of the skipped commands that each follower last reported.
+    /// On a leader: each follower's last reported digest of the commands that it skipped after they
+    /// panicked.
     reports: BTreeMap<NodeId, u64>,
     /// On a leader: the index of its latest entry that tells the cluster to skip commands that
     /// panicked.
     confirmation: Index,
-    /// On a leader that skipped commands without the cluster's agreement: its applied index, and
-    /// the time since which that index has not changed. The leader resigns if this lasts too long.
+    /// Set on a leader that skipped commands after they panicked, without the cluster's agreement.
+    /// It holds the applied index and the time when that index last changed. The leader resigns if
+    /// the index stays the same for too long.
     stuck_since: Option<(Index, u64)>,
     reported_at_us: u64,
     halted_until_us: u64,
@@ -56,7 +58,7 @@ pub(super) struct SkipState {
 
 impl Driver {
     /// Returns whether this node should stay out of elections because it skipped commands that
-    /// other nodes may have applied.
+    /// panicked here but that other nodes may have applied.
     pub(super) fn yields_to_confirmed_nodes(&self) -> bool {
         let leaderless_us = self.now_us.saturating_sub(self.followed_until_us);
         self.applied.skipped.is_some()

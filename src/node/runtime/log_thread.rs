@@ -45,7 +45,8 @@ impl LogWriter {
         self.log.lock().last().index
     }
 
-    /// Queues saves. The result is [`Input::Saved`].
+    /// Queues Paxos updates to be appended to the log and synced. Completion is reported as
+    /// [`Input::Saved`].
     pub fn save(&self, saves: Vec<Save>) {
         self.jobs.push(Job::Save(saves));
     }

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 /// An operation that takes this long is logged at level `debug`, under [`SLOW_TARGET`].
 const SLOW: Duration = Duration::from_millis(50);
 
-/// `--log arakoon::slow=debug` shows whether clients waited for the disk, the store or the machine.
+/// The log target for slow operations. `--log arakoon::slow=debug` shows whether clients waited for
+/// the disk, the store or the machine.
 const SLOW_TARGET: &str = "arakoon::slow";
 
 /// Runs `work`, and logs `what` with the duration if it was slow.

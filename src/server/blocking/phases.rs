@@ -74,8 +74,8 @@ impl Access {
 /// Submits a write to the log. It must not block.
 type Start = Box<dyn FnOnce(Permit) + Send>;
 
-/// Schedules writes to keys that clients are blocked on in phases, so that only writes with the
-/// same `Access` are in flight together.
+/// Schedules the writes to keys that have blocked clients. They run in phases, so that only writes
+/// with the same `Access` (such as adding or removing elements) are in flight together.
 #[derive(Default)]
 pub struct Phases(Mutex<State>);
 

@@ -249,15 +249,15 @@ impl Blocked {
         }
     }
 
-    /// Serves the keys of a newly blocked client whose command would change data: proposes that
-    /// command or an older waiter's, and wakes the client once it is applied. `rounds` is the
-    /// number of earlier calls for this client. `is_over` means that the client's timeout has
-    /// passed.
+    /// Handles a newly blocked client whose command would change data if it ran now. Proposes that
+    /// command, or that of a client that has waited longer on the same keys, and wakes this client
+    /// once the proposal is applied. `rounds` is the number of earlier calls for this client.
+    /// `is_over` means that the client's timeout has passed.
     ///
     /// For a list or sorted set, an element is available, and it goes to the client that has waited
-    /// longest. A stream consumer may need the log only to be registered in its group, which no
-    /// other client's command does for it. So a consumer lets an older one go first at most once,
-    /// and only while a write to a key with blocked clients is in flight.
+    /// longest. A stream consumer's command may only need to register the consumer in its group,
+    /// which no other client's command can do. A consumer therefore yields to a longer-waiting one
+    /// at most once, and only while a write to a key with blocked clients is in flight.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
@@ -276,7 +276,7 @@ impl Blocked {
         self.propose_for(own, &filled, Box::new(move || client.iter().for_each(|it| it.call())));
     }
 
-    /// Wakes all blocked readers.
+    /// Wakes all clients that are blocked in a read-only command, such as XREAD.
     pub fn call_readers(&self) {
         let queues = self.queues.lock();
         queues.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
@@ -297,15 +297,16 @@ impl Blocked {
         self.filled(&filled, Box::new(|| ()));
     }
 
-    /// Serves the clients that wait for keys to which an entry has added elements. It must be
-    /// called in log order. `then` is called once they have been served, so that the pusher cannot
-    /// see their elements.
+    /// Serves the clients that are blocked on keys to which a log entry has added elements. It must
+    /// be called in log order. `then` is called once those clients have been served, so that the
+    /// client that pushed the elements cannot see them still in the key.
     pub fn filled(self: &Arc<Self>, filled: &[ReadyKey], then: Callback) {
         self.propose_for(Vec::new(), filled, then);
     }
 
-    /// Proposes the commands in `again`, and those of the waiters that the new elements are for. A
-    /// waiter is retried only if elements arrived after its proposal, so the retries end.
+    /// Proposes the commands in `again`, and those of the blocked clients that are next in line for
+    /// the new elements in `filled`. A command is retried only if elements arrived after it was
+    /// proposed, so it cannot be retried forever.
     fn propose_for(self: &Arc<Self>, again: Vec<Served>, filled: &[ReadyKey], then: Callback) {
         if self.count() == 0 {
             return then();
@@ -429,7 +430,8 @@ impl Blocked {
             if waiter.passed_over && waiter.found_nothing && !waiter.is_expired {
                 again.push((number, meant));
             }
-            // The session is woken even if nothing was found, because only it knows the timeout.
+            // Wake the session even if the command found no element, because only the session knows
+            // whether the command has timed out.
             waiter.wake();
         }
         drop(queues);

@@ -59,7 +59,8 @@ impl Observer {
         let find = |id: &String| topology.members.iter().find(|member| member.id == *id);
         let mut steps = Vec::new();
         match before.as_ref().and_then(find) {
-            // The initial state produces no events, because a client queries it when it connects.
+            // The first topology seen produces no events, because a Sentinel client asks for the
+            // current topology when it connects.
             None => self.down = ids_of_down(&topology),
             Some(old) if old.id != master.id => {
                 if !self.master_is_down && !old.reachable {

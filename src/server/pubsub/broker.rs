@@ -77,8 +77,8 @@ pub(in crate::server) struct InFlight {
 }
 
 impl Sent {
-    /// Drops the oldest acknowledged or overdue messages from the window, and wakes publishers if
-    /// that frees space.
+    /// Drops the oldest messages from the window of in-flight messages if they are acknowledged or
+    /// overdue, and wakes publishers if that frees space.
     fn advance_window(&mut self, now_us: u64) {
         let is_awaited = |message: &InFlight| {
             let unanswered = self.receipts.get(&message.number).map(|it| &it.unanswered[..]);
@@ -141,8 +141,8 @@ impl Broker {
         ))
     }
 
-    /// Wakes the subscribers of large channels in batches. It never returns, and must run on an I/O
-    /// thread.
+    /// Wakes, in batches, the subscribers of channels that have many subscribers. It never returns,
+    /// and must run on an I/O thread.
     pub async fn wake_subscribers(&self) {
         self.subscriptions.wake_queue().run().await;
     }
@@ -252,7 +252,8 @@ impl Broker {
                 let message = ChannelMessage { sharded, channel, payload };
                 let receivers = self.subscriptions.deliver(&message);
                 if let (Some(number), Some(others)) = (number, self.others.get()) {
-                    // A failure can be ignored, because the publisher has a timeout.
+                    // If the acknowledgement cannot be sent, the publisher's wait times out, so the
+                    // failure is ignored.
                     (others.send)(from, NodeMessage::Received { number, receivers }.encode());
                 }
             }

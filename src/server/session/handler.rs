@@ -78,11 +78,11 @@ impl SessionHandler {
     }
 }
 
-/// What a session waits for.
+/// The pending operation whose result a client session is waiting for.
 pub enum Ticket {
     /// The result of the writes that the session submitted to the log.
     Outcome(oneshot::Receiver<Outcome>),
-    /// A wake-up of the connection, or this timeout.
+    /// The session waits until its connection is woken, or until the optional timer fires.
     Call(Arc<Client>, Option<Pin<Box<Sleep>>>),
     /// The result of a blocking command, such as BLPOP, that has been proposed to the log. A
     /// graceful close waits for this result.
@@ -90,7 +90,8 @@ pub enum Ticket {
 }
 
 impl Future for Ticket {
-    /// `None` after a wake-up or a timeout.
+    /// The outcome of the submitted writes, or `None` if the wait ended with a wake-up or a
+    /// timeout.
     type Output = Option<Outcome>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Outcome>> {

@@ -33,7 +33,8 @@ pub enum Step {
     /// Send the output, and handle requests again when the connection is woken or after this much
     /// time. Doing so earlier is harmless.
     Park(Option<Duration>),
-    /// Send the output, then call [`super::Session::handle_blocking`].
+    /// The next request may block the thread for a long time. Send the output, then call
+    /// [`super::Session::handle_blocking`].
     Long,
     /// Send the output, then close the connection.
     Close,
@@ -63,7 +64,8 @@ fn handle_requests(
         return Step::Close;
     }
     if requests.is_empty() {
-        // A blocked client's request stays in the queue, unless the connection is closing.
+        // A blocked client's request stays in the queue unless the connection is closing, so an
+        // empty queue means that any blocked command must be cancelled.
         responder.cancel_blocked();
     }
     loop {
@@ -101,8 +103,8 @@ fn handle_requests(
         let state = &mut *responder.state;
         if let Some(commands) = monitored {
             let mut script_calls = state.reader.take_script_calls();
-            // A script that was submitted to the log runs again when it is applied. Its calls are
-            // shown then, so they are dropped here.
+            // A script that was submitted to the log runs again when it is applied. MONITOR shows
+            // the commands that it calls at that point, so they are dropped here.
             script_calls.retain(|_| !state.pipeline.has_items());
             if state.accounting.was_run() {
                 monitor::show(cx, commands, script_calls);

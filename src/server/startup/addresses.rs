@@ -67,7 +67,8 @@ async fn listen_within(
 }
 
 enum Failure {
-    /// The name does not resolve, or this machine does not have the address. Both may change.
+    /// The host name does not resolve, or this machine does not have the address. Either condition
+    /// may be temporary.
     Unavailable(io::Error),
     Other(io::Error),
 }

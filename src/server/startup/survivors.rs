@@ -34,7 +34,8 @@ enum Found {
     Unclear(String),
 }
 
-/// The other nodes of the old cluster.
+/// What disaster recovery has found out about the other nodes of the cluster that is being
+/// recovered.
 pub struct Others {
     own: Rank,
     /// The number of members of the old cluster.

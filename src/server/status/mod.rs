@@ -106,8 +106,8 @@ pub struct NodeInfo {
     pub snapshot_stamp_ms: u64,
     /// A snapshot is being written.
     pub snapshot_in_progress: bool,
-    /// The number of changes to keys since the newest snapshot, or since the start if the node has
-    /// written none.
+    /// The number of changes to keys since the newest snapshot or, if this node has written no
+    /// snapshot, since it started.
     pub changes_since_snapshot: u64,
     /// The last attempt to write a snapshot failed.
     pub snapshot_failed: bool,
@@ -116,7 +116,7 @@ pub struct NodeInfo {
 
     /// The number of keys in all databases.
     pub keys: u64,
-    /// The number of keys that have expired since the start.
+    /// The number of keys that have expired since the node started.
     pub expired_keys: u64,
     /// The memory of the memtables, in bytes.
     pub memtables_bytes: u64,
@@ -160,8 +160,8 @@ pub struct NodeInfo {
 }
 
 impl NodeInfo {
-    /// Returns the part of the status that follows from the membership, for a node that is still
-    /// loading.
+    /// Returns the status of a node that is still loading its data. Only the fields that are known
+    /// from the cluster membership are filled in.
     pub fn before_start(membership: &Membership) -> NodeInfo {
         NodeInfo {
             cluster_id: membership.cluster_name().to_owned(),
@@ -184,8 +184,8 @@ impl NodeInfo {
         !self.ballot.is_empty()
     }
 
-    /// Returns the time of the last save, in seconds since the epoch. As in Redis, the start counts
-    /// as a save.
+    /// Returns the time of the last save, in seconds since the epoch. As in Redis, starting the
+    /// server counts as a save.
     pub(super) fn last_save_s(&self) -> u64 {
         self.snapshot_stamp_ms.max(self.started_ms) / 1000
     }

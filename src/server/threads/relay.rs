@@ -29,7 +29,7 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Starts the thread, which ends when this is dropped.
+    /// Starts the relay thread, which ends when this `Relay` is dropped.
     ///
     /// # Errors
     /// The operating system cannot create a thread.

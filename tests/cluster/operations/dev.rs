@@ -10,7 +10,7 @@ use test_support::{eventually, free_ports, lock_machine, program, redis_cli};
 
 struct Dev {
     process: Child,
-    /// The pipe stays open, because these tests are not about a closed stdout.
+    /// The process's stdout. It is kept open, because these tests do not cover a closed stdout.
     output: BufReader<ChildStdout>,
     table: String,
     pids: Vec<u32>,

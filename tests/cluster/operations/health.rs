@@ -22,7 +22,8 @@ fn a_healthy_start_logs_no_warning() {
         cluster.start_node(1);
         cluster.start_node(2);
         cluster.wait_until_healthy();
-        // The nodes of a new cluster may repeat their handshake after ten seconds.
+        // The nodes of a new cluster may repeat their handshake after ten seconds, so run for
+        // longer than that to catch any warning it causes.
         let until =
             Instant::now() + Duration::from_secs(if waits == "waits for " { 11 } else { 0 });
         eventually("the cluster has run for a while", || {
@@ -58,8 +59,8 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     std::fs::rename(&copy, cluster.dir(1)).expect("rename the path");
     cluster.start_node(1);
     cluster.start_node(2);
-    // The old copy has also forgotten a ballot. Force elections until the ballot is higher, so that
-    // n1 cannot depose the new master.
+    // By going back to the old copy, n2 has also forgotten a ballot that it promised. Force
+    // elections until the current ballot exceeds that one, so that n1 cannot depose the new master.
     for member_id in [1, 2, 1, 2] {
         set(&cluster, "b");
         cluster.stop(member_id);

@@ -259,8 +259,8 @@ fn pfselftest(view: &View, _: &[Bytes]) -> Outcome {
     let (standard_error, seed) = (1.04 / (REGISTERS as f64).sqrt(), random.bits());
     let mut added = 0i64;
     for elements in [1i64, 10, 100, 1_000, 10_000, 100_000, 1_000_000] {
-        // Spending 0 does not count against the work limit. The call only checks whether the read
-        // was cancelled.
+        // This call charges nothing against the work limit. It only checks whether the read was
+        // cancelled.
         view.spend(0)?;
         while added < elements {
             added += 1;

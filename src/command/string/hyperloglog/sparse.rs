@@ -17,7 +17,7 @@ use super::registers::{Corrupt, HEADER_BYTES, REGISTERS, Registers};
 const BYTES_MAX: usize = 3000;
 /// The highest register value that the sparse encoding can represent.
 const RANK_MAX: u8 = 32;
-/// The longest run of nonzero registers.
+/// The most nonzero registers that one encoded run can cover.
 const RANKED_LENGTH_MAX: usize = 4;
 /// The longest run of zeros that is encoded in one byte.
 const SHORT_LENGTH_MAX: usize = 64;

@@ -123,8 +123,8 @@ impl Flusher<'_> {
     /// Does one step of the store's background work, which includes flushing: see
     /// [`crate::store::Store::flush_step`].
     fn flush_step(&self, may_start: bool, budget_bytes: u64) -> Result<FlushProgress, String> {
-        // A durable index of 0 keeps a new flush from starting, because no memtable ends at index
-        // 0. A flush in progress continues.
+        // To keep a new flush from starting, report that the log is durable only up to index 0: no
+        // memtable ends at that index. A flush in progress continues.
         let log_durable =
             || if may_start { self.context.log_durable.load(Ordering::SeqCst) } else { 0 };
         let limits = FlushLimits {

@@ -159,8 +159,8 @@ impl BlockedCall {
         Some(Duration::from_micros(self.until_us?.saturating_sub(cx.now_us())))
     }
 
-    /// Keeps a command that has found no element blocked, unless it has timed out or CLIENT UNBLOCK
-    /// has ended it.
+    /// Keeps the client blocked after its command has found no element, unless the command has
+    /// timed out or CLIENT UNBLOCK has ended it.
     fn keep_waiting(&self, cx: Context, call: Admitted) -> Handled {
         let is_forgotten = self.rounds > 0 && plants(Bug::WaiterTimeoutLost);
         let time_left = self.time_left(cx).filter(|_| !is_forgotten);
@@ -173,7 +173,8 @@ impl BlockedCall {
         let reply = match serves {
             _ if unblock == Some(Unblock::Error) => UNBLOCKED,
             Ok(()) => Reply::NullArray,
-            // Without the lease, this node cannot know that the keys were empty.
+            // Without the leader lease, this node cannot be sure that the keys were empty, so it
+            // returns an error instead of the timeout reply.
             Err(refusal) => cx.refuse_read(refusal, call.first_key()),
         };
         self.give_up(cx, reply, call.first_key())
