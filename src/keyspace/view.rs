@@ -40,10 +40,10 @@ pub struct View<'a> {
     seed: Cell<u64>,
     /// A fixed result for [`View::latest`], or `None` if it has to be read from the store.
     latest: Option<Option<Version>>,
-    /// See [`View::is_at_least`].
+    /// The cluster version whose rules reads follow. See [`View::is_at_least`].
     cluster_version: u16,
-    /// Set while a log entry is applied: its in-memory metadata and range deletions. The stored
-    /// metadata is outdated until the entry has been fully applied.
+    /// Set while a log entry is applied: the keyspace's current metadata and range deletions, held
+    /// in memory. The stored metadata is outdated until the entry has been fully applied.
     entry: Option<(&'a Meta, &'a [Removal])>,
     /// The unfinished range deletions of this database, which hide keys whose rows still exist.
     removals: Vec<Removal>,
@@ -56,9 +56,9 @@ pub struct View<'a> {
     exceeded: Cell<Option<Exceeded>>,
     hits: Cell<u64>,
     misses: Cell<u64>,
-    /// See [`View::publish`].
+    /// The pub/sub messages that a read-only script has buffered. See [`View::publish`].
     pub(super) published: RefCell<Vec<ChannelMessage>>,
-    /// See [`View::note_read`].
+    /// The keys that scripts have read, and their total size. See [`View::note_read`].
     pub(super) read_by_script: RefCell<(Vec<Bytes>, ReadBytes)>,
     pub(super) script: ScriptState,
 }
@@ -70,7 +70,7 @@ pub(super) struct ScriptState {
     /// running.
     pub command: Cell<u64>,
     pub killed: RefCell<Option<Arc<AtomicBool>>>,
-    /// See [`View::note_write`].
+    /// Whether the script tried a write command on this read-only view. See [`View::note_write`].
     pub saw_write: Cell<bool>,
 }
 
@@ -128,8 +128,9 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Calls `read` with a view of another database at the same log position. Its work is charged
-    /// to this view, which also inherits its flag for keys that may have just expired.
+    /// Calls `read` with a view of another database at the same log position. The work of `read` is
+    /// charged to this view. If `read` finds a key that may have just expired, this view is also
+    /// flagged for the read to be repeated.
     pub fn in_database<T>(
         &self,
         database: u8,
@@ -298,8 +299,8 @@ impl<'a> View<'a> {
         self.seed.get() ^ (self.script.command.get() << 32)
     }
 
-    /// Returns the current time in ms since the epoch, including the log clock's offset from real
-    /// time. Remaining TTLs are measured from it.
+    /// Returns the current time in ms since the epoch, including the replicated clock's offset from
+    /// real time. Remaining TTLs are measured from this time.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
@@ -463,7 +464,7 @@ impl<'a> View<'a> {
     }
 
     /// Flags the read to be repeated, because a key or field has expired by the current time but
-    /// not yet by the log clock. See [`View::saw_due_key`].
+    /// not yet by the replicated clock. See [`View::saw_due_key`].
     pub(super) fn note_due(&self) {
         self.due.set(true);
     }

@@ -13,8 +13,8 @@ pub fn panic_is_contained() -> bool {
     IS_CONTAINED.get()
 }
 
-/// Runs commands and catches their panic. The caller must discard everything that `run` may have
-/// left half changed.
+/// Calls `run`, which executes commands, and catches any panic. The caller must discard everything
+/// that `run` may have left half changed.
 pub fn contain<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
     let outer = IS_CONTAINED.replace(true);
     let result = catch_unwind(AssertUnwindSafe(run));

@@ -12,15 +12,15 @@ use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 pub enum Role {
     /// The leader, while its lease holds. It serves clients.
     Master,
-    /// Has won the election, but does not serve clients: it is not ready yet, or its lease has
-    /// expired.
+    /// The node has won the election, but does not serve clients: it is not ready yet, or its lease
+    /// has expired.
     Leader,
-    /// Votes for a leader's entries.
+    /// The node follows a leader and votes for its entries.
     Replica,
     /// Receives entries without voting: a node with a new disk that has not been admitted as a
     /// voter yet.
     Learner,
-    /// Waits to join or bootstrap its cluster.
+    /// The node waits to join or bootstrap its cluster.
     Joining,
 }
 
@@ -37,13 +37,14 @@ impl Role {
     }
 }
 
-/// The state of a planned handover. It corresponds to Redis' `master_failover_state`.
+/// The state of a planned handover of the master role to another node. It corresponds to Redis'
+/// `master_failover_state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HandOverState {
     /// No handover is in progress.
     #[default]
     None,
-    /// The successor is catching up, and clients are still served.
+    /// The node that is to become the master is catching up, and clients are still served.
     Waiting,
     /// Writes are paused.
     Holding,
@@ -86,7 +87,7 @@ pub struct Status {
     pub refusal: Refusal,
     /// The error for writes, if they are refused although reads are served.
     pub write_refusal: Option<Refusal>,
-    /// The lower bound of the log clock, which clients use as the current time until the next
+    /// A lower bound on the replicated clock, which clients use as the current time until the next
     /// status is published.
     pub stamp_floor: StampFloor,
     /// The master, if one is known: a node that has reported within the last lease period that it
@@ -99,7 +100,7 @@ pub struct Status {
     pub handover: HandOverState,
     /// The highest ballot that this node has promised.
     pub ballot: Ballot,
-    /// This node's incarnation.
+    /// This node's incarnation: a number that rises each time the node starts with an empty disk.
     pub incarnation: Incarnation,
     /// How up to date this node's log is, for comparison with the logs of other nodes.
     pub rank: Rank,
@@ -119,7 +120,8 @@ pub struct Status {
     pub lease_until_us: u64,
     /// The leader's view of its followers; empty on other nodes.
     pub followers: Vec<FollowerStatus>,
-    /// The number of queued submissions plus the number of proposed entries in flight.
+    /// The number of write batches waiting to be proposed, plus the number of proposed entries in
+    /// flight.
     pub queued: usize,
     /// This node's newest snapshot.
     pub snapshot: Option<SnapshotId>,
@@ -141,7 +143,8 @@ pub struct Status {
     /// The boot clock time at which this node last led or knew a leader; 0 if it has not since it
     /// started.
     pub followed_until_us: u64,
-    /// The known offset of the log clock from real time, in ms; positive if the log clock is ahead.
+    /// The known offset of the replicated clock from real time, in ms; positive if the replicated
+    /// clock is ahead.
     pub ahead_ms: i64,
     /// This node's wall clock minus the cluster's real time, in ms; 0 if the difference is too
     /// small to report.
@@ -151,9 +154,9 @@ pub struct Status {
 impl Status {
     /// Returns whether writes may be queued although the lease in this status may have expired.
     ///
-    /// If the latest status still has the master's role, the driver has not run since the lease
-    /// expired, as happens when the processor is overloaded. It renews the lease when it runs
-    /// again, and proposes the queued writes only after that.
+    /// If the latest status still says that this node is the master, the consensus driver has not
+    /// run since the lease expired, as happens when the CPU is overloaded. The driver renews the
+    /// lease when it runs again, and proposes the queued writes only after that.
     pub fn holds_writes(&self, now_us: u64) -> bool {
         const DRIVER_DELAY_US_MAX: u64 = 1_000_000;
         self.role == Role::Master

@@ -1,6 +1,6 @@
-//! Records which items (commands or transactions) of a submission come from clients with CLIENT
-//! TRACKING. This is not part of the log, so only the node that proposed an entry knows which
-//! client changed or read a key.
+//! Records which items (commands or transactions) of a batch of writes come from clients with
+//! CLIENT TRACKING. This is not part of the log, so only the node that proposed an entry knows
+//! which client changed or read a key.
 
 use std::ops::Range;
 
@@ -43,7 +43,8 @@ impl TrackingClients {
         TrackingClients(self.0.iter().filter_map(clipped).collect())
     }
 
-    /// Returns the tracking client that sent the command at this index, if any.
+    /// Returns the client that sent the command at this index, if that client has CLIENT TRACKING
+    /// enabled.
     pub fn of(&self, item: u32) -> Option<TrackingClient> {
         let at = self.0.partition_point(|(items, _)| items.end <= item);
         self.0

@@ -60,8 +60,8 @@ pub(super) struct VersionGate {
     agreed_since_us: u64,
     /// The version that a client has asked for.
     requested: u16,
-    /// Whether the cluster is new, and may therefore upgrade without waiting: it had no data when
-    /// this node led it, and no member is limited to cluster version 0.
+    /// Whether the cluster is new, and may therefore upgrade without waiting. It is new if this
+    /// node has led it while it had no data, and no member is limited to cluster version 0.
     is_new_cluster: bool,
 }
 

@@ -24,7 +24,8 @@ use crate::planted::{Bug, plants};
 
 /// How often a node without a cluster asks the other nodes whether they have one.
 const DISCOVER_EVERY_US: u64 = 50_000;
-/// How often a learner asks whether the cluster knows a later incarnation of the same member.
+/// How often a learner asks whether the cluster knows a later incarnation (disk lifetime) of the
+/// same member.
 const LEARNER_DISCOVER_EVERY_US: u64 = 500_000;
 
 #[derive(Debug, Default)]
@@ -67,10 +68,10 @@ impl Replica {
         }
     }
 
-    /// Requests a restart with a higher incarnation if the ballot of `origin`, the position where a
-    /// recovered cluster's log starts, names a later incarnation of this member. That can happen if
-    /// the recovered node loses its disk and its wall clock goes back. Returns whether a restart
-    /// was requested.
+    /// Requests a restart with a higher incarnation (the number that identifies one lifetime of a
+    /// node's disk) if the ballot of `origin` names a later incarnation of this member. `origin` is
+    /// the position where a recovered cluster's log starts. The case can arise if the recovered
+    /// node loses its disk and its wall clock goes back. Returns whether a restart was requested.
     fn restart_if_below(&mut self, origin: Position) -> bool {
         let Ballot { node, incarnation, .. } = origin.ballot;
         let below = node == self.settings.node && incarnation > self.settings.incarnation;
@@ -112,12 +113,12 @@ impl Replica {
 
     pub(super) fn on_discover(&mut self, from: NodeId, incarnation: Incarnation) {
         let members = self.state.members.clone();
-        // The leader may have heard from a higher incarnation of the sender, which lost its disk
-        // again before it was admitted as a voter. The leader then ignores lower incarnations, so
-        // the reply must name the higher one, or the sender would wait forever.
+        // The leader may have heard from a higher incarnation (disk lifetime) of the sender, which
+        // lost its disk again before it was admitted as a voter. The leader then ignores lower
+        // incarnations, so the reply must name the higher one, or the sender would wait forever.
         let newest = self.newest_heard(from);
-        // Reply only once the member list is durable. If the first member lost the list in a crash,
-        // it could bootstrap a second cluster.
+        // Reply only once the member list is durable. If the member that bootstrapped the cluster
+        // lost the list in a crash, it could bootstrap a second cluster.
         self.after_saves(Deferred::Send(
             from,
             Message::DiscoverReply {
@@ -145,8 +146,8 @@ impl Replica {
             self.leave_cluster_before(base);
         }
         if !self.state.members.is_empty() {
-            // The node through which this node joined may not have known of a later incarnation of
-            // this member, so check every reply for a later incarnation.
+            // The peer that let this node join may not have known of a later incarnation (disk
+            // lifetime) of this member, so check every reply for one.
             let own_index = usize::from(self.settings.node.0);
             let known = members.get(own_index).copied().unwrap_or_default().max(newest);
             if !self.state.voting && known > self.settings.incarnation {
@@ -195,18 +196,18 @@ impl Replica {
         if known > me {
             return self.event(Event::Superseded { above: known });
         }
-        // If the member list names this incarnation, this node took part in the bootstrap and may
-        // vote. Otherwise it is a learner.
+        // If the member list names this node's current incarnation (disk lifetime), this node took
+        // part in the bootstrap and may vote. Otherwise it is a learner.
         self.state.voting = known == me;
         self.state.members = members;
         if !self.state.voting {
-            // The previous incarnation may have granted a lease just before it lost its disk.
+            // This node may have granted a lease just before it lost its disk.
             let lease_us = self.settings.lease_us;
             self.state.lease_bound_us = self.state.lease_bound_us.max(lease_us);
             let until_us = self.now_us + self.settings.lengthened(lease_us);
             self.restart_wait_until_us = self.restart_wait_until_us.max(until_us);
         }
-        // This node can campaign from now on, but gives the first member time to become the leader.
+        // This node can campaign from now on, but gives member 0 time to become the leader.
         self.election_at_us = self.now_us + self.settings.lease_us / 2 + self.jitter_us();
         self.save_state();
         self.after_saves(Deferred::Bootstrapped { announce: false });

@@ -18,8 +18,8 @@ pub(super) struct FollowerState {
     ballot: Ballot,
     /// The log matches the leader's up to this index. 0 means that this is not known yet.
     pub matched: Index,
-    /// The last index of the log that the leader started with after its election. `None` until the
-    /// first Accept or Behind message arrives.
+    /// The index at which the leader's log ended when it was elected. `None` until the first
+    /// `Accept` or `Behind` message arrives.
     adopted: Option<Index>,
     /// The end of the lease granted to `granted_to`.
     pub granted_until_us: u64,
@@ -29,7 +29,8 @@ pub(super) struct FollowerState {
     snapshot_asked_until_us: u64,
     /// A ballot whose leader has released its lease. Late messages under it are ignored.
     released: Ballot,
-    /// See [`Replica::conflict`].
+    /// An index at which the leader's log contradicts this node's chosen entries. See
+    /// [`Replica::conflict`].
     pub conflict: Option<Index>,
 }
 
@@ -235,8 +236,7 @@ impl Replica {
             self.state.lease_bound_us = lease_us;
             self.save_state();
             if !self.may_vote() {
-                // A node that lost its disk does not know which leases its previous incarnation
-                // granted.
+                // A node that lost its disk does not know which leases it granted before the loss.
                 self.restart_wait_until_us = self
                     .restart_wait_until_us
                     .max(self.now_us + self.settings.lengthened(lease_us));
@@ -277,9 +277,9 @@ impl Replica {
         }
     }
 
-    /// Tells the replica that a snapshot at `position` is on disk; `members` are the incarnations
-    /// that the snapshot lists. Returns whether the replica used the snapshot. It does not if, for
-    /// example, the position is already known to be chosen.
+    /// Tells the replica that a snapshot at `position` is on disk. `members` holds each member's
+    /// incarnation (disk lifetime), as listed in the snapshot. Returns whether the replica used the
+    /// snapshot. It does not if, for example, the position is already known to be chosen.
     pub fn snapshot_installed(
         &mut self,
         now_us: u64,

@@ -1,12 +1,13 @@
 //! Planned transfer of leadership to another node.
 //!
-//! The order matters: the driver stops serving, then the Release is sent, then the Nominate.
-//! Releasing a lease ends its ballot, and this node never serves under it again.
+//! The order matters: the leader stops serving, then sends `Release` to give up its lease, and then
+//! sends `Nominate` to its successor. Releasing a lease ends its ballot, and this node never serves
+//! under that ballot again.
 //!
 //! The successor must still win an election, so safety does not depend on the nomination. A late or
-//! repeated Nominate only starts a pre-vote, which fails while another node leads. The other nodes
-//! wait briefly after a Release so that the successor has no rival. The successor retries quickly,
-//! in case its pre-vote arrived before the Release.
+//! repeated `Nominate` only starts a pre-vote, which fails while another node leads. The other
+//! nodes wait briefly after a `Release` so that the successor has no rival. The successor retries
+//! quickly, in case its pre-vote arrived before the `Release`.
 
 use super::message::Message;
 use super::replica::{Replica, Role};

@@ -29,7 +29,8 @@ pub(super) struct Log {
     runs: Vec<(Index, Ballot)>,
     cache: VecDeque<Entry>,
     cache_bytes: usize,
-    /// The Admit entries after `base`, in log order. Each makes a member's new incarnation a voter.
+    /// The `Admit` entries after `base`, in log order. Each makes a member's new incarnation (disk
+    /// lifetime) a voter.
     admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 

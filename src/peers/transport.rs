@@ -115,8 +115,8 @@ impl Peers {
             .is_some_and(|queues| queues[channel.position()].push(frame))
     }
 
-    /// Changes this node's incarnation. All outgoing connections reconnect, and their queued frames
-    /// are dropped.
+    /// Changes this node's incarnation (the number that identifies one lifetime of its disk). All
+    /// outgoing connections reconnect, and their queued frames are dropped.
     pub fn set_incarnation(&self, incarnation: Incarnation) {
         self.incarnation.send_if_modified(|current| {
             let changed = *current != incarnation;

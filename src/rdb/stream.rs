@@ -100,16 +100,16 @@ pub struct Pending {
 /// A revision of the stream encoding. Each one extends the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Form {
-    /// Type 15, the original encoding.
+    /// RDB type 15, the original stream encoding.
     Plain,
-    /// Type 19, which adds the counters of added and read entries.
+    /// RDB type 19, which adds the counters of added and read entries.
     Counted,
-    /// Type 21, which adds the time of each consumer's last successful read.
+    /// RDB type 21, which adds the time of each consumer's last successful read.
     Active,
-    /// Type 26, which adds the state for idempotent XADD. It is decoded but never written.
+    /// RDB type 26, which adds the state for idempotent XADD. It is decoded but never written.
     Idempotent,
-    /// Type 27, which adds pending entries without an owner, after XNACK. It is decoded but never
-    /// written.
+    /// RDB type 27, which adds pending entries without an owner, after XNACK. It is decoded but
+    /// never written.
     Released,
 }
 

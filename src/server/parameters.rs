@@ -123,7 +123,8 @@ impl Parameters {
         self.cluster_enabled.load(Ordering::Relaxed)
     }
 
-    /// See [`Parameters::cluster_enabled`].
+    /// Sets whether the node presents itself as part of a Redis cluster. See
+    /// [`Parameters::cluster_enabled`].
     pub fn set_cluster_enabled(&self, enabled: bool) {
         self.cluster_enabled.store(enabled, Ordering::Relaxed);
     }

@@ -8,7 +8,7 @@ pub const VERSION: u32 = 1;
 const HEADER_MAGIC: [u8; 8] = *b"ARKAHEAD";
 const TAIL_MAGIC: [u8; 8] = *b"DAEHAKRA";
 
-/// Header: magic, version u32.
+/// The size of the file's header: magic, version u32.
 pub(super) const HEADER_BYTES: usize = 12;
 /// The size of the trailer at the end of the file: footer length u32, footer checksum u32, magic.
 pub(super) const TAIL_BYTES: usize = 16;

@@ -16,10 +16,10 @@ use crate::paxos::{Ballot, Entry, Index, Position};
 pub(super) struct Segment {
     pub file: Arc<dyn DiskFile>,
     pub path: PathBuf,
-    /// The seed for the checksums of its records.
+    /// The seed for the checksums of the segment's records.
     pub seed: u32,
     pub length_bytes: u64,
-    /// The end offset of its records.
+    /// The offset at which the segment's records end.
     pub end: u64,
 }
 

@@ -122,9 +122,10 @@ pub enum Step {
     AwaitCurrent(usize),
     /// Marks the end of the fault in the timeline. The remaining steps are recovery.
     Over,
-    /// Waits for the duration of the fault. Healing cuts this short.
+    /// Waits for the duration of the fault, or until all faults are ended early.
     Wait(Duration),
-    /// Waits for the fault's effects to appear. Healing does not cut this short.
+    /// Waits for the fault's effects to appear. Unlike `Wait`, this continues even if all faults
+    /// are ended early.
     Settle(Duration),
 }
 
@@ -146,7 +147,7 @@ pub struct Script {
 pub struct Situation {
     pub nodes: usize,
     pub master: usize,
-    /// The nodes that active faults have reserved.
+    /// The nodes that active faults have reserved, so that other faults do not target them.
     pub reserved: Vec<usize>,
     pub disturbed: Vec<usize>,
     /// The nodes that were wiped and are not yet known to be voting again.
@@ -266,7 +267,8 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             cut(text, links, seconds(rng, 1.0, 6.0))
         }
         Kind::Bridge => {
-            // The master may be the other end of the cut link, or the bridge node.
+            // The master may be the other end of the cut link, or a node that still reaches both
+            // ends.
             let other = (victim + rng.usize(1..now.nodes)) % now.nodes;
             shown_on.push(other);
             let links = both_ways(Endpoint::Node(victim), Endpoint::Node(other)).to_vec();

@@ -179,7 +179,7 @@ impl Workload {
         }
     }
 
-    /// Chooses one of the two ranges currently in use. One is large and one is small.
+    /// Chooses one of the two key ranges currently in use. One is large and one is small.
     fn range(&self, now_us: u64, rng: &mut Rng) -> u32 {
         (now_us / EPOCH_US) as u32 * 4 + rng.u32(..2)
     }

@@ -101,7 +101,7 @@ impl Drop for Redis {
 
 /// A session on an Arakoon node, with the same interface as [`Redis`].
 pub struct Ours {
-    /// The node, which has no log.
+    /// The in-memory node under test, which applies commands without a replicated log.
     pub node: OneNode,
     session: Session,
 }
@@ -144,7 +144,7 @@ fn string_dumps_are_interchangeable_with_redis() {
     let mut values: Vec<Bytes> =
         ["", "0", "-129", "32768", "-2147483648", "2147483648", "007"].map(Bytes::from).to_vec();
     for length in [1, 63, 64, 300, 16_383, 16_384, 100_000] {
-        // Random bytes are stored raw, and a small alphabet is compressed.
+        // Redis stores random bytes uncompressed, and compresses text from a small alphabet.
         values.push((0..length).map(|_| random.u8(..)).collect());
         values.push((0..length).map(|_| random.u8(b'a'..b'd')).collect());
     }
@@ -295,8 +295,8 @@ fn hyperloglogs_are_byte_identical_to_those_of_redis() {
         for line in ["pfcount a b", "pfmerge c a b", "get c", "pfmerge a b", "get a", "pfcount a"] {
             both(&mut redis, &mut ours, &call(line));
         }
-        // Redis has cached the count in the value. We must read such a value, and update it in the
-        // same way.
+        // Redis has cached the HyperLogLog's count in the value. Arakoon must read such a value,
+        // and update it in the same way.
         let Reply::Bulk(counted) = redis.ask(&[Bytes::from("get"), Bytes::from("a")]) else {
             panic!("GET did not return a string");
         };

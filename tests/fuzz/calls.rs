@@ -14,7 +14,7 @@ use crate::{dumps, scripts};
 /// A command's name and arguments.
 pub type Call = Vec<Bytes>;
 
-/// A call that would block for longer is not sent.
+/// The fuzzer does not send a command that would block for longer than this.
 const BLOCK_MS_MAX: u64 = 20;
 /// Repeated arguments stop once a call is this large. The server refuses requests above 64 MiB.
 const CALL_BYTES_MAX: usize = 48 << 20;
@@ -70,7 +70,7 @@ fn blocks_for_long(spec: &Spec, call: &[Bytes]) -> bool {
 struct Builder<'a> {
     values: &'a mut Values,
     spec: &'static Spec,
-    /// The type of the call's keys.
+    /// The Redis data type of the keys that the generated command uses.
     kind: &'static str,
     /// How often every repeatable argument appears. One number serves the whole call, so that
     /// `numkeys`, the keys and their weights agree.

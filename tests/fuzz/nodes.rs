@@ -14,7 +14,8 @@ use test_support::{Cluster, env_number, program};
 use crate::sender::{REPLY_TIMEOUT, abbreviated_bytes};
 
 const NODES: usize = 3;
-/// Short enough to stop a node that allocates without bound before the machine runs out of memory.
+/// The polling interval. It is short enough to stop a node that allocates without bound before the
+/// machine runs out of memory.
 const POLL_EVERY: Duration = Duration::from_millis(20);
 const SETTINGS: &str = "lease = \"1s\"";
 /// A log line that contains one of these reports a bug.
@@ -26,8 +27,8 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// Starts a new cluster. With a released program, that program bootstraps the cluster and stays
-    /// on one node.
+    /// Starts a new cluster. If `released` gives the binary of an earlier release, that binary
+    /// bootstraps the cluster and keeps running on one node.
     pub fn start(released: Option<&Path>, seed: u64) -> Nodes {
         let dir = TempDir::new().expect("create a directory");
         let mut cluster = match released {

@@ -1,5 +1,5 @@
-//! A cluster of Paxos replicas under full control of a script. It has one queue of messages in
-//! flight, one clock, and disks whose syncs can be delayed. Nothing happens unless the script asks
+//! A cluster of Paxos replicas under full control of a test. It has one queue of messages in
+//! flight, one clock, and disks whose syncs can be delayed. Nothing happens unless the test asks
 //! for it.
 
 use std::collections::BTreeSet;
@@ -88,7 +88,7 @@ pub struct Cluster {
     settings: Settings,
     /// Nodes whose messages are dropped in both directions.
     pub isolated: BTreeSet<NodeId>,
-    /// Links whose messages stay in flight until the script delivers them.
+    /// Links whose messages stay in flight until the test delivers them.
     pub slow: BTreeSet<(NodeId, NodeId)>,
     /// Links that drop every message of one kind, like a network path that drops large packets.
     pub losing: BTreeSet<(NodeId, NodeId, String)>,
@@ -164,7 +164,8 @@ impl Cluster {
         state.reads.clear();
     }
 
-    /// Ends the process and erases the disk. The node next starts as the given incarnation.
+    /// Ends the process and erases the disk. The node next starts with the given incarnation, the
+    /// number that identifies its new disk.
     pub fn wipe(&mut self, node: NodeId, incarnation: Incarnation) {
         self.crash(node);
         let state = self.node(node);
@@ -172,8 +173,8 @@ impl Cluster {
         state.incarnation = incarnation;
     }
 
-    /// Does what `arakoon recover` does to a stopped node. The node gets a new incarnation, a
-    /// snapshot of all its entries, and no membership.
+    /// Does what `arakoon recover` does to a stopped node. The node gets a new incarnation (disk
+    /// lifetime), a snapshot of all its entries, and no membership.
     pub fn recover(&mut self, node: NodeId) {
         let state = self.node(node);
         let last = state.disk.entries.last().map_or(state.disk.base, Entry::position);

@@ -50,7 +50,8 @@ pub struct Plan {
     pub one_catches_up: bool,
     /// A fixed sequence of faults, in addition to the random ones.
     pub sequence: FaultSequence,
-    /// Whether only heartbeats pass between the leader and the other nodes after healing.
+    /// Whether only heartbeats pass between the leader and the other nodes once all other faults
+    /// have ended.
     pub ends_with_stuck_leader: bool,
 }
 
@@ -102,7 +103,8 @@ impl Plan {
         }
     }
 
-    /// See [`late_prepare_after_a_snapshot`].
+    /// Returns this plan with a fault sequence in which a `Prepare` reaches a voter after it has
+    /// installed a snapshot. See [`late_prepare_after_a_snapshot`].
     pub fn with_late_prepare(self) -> Plan {
         let sequence = late_prepare_after_a_snapshot(&mut Rng::with_seed(self.seed));
         Plan {
@@ -113,13 +115,15 @@ impl Plan {
         }
     }
 
-    /// See [`wiped_voter_hears_an_old_leader`].
+    /// Returns this plan with a fault sequence in which a voter loses its disk. See
+    /// [`wiped_voter_hears_an_old_leader`].
     pub fn with_wiped_voter(self) -> Plan {
         let sequence = wiped_voter_hears_an_old_leader(&mut Rng::with_seed(self.seed));
         Plan { sequence, one_catches_up: true, ..self.with_fewer_faults(3, 3_000_000) }
     }
 
-    /// See [`voter_forgets_its_promise`].
+    /// Returns this plan with a fault sequence in which a voter crashes before its promise is
+    /// durable. See [`voter_forgets_its_promise`].
     pub fn with_forgetful_voter(self) -> Plan {
         let sequence = voter_forgets_its_promise(&mut Rng::with_seed(self.seed));
         Plan { sequence, ..self.with_fewer_faults(3, 500_000) }

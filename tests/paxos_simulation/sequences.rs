@@ -7,8 +7,8 @@ use crate::steps::{Act, FaultSequence, When};
 
 /// Returns a fault sequence for five nodes. A candidate has entries that no other node has, and is
 /// one promise short of a majority. Another node is elected under a higher ballot, and its entries
-/// reach the lagging voter only through a snapshot. That voter may still promise the candidate's
-/// ballot, while reporting as chosen entries that differ from the candidate's.
+/// reach a lagging voter only through a snapshot. That voter may still promise the candidate's
+/// ballot, although the entries that it reports as chosen differ from the candidate's.
 pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
     let (mut others, behind) = ([0, 1, 2, 3], 4);
     rng.shuffle(&mut others);
@@ -16,8 +16,8 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
     vec![
         (When::After(700), vec![Act::HandOverTo(source)]),
         (When::Serves(source), vec![Act::Partition(behind, others.to_vec())]),
-        // The other nodes compact their logs past the end of the log of `behind`, so `behind` needs
-        // a snapshot.
+        // The other nodes compact their logs past the last entry that node `behind` has, so that
+        // node needs a snapshot.
         (When::After(80), vec![Act::Snapshots]),
         (When::After(80), vec![Act::Snapshots, Act::Reconnect(behind, vec![source])]),
         // Delay the snapshot transfer until the snapshot contains entries chosen under the final
@@ -28,8 +28,8 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
         ),
         // From now on, the candidate's proposals reach only its own log.
         (When::Serves(candidate), vec![Act::Partition(candidate, vec![voter, elected, source])]),
-        // All nodes grant the pre-vote. The candidate's disk then delays its Prepare until the next
-        // step has left only one voter reachable.
+        // All nodes grant the pre-vote. The candidate's slow disk then delays its `Prepare` until
+        // after the next step of this sequence, which leaves only one voter reachable.
         (
             When::After(80),
             vec![

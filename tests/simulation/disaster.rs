@@ -79,8 +79,8 @@ impl World {
         let delay_us = self.rng.u64(..3_000_000);
         self.run_until(self.now_us + delay_us);
         for node in survivors {
-            // A survivor that held no data joins the new cluster by itself. Wiping it then is an
-            // ordinary loss of a disk, which must not take the majority with it.
+            // A survivor that held no data joins the new cluster by itself. Wiping it after that is
+            // an ordinary disk loss, which is allowed only if a majority keeps its data.
             let members = &self.machines[node].durable.members;
             let has_joined = members.get(best).is_some_and(|it| *it >= origin.incarnation);
             if has_joined && !self.may_lose(node) {

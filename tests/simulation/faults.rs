@@ -290,18 +290,18 @@ impl World {
         for from in 0..member_count {
             for to in 0..member_count {
                 let cut = match kind {
-                    // One link, in one direction.
+                    // Cut one link in one direction.
                     0 => from == node && to == other,
-                    // One link, in both directions. With three nodes, both ends still reach the
+                    // Cut one link in both directions. With three nodes, both ends still reach the
                     // third.
                     1 => (from == node && to == other) || (from == other && to == node),
-                    // All messages from one node.
+                    // Drop all messages from one node.
                     2 => from == node,
-                    // All messages to one node.
+                    // Drop all messages to one node.
                     3 => to == node,
-                    // A bridge: both sides reach the node, but not each other.
+                    // The nodes on either side of `node` still reach it, but not the other side.
                     4 => (from < node && node < to) || (to < node && node < from),
-                    // A split into two groups.
+                    // Split the nodes into two groups.
                     _ => (from <= node) != (to <= node),
                 };
                 let blocked = self.blocked_until_us[from][to].iter_mut().enumerate();
@@ -343,7 +343,8 @@ impl World {
         let generation = machine.generation;
         self.process_outcomes(node);
         self.ending = false;
-        // A machine without power may not reset its connections. Those clients have to time out.
+        // A machine that loses power might not reset its connections. The clients on such
+        // connections have to time out.
         ends.retain(|_| !power || self.rng.bool());
         self.end_connections(ends);
         self.note(node, "ended", (u64::from(power), generation));
@@ -465,7 +466,7 @@ impl World {
         self.note(255, "healed", (0, 0));
         let network = &mut self.plan.network;
         (network.loss, network.repeat, network.late) = (0.0, 0.0, 0.0);
-        // The recovery time limit assumes that snapshots are fast.
+        // The time limit for the cluster to become available again assumes that snapshots are fast.
         self.plan.snapshot_us_max = self.plan.snapshot_us_max.min(20_000);
         for node in 0..self.plan.member_count {
             self.blocked_until_us[node].fill([0; CHANNELS]);

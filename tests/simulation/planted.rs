@@ -321,8 +321,8 @@ fn first_seed(bug: Bug) -> u64 {
     }
 }
 
-/// Returns the first seed that finds a bug, counted from 1, and the violation. A liveness failure
-/// can have many causes, so it only counts for bugs that have no other effect.
+/// Searches for a seed that finds the bug. Returns that seed plus one, and the violation. A
+/// liveness failure can have many causes, so it only counts for bugs that have no other effect.
 fn search(bug: Bug) -> Option<(u64, Violation)> {
     let seeds = std::env::var("ARAKOON_BUG_SEEDS").ok().and_then(|text| text.parse().ok());
     let first = first_seed(bug);

@@ -33,7 +33,7 @@ const PROBE: &str = "return redis.call('set', 'probe', redis.pcall('ak.upgrade')
 
 /// The state of a run with a rolling upgrade.
 pub struct Upgrade {
-    /// The versions that each node's process believes its peers to support.
+    /// For each node, the cluster versions that it believes its peers support.
     peers: Vec<PeerVersions>,
     /// The open connections, by receiver and sender.
     links: Vec<Vec<Option<CountedVersion>>>,
@@ -199,8 +199,8 @@ impl World {
         }
     }
 
-    /// Checks that a node's binary supports the cluster version of its data, and that no script
-    /// could call a newer command while the cluster is at the old version.
+    /// Checks that a node's binary supports the cluster version of its data, and that no script was
+    /// able to call a command of the new version while the cluster was still at the old one.
     pub fn check_version_of_state(&mut self, node: usize) {
         let machine = &self.machines[node];
         let (Some(_), Some(process)) = (&self.upgrade, &machine.process) else { return };

@@ -24,8 +24,8 @@ use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
 use crate::upgrade::Upgrade;
 
-/// The number of connections between two nodes. Heartbeats and log clock updates use a separate
-/// connection from all other messages.
+/// The number of connections between two nodes. Heartbeats and updates of the replicated clock use
+/// a separate connection from all other messages.
 pub const CHANNELS: usize = 2;
 
 /// An event in the simulator's queue.
@@ -181,17 +181,17 @@ pub struct World {
     pub violation: Option<Violation>,
     /// The ballot and hash of each entry that any node has applied, in order from index 1.
     pub applied: Vec<(Ballot, u64)>,
-    /// The highest log clock value that any node has applied.
+    /// The highest value of the replicated clock that any node has applied.
     pub clock_ms: u64,
-    /// How far the log clock was ahead of real time when a master was last allowed to reset it, and
-    /// the real time then. Both are in milliseconds.
+    /// The furthest that the replicated clock has been ahead of real time when a master was allowed
+    /// to reset it, and the real time of the latest such reset. Both are in milliseconds.
     pub clock_base: Option<(i64, i64)>,
-    /// The current master's ballot, with the master's log clock and boot clock in milliseconds when
-    /// that ballot was first seen.
+    /// The current master's ballot, with the master's replicated clock and boot clock in
+    /// milliseconds when that ballot was first seen.
     pub leadership_clock: Option<(Ballot, i64, i64)>,
-    /// The ballots whose leader may set the log clock from its own wall clock, because no node that
-    /// voted for it knew the log clock. The value is true once that leader has applied its first
-    /// entry.
+    /// The ballots whose leader may set the replicated clock from its own wall clock, because no
+    /// node that voted for it knew the replicated clock. The value is true once that leader has
+    /// applied its first entry.
     pub clock_setters: std::collections::BTreeMap<Ballot, bool>,
     /// The ballot of each entry that has been synced and not truncated since, by member id and
     /// index.
@@ -483,8 +483,8 @@ impl World {
             Event::PauseEnds { node } if self.machines[node].paused_until_us <= self.now_us => {
                 self.end_pause(node);
                 if self.machines[node].is_frozen {
-                    // The log clock stopped with the master's clock, so its rate is measured again
-                    // from here.
+                    // The replicated clock stopped while the master's machine was frozen, so its
+                    // rate is measured again from here.
                     self.leadership_clock = None;
                     self.step(node);
                 }
@@ -569,8 +569,8 @@ impl World {
             }
         }
         let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
-        // The leader has applied its first entry, so its value of the log clock now holds for all
-        // nodes.
+        // The leader has applied its first entry, so its value of the replicated clock now holds
+        // for all nodes.
         if leads && keeps_time && self.clock_setters.contains_key(&status.ballot) {
             if self.clock_setters.insert(status.ballot, true) == Some(false) {
                 self.check_clock_setter(node, status.ballot);
@@ -610,13 +610,14 @@ impl World {
         self.end_if_stopped(node);
     }
 
-    /// Checks that a leader which set the log clock from its own wall clock was allowed to. If
-    /// enough other nodes track the log clock, every election quorum includes one of them.
+    /// Checks that a leader which set the replicated clock from its own wall clock was allowed to.
+    /// It was not if so many other nodes track the replicated clock that every election quorum
+    /// includes one of them.
     ///
     /// The check runs once the leader has applied its first entry. Before that, it may be a
     /// candidate that was paused after sending Prepare and has lost its followers. Nodes that have
-    /// promised a later ballot are not counted: they may have the log clock from a later leader,
-    /// elected before this leader applied its first entry.
+    /// promised a later ballot are not counted: they may have the replicated clock from a later
+    /// leader, elected before this leader applied its first entry.
     fn check_clock_setter(&mut self, node: usize, ballot: Ballot) {
         let keeps = |machine: &&Machine| {
             let keeps = machine.process.as_ref().is_some_and(|it| {
@@ -631,10 +632,10 @@ impl World {
         }
     }
 
-    /// Checks the master's log clock. It must advance at the rate of the boot clock `clock_us`,
-    /// except that it may run 10% faster or slower to approach the wall clock, which may be an hour
-    /// off. Since the last master that was allowed to reset it, the log clock must also not have
-    /// gained more than 10% on real time.
+    /// Checks the replicated clock on the master. It must advance at the rate of the boot clock
+    /// `clock_us`, except that it may run 10% faster or slower to approach the wall clock, which
+    /// may be an hour off. It must also not have gained more than 10% on real time since a master
+    /// was last allowed to reset it. The check allows 12.5% in both cases, plus a fixed margin.
     fn check_clock(&mut self, ballot: Ballot, stamp_ms: i64, clock_us: u64) {
         let now_ms = (self.now_us / 1000) as i64;
         let ahead_ms = stamp_ms - now_ms;
@@ -690,7 +691,8 @@ impl World {
         let now_us = self.now_us;
         let serving = self.machines.iter().filter(|machine| {
             let until_us = machine.process.as_ref().map_or(0, |p| p.status.serving_until_us);
-            // A frozen node has not served any request since the freeze began.
+            // A frozen node does not count, because it has not served any request since the freeze
+            // began.
             machine.clock.now_us(now_us) < until_us && !machine.is_frozen
         });
         let serving: Vec<usize> = serving.map(|machine| machine.node + 1).collect();

@@ -45,8 +45,8 @@ pub struct Effects {
     /// later entry have no reply. A transaction's reply is an array, `NullArray` if a watched key
     /// changed, or the error that rolled it back. Internal operations reply OK.
     pub replies: Vec<Reply>,
-    /// The range deletions that continue in later entries, so that their replies are not known yet.
-    /// They are in the order of the entry's commands.
+    /// The range deletions that continue in later log entries, and whose replies (the number of
+    /// deleted keys) are therefore not known yet. They are in the order of this entry's commands.
     pub pending_counts: Vec<PendingCount>,
     /// Whether the deletion of a large key range finished, so that its client can now get the
     /// number of deleted keys.
@@ -65,7 +65,7 @@ pub struct Effects {
     pub expired_fields: usize,
     /// The number of changes to keys, not counting deletions due to expiry.
     pub changes: u64,
-    /// How far the log clock is known to be ahead of real time, in milliseconds.
+    /// How far the replicated clock is known to be ahead of real time, in milliseconds.
     pub ahead_ms: i64,
     /// Whether the entry contained a cluster record, which sets the cluster's identity, members and
     /// version.
@@ -93,7 +93,7 @@ pub struct PendingCount {
     pub item: usize,
     /// The position of the command in its transaction, or 0 outside of one.
     pub part: usize,
-    /// The id of the range deletion that produces the count.
+    /// The id of the range deletion whose number of deleted keys becomes the reply.
     pub removal: Version,
 }
 
@@ -127,7 +127,7 @@ pub enum ApplyError {
 /// Whether any client waits for the replies. The resulting state never depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replies {
-    /// The master needs the replies for its clients.
+    /// Replies are built, because the master needs them for its clients.
     Wanted,
     /// Replicas, and nodes that replay their log, drop each reply at once and keep a null instead.
     Unwanted,

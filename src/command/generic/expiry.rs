@@ -1,7 +1,7 @@
 //! Key expiry: EXPIRE, TTL, PERSIST and their variants.
 //!
 //! A relative expiry time counts from the timestamp of the log entry, so all nodes compute the same
-//! result. A TTL is measured from the current time of the log clock.
+//! result. A TTL is measured from the current time of the replicated clock.
 
 use bytes::Bytes;
 use resp::Reply;

@@ -159,7 +159,7 @@ impl More {
 pub struct Deprecated {
     /// The version of Redis that deprecated the command.
     pub since: &'static str,
-    /// The replacement, in Markdown.
+    /// What to use instead of the deprecated command, in Markdown.
     pub instead: &'static str,
 }
 

@@ -62,8 +62,9 @@ const fn stream_keys(start: usize) -> KeySpec {
 /// An XREADGROUP that finds no entries must still update the time at which its consumer was last
 /// seen. That update is a write to the log, so it is done at most once in this interval.
 const SEEN_EVERY_MS: u64 = 50;
-/// Replaces `SEEN_EVERY_MS` for an XREADGROUP with BLOCK. It is longer, because idle consumers
-/// repeat that call indefinitely.
+/// The minimum interval between updates of a consumer's last-seen time by an XREADGROUP with BLOCK
+/// that finds no entries. It is longer than `SEEN_EVERY_MS`, because idle consumers repeat that
+/// call indefinitely.
 const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
 /// When a consumer rereads its pending entries, they are fetched in batches of this size instead of

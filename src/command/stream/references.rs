@@ -11,7 +11,7 @@ pub(super) enum References {
     Keep,
     /// DELREF: delete the entry and remove it from the pending lists.
     Delete,
-    /// ACKED: keep the entry. An entry that some group has not read yet is kept too.
+    /// ACKED: keep an entry that a consumer group has not acknowledged or has not read yet.
     OnlyAcknowledged,
 }
 

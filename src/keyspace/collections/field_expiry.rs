@@ -93,7 +93,8 @@ impl Elements<'_, '_> {
         Ok(!self.view().has_expired(self.deadline_ms(field)?))
     }
 
-    /// Returns a field's expiry time on the log clock, in ms since the epoch, or 0 if it has none.
+    /// Returns a field's expiry time on the replicated clock, in ms since the epoch, or 0 if it has
+    /// none.
     pub fn deadline_ms(&self, field: &[u8]) -> Result<u64, ReadError> {
         if !self.has_deadlines() {
             return Ok(0);
@@ -154,7 +155,8 @@ impl Collection<'_, '_> {
         self.kind == Type::Hash && self.trees.len() > 1
     }
 
-    /// Returns a field's expiry time on the log clock, in ms since the epoch, or 0 if it has none.
+    /// Returns a field's expiry time on the replicated clock, in ms since the epoch, or 0 if it has
+    /// none.
     pub fn deadline_ms(&self, field: &[u8]) -> Result<u64, StoreError> {
         if !self.has_deadlines() {
             return Ok(0);

@@ -28,8 +28,8 @@ pub(in crate::keyspace) struct Expired {
     /// The number of fields that have expired by the replicated log clock, and are therefore
     /// absent.
     pub gone: u64,
-    /// Whether further fields have expired by the current time but not yet by the log clock. See
-    /// [`View::saw_due_key`].
+    /// Whether further fields have expired by the current time but not yet by the replicated clock.
+    /// See [`View::saw_due_key`].
     pub due: bool,
 }
 

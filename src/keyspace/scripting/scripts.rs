@@ -52,7 +52,8 @@ impl View<'_> {
         self.script.saw_write.set(true);
     }
 
-    /// See [`View::note_write`].
+    /// Returns whether a script tried a write command on this read-only view. See
+    /// [`View::note_write`].
     pub fn saw_write(&self) -> bool {
         self.script.saw_write.get()
     }
@@ -63,7 +64,7 @@ impl View<'_> {
         self.script.killed.replace(Some(killed));
     }
 
-    /// See [`View::set_kill_flag`].
+    /// Takes the flag that kills the next script, if one was set. See [`View::set_kill_flag`].
     pub fn take_kill_flag(&self) -> Option<Arc<AtomicBool>> {
         self.script.killed.take()
     }
@@ -131,9 +132,9 @@ impl Keyspace<'_> {
         std::mem::take(&mut self.script_bytes)
     }
 
-    /// Sets the random seed for the first script that may write in the next command or transaction.
-    /// Each further script gets the next number. With `None`, the seeds are derived from the
-    /// entry's seed.
+    /// Sets the random seed for the scripts in the next command or transaction. The first script
+    /// that may write uses `seed`, and each further one uses the next number. With `None`, the
+    /// seeds are derived from the log entry's seed.
     pub fn seed_scripts(&mut self, seed: Option<u64>) {
         self.script_seed = seed;
     }

@@ -23,9 +23,9 @@ use crate::store::{Rows, StoreError};
 /// Selects the element to edit.
 #[derive(Clone, Copy, Debug)]
 pub enum Seek<'a> {
-    /// Selects it by rank.
+    /// Selects the element by rank.
     Rank(u64),
-    /// Selects it by name.
+    /// Selects the element by name.
     Name(&'a [u8]),
 }
 

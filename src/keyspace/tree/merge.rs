@@ -55,7 +55,8 @@ impl Merge<'_> {
         let mut all: Vec<(&[u8], &[u8])> = Vec::with_capacity(old.len() + new.len());
         all.extend(new.iter().map(|(name, value)| (&name[..], &value[..])));
         all.extend(old.iter().map(|it| (&leaf[it.name.clone()], &leaf[it.value.clone()])));
-        // The sort is stable, so a new element replaces an old one of the same name.
+        // The new elements come first and the sort is stable, so deduplication keeps a new element
+        // over an old one of the same name.
         all.sort_by_key(|(name, _)| *name);
         all.dedup_by_key(|(name, _)| *name);
         self.delta.elements += (all.len() - old.len()) as i64;

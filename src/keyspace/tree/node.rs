@@ -80,7 +80,7 @@ impl Deref for Data {
 pub enum Node<'a> {
     /// The bytes as they are in the store.
     Shared(Bytes),
-    /// Modified bytes in the cache.
+    /// The modified bytes of a tree node, borrowed from the node cache.
     Owned(&'a [u8]),
 }
 

@@ -27,9 +27,9 @@ use crate::planted::{Bug, plants};
 /// otherwise use unlimited memory.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
-/// Returns the next commands to propose for a submission that is split across entries. `done` holds
-/// the replies from the previous entry. Returns `None` if the client already has its outcome. The
-/// driver sets `read_at_us` in the result.
+/// Returns the next commands to propose for a client's batch that is split across log entries.
+/// `done` holds the replies from the previous entry. Returns `None` if the client already has its
+/// outcome. The driver sets `read_at_us` in the result.
 pub(super) fn next_piece(waiter: Waiter, done: SubmissionReplies) -> Option<Submission> {
     let Waiter { count, items, tracking_clients, remainder, respond } = waiter;
     let (mut rest, mut respond) = match remainder {
@@ -120,7 +120,7 @@ mod tests {
     use crate::command::batch::encode_command;
     use crate::node::TrackingClients;
 
-    /// Returns a waiter for the commands `0`, `1` and so on.
+    /// Returns a pending batch of the commands `0`, `1` and so on, and the receiver of its outcome.
     fn waiter(count: u32) -> (Waiter, Receiver<Outcome>) {
         let (mut items, (sender, outcome)) = (BytesMut::new(), channel());
         (0..count).for_each(|number| encode_command(&mut items, 0, &[number.to_string().into()]));
@@ -137,7 +137,8 @@ mod tests {
         Waiter { count, items, tracking_clients, remainder, respond: Some(respond) }
     }
 
-    /// Simulates applying the waiter's first command. The reply is the command's own encoding.
+    /// Simulates applying the first command of a proposed batch. The reply is the command's own
+    /// encoding.
     fn first_reply(waiter: &Waiter) -> SubmissionReplies {
         let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
         SubmissionReplies {

@@ -74,7 +74,7 @@ pub struct Survivor {
     pub chosen: Index,
     /// The timestamp of the node's last write, in ms since the epoch.
     pub updated_ms: Option<u64>,
-    /// The number of members in its cluster; 0 before bootstrap.
+    /// The number of members in the survivor's cluster; 0 before bootstrap.
     pub member_count: usize,
 }
 
@@ -88,8 +88,8 @@ pub struct NewCluster {
     pub members: Vec<String>,
     /// The survivor's member id in the new cluster.
     pub member_id: NodeId,
-    /// The survivor's new incarnation. A higher one is used if this one does not exceed all
-    /// incarnations of the old cluster.
+    /// The survivor's new incarnation, which identifies one lifetime of its disk. A higher one is
+    /// used if this one does not exceed all incarnations of the old cluster.
     pub incarnation: Incarnation,
     /// The operator allows the cluster to start without the commands that panic during the replay.
     pub skips_failed_commands: bool,
@@ -102,7 +102,7 @@ pub struct NewCluster {
 /// The progress of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The log is replayed up to this entry.
+    /// The log has been replayed up to this entry.
     Replayed(Index),
     /// This many bytes of rows are in the new snapshot.
     Written(u64),
@@ -137,7 +137,8 @@ pub fn survey(
             opened => opened?,
         };
     let (reader, accepted) = (log.reader(), found.state.accepted);
-    // As at startup, a snapshot replaces a log that does not contain its last entry.
+    // As at startup, a snapshot replaces the log if the log does not contain the snapshot's last
+    // entry.
     if let Some(snapshot) = &snapshot
         && snapshot.position.index >= found.base.index
         && reader.position_at(snapshot.position.index) != Some(snapshot.position)
@@ -268,14 +269,15 @@ fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
     Position { index: last.index.next(), ballot }
 }
 
-/// Writes the new cluster's identity into the replayed state, and freezes it at `origin`.
+/// Writes the new cluster's identity into the replayed state, and freezes that state at `origin`,
+/// the position where the new log starts.
 fn state_at(
     origin: Position,
     opened: &OpenedNode,
     cluster: &NewCluster,
 ) -> Result<FrozenState, StoreError> {
     // The cluster version is kept, because the new cluster's nodes may run an older release. The
-    // master upgrades it once it has heard from all of them.
+    // master raises the version once it has heard from all nodes.
     let version = ClusterRecord::read_version(&opened.store.read())?;
     let record =
         ClusterRecord { version, identity: cluster.identity, members: cluster.members.clone() };

@@ -14,7 +14,7 @@ use crate::paxos::NodeId;
 #[derive(Debug, Default)]
 pub(super) struct CatchUpState {
     fetch: Option<Fetch>,
-    /// A snapshot that is installed in the store, but not yet in the log.
+    /// A fetched snapshot that the store has loaded, but to which the log has not been reset yet.
     installed: Option<SnapshotInfo>,
 }
 
@@ -42,8 +42,9 @@ impl Driver {
         match &mut self.catch_up.fetch {
             // A new leader may have the same snapshot, so continue the transfer from that leader.
             Some(fetch) if leads => fetch.switch_to(from, now_us),
-            // Before a recovered cluster is bootstrapped, there is no leader, and every node that
-            // has the snapshot announces it. Keep this node as a fallback source.
+            // After a disaster recovery, the new cluster has no leader until it is bootstrapped,
+            // and every node that has the snapshot announces it. Keep the sender as a fallback
+            // source.
             Some(fetch) => fetch.fall_back_to(from),
             None => {
                 tracing::info!(%from, "too far behind to catch up from the log; fetching a snapshot");

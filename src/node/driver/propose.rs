@@ -73,7 +73,7 @@ impl Driver {
             && environment.admits_writes()
     }
 
-    /// Returns a new offset of the log clock from real time, once a majority agrees on one.
+    /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
         self.applied.cluster?;
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
@@ -86,8 +86,8 @@ impl Driver {
         Some(ahead_ms)
     }
 
-    /// Proposes at most one maintenance entry: a correction of the log clock's offset, an entry
-    /// that deletes expired keys, or a snapshot request.
+    /// Proposes at most one maintenance entry: a correction of the replicated clock's offset, an
+    /// entry that deletes expired keys, or a snapshot request.
     fn propose_own(&mut self, environment: &mut dyn Environment) {
         let mut items = BytesMut::new();
         let mut asks_for_snapshot = false;

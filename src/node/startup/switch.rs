@@ -18,7 +18,7 @@ pub const CLUSTER_FILE: &str = "cluster";
 pub const STAGING: &str = "recovering";
 /// The subdirectory that keeps the old files; later recoveries add a number.
 const KEPT: &str = "before-recovery";
-/// The subdirectories that are replaced.
+/// The subdirectories that a disaster recovery replaces: the log and the snapshots (`heads`).
 const PARTS: [&str; 2] = ["log", "heads"];
 /// The successive names of the marker file, whose name records the phase of replacing the node's
 /// files. It contains the name of the subdirectory for the old files.

@@ -114,8 +114,8 @@ impl Ticket {
         }
         let mut state = self.state.lock();
         if state.grants != grants {
-            // While the lock was released, an earlier session that had timed out resumed and
-            // reserved slots.
+            // While the lock was released, a session that had timed out earlier in the queue
+            // resumed and reserved slots for its range deletions.
             return false;
         }
         state.grants += 1;
@@ -153,7 +153,8 @@ mod tests {
         let queue = DeletionQueue::default();
         let [older, checking] = [(); 2].map(|()| queue.join(None));
         let is_granted = checking.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || {
-            // The older ticket takes all slots and passes them to the store after it was counted.
+            // Just after the store's range deletions were counted, the older ticket reserves all
+            // slots and hands them over to the store.
             assert!(older.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || 0));
             drop(older);
             0

@@ -54,7 +54,8 @@ impl Cursors {
         (self.tag << COUNTER_BITS) | (number & u64::from(u32::MAX))
     }
 
-    /// Returns the position of a cursor; `None` if it was evicted or belongs to another table.
+    /// Returns the scan position that a cursor stands for; `None` if the cursor was evicted or was
+    /// issued by another cursor table, such as another node's.
     pub fn find(&self, cursor: u64) -> Option<Bytes> {
         if cursor >> COUNTER_BITS != self.tag && !plants(Bug::CursorOfAnotherNode) {
             return None;

@@ -35,8 +35,8 @@ impl Kind {
 pub(in crate::server) struct Mailbox {
     /// The client's connection, if it has one.
     connection: OnceLock<Arc<Client>>,
-    /// The limits on the bytes of pending messages, which a single message may exceed. If unset,
-    /// because there is no connection, the default limits apply.
+    /// The limits on the total size of pending messages. A single message may exceed them. They are
+    /// unset if the client has no connection, and the default limits then apply.
     limits: OnceLock<Arc<SharedOutputLimits>>,
     /// The subscribed channels and patterns, by kind. They change only while the node's
     /// subscription index is locked.

@@ -7,7 +7,7 @@ use std::hash::{DefaultHasher, Hasher};
 use parking_lot::Mutex;
 
 const WRITES_AGAIN_WITHIN_US: u64 = 100_000;
-/// The table is cleared when it has this many scripts.
+/// The table of scripts that have written recently is cleared when it holds this many.
 const REMEMBERED_MAX: usize = 10_000;
 
 /// When each script last wrote, by the hash of its text or name. A hash collision only sends a

@@ -107,8 +107,8 @@ impl Context<'_> {
         Err(ClientRefusal::TryAgain(reason.into()))
     }
 
-    /// Fails unless the client may read the state at this log index. That requires the master's
-    /// lease, except in READONLY mode.
+    /// Fails unless the client may read the state at this log index. Reading requires this node to
+    /// hold the master's lease, except in READONLY mode.
     pub fn check_view(&self, index: u64) -> Result<(), ClientRefusal> {
         if !self.is_read_only() {
             self.backend.lease(index)?;

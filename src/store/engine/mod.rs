@@ -99,7 +99,8 @@ pub trait Ingest {
     fn row_bytes_max(&self) -> usize;
 
     /// Applies sorted changes atomically and writes them to the operating system. At least one
-    /// change must set a row that is never removed.
+    /// change must set a row that is never deleted, such as the applied index. Otherwise compaction
+    /// could drop all the new files, and the engine would replay older writes after a crash.
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError>;
 }
 

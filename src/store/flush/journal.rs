@@ -14,7 +14,8 @@ use crate::store::change::{Change, decode_changes, encode_change};
 
 const MAGIC: &[u8; 8] = b"ARKDRAIN";
 const VERSION: u8 = 1;
-/// The size of the magic, the version, both indices and the checksum.
+/// The size of a journal without its changes: the magic, the version, the applied indices before
+/// and after the flush, and the checksum.
 const FRAME_BYTES: usize = 8 + 1 + 8 + 8 + 4;
 
 /// A complete journal.

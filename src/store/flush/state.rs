@@ -22,7 +22,7 @@ pub(super) struct ActiveFlush {
     pub(super) changes: Vec<Change>,
     /// The number of memtables being flushed.
     pub(super) memtables: usize,
-    /// The size of these memtables when held in memory.
+    /// The in-memory size of the memtables being flushed.
     pub(super) memtables_bytes: usize,
     /// The engine's applied index after this flush.
     pub(super) end: u64,

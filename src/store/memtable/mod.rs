@@ -31,7 +31,7 @@ use crate::store::rows::StoreError;
 const QUICK_SORT_ROWS_MAX: usize = 4096;
 /// The total size of the rows that can be sorted in about a millisecond.
 const QUICK_SORT_BYTES_MAX: usize = 4 << 20;
-/// After a scan has needed sorted keys, the next this many memtables keep their keys sorted on
+/// After a scan has needed sorted keys, this many subsequent memtables keep their keys sorted on
 /// insertion.
 const PRESORTED_MEMTABLES: usize = 64;
 
@@ -189,9 +189,10 @@ pub(in crate::store) struct Memtables {
     /// The number of open long-lived views at each log index. Entries after the lowest such index
     /// must not be flushed, because these views read the engine and would see the newer changes.
     pub pins: BTreeMap<u64, usize>,
-    /// Incremented whenever the state is replaced. Views of an older generation are stale.
+    /// Incremented whenever the store's entire contents are replaced. Views of an older generation
+    /// are stale.
     pub generation: u64,
-    /// False while the state is being rebuilt.
+    /// False while the store's contents are being rebuilt.
     pub ready: bool,
 }
 
@@ -266,7 +267,7 @@ impl Memtables {
             assert!(self.active.is_empty(), "{} rows belong to no entry", self.active.len());
             return;
         }
-        // If this memtable was scanned, the next ones probably will be too.
+        // If the active memtable was scanned, the next memtables probably will be too.
         let asked = self.active.was_sort_requested();
         self.presorted_memtables =
             if asked { PRESORTED_MEMTABLES } else { self.presorted_memtables.saturating_sub(1) };

@@ -61,8 +61,9 @@ pub struct Opened {
     /// The last index in the store. Log replay starts with the next entry.
     pub applied: u64,
     /// The reason why the engine was discarded, if it was. In that case `applied` is 0, and the
-    /// caller must first load the newest snapshot, if any, with [`Store::rebuild`]. If a rebuild
-    /// was stopped gracefully, the store is unreadable until then; otherwise it is empty.
+    /// caller must first load the newest snapshot, if any, with [`Store::rebuild`]. Until that
+    /// call, the store is unreadable if an earlier rebuild was stopped gracefully, and empty
+    /// otherwise.
     pub rebuild_reason: Option<RebuildReason>,
 }
 

@@ -148,7 +148,8 @@ fn assert_wiped(persistent: &Persistent, boot_id: &str, expected: &RebuildReason
     let (store, opened) = persistent.open_on(boot_id);
     assert_eq!(opened.rebuild_reason.as_ref(), Some(expected));
     assert_eq!((opened.applied, all(&store.read())), (0, Model::new()));
-    // The wiped engine must be valid from now on.
+    // After the wipe, the engine must keep new data, and reopening it must not trigger another
+    // rebuild.
     apply(&store, &["x"]);
     flush(&store);
     drop(store);

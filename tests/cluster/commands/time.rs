@@ -1,4 +1,4 @@
-//! The time that clients and scripts see, and scripts after READONLY.
+//! Tests the time that clients and scripts see, and running scripts in READONLY mode.
 
 use resp::Reply;
 use test_support::{Cluster, eventually};

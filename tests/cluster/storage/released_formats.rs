@@ -15,7 +15,8 @@ use test_support::{Cluster, eventually, run};
 use crate::operations::upgrade::wait_for_version;
 
 const VERSION_1: &str = "cluster-version-1-fjall";
-/// The index and the hash of the last snapshot in that fixture, as the old release reported them.
+/// The index and the hash of the last snapshot in the fixture for cluster version 1, as the old
+/// release reported them.
 const VERSION_1_STATE: (u64, &str) = (58, "cfd7fe57dea35cb0");
 
 /// Starts a single-node cluster on this fixture.

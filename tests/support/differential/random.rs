@@ -341,7 +341,8 @@ fn word(random: &mut fastrand::Rng, word: &'static str) -> &'static str {
 fn random_on_collections(random: &mut fastrand::Rng) -> Vec<Bytes> {
     let call = pick(random, COLLECTIONS).split(' ');
     let mut words: Vec<&str> = call.map(|it| word(random, it)).collect();
-    // Keep the count of a command that picks random elements, or its reply would not be comparable.
+    // Never drop the count argument (1000) of a command that picks random elements. Without it, the
+    // two servers' replies could not be compared.
     let pairs = words[0].starts_with("xread") || words[0] == "xclaim";
     if random.u8(..40) == 0 && words.last() != Some(&"1000") && !pairs {
         words.pop();

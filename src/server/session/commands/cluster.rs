@@ -120,8 +120,8 @@ pub fn sentinel(backend: &dyn Backend, args: &[Bytes]) -> Reply {
             Ok(()) => {
                 let order = FailoverRequest::default();
                 let done = match backend.hand_over(order.clone()) {
-                    // Clients may send this to any Sentinel. Only the master can transfer the
-                    // leadership, so a replica asks the master for it.
+                    // Clients may send SENTINEL FAILOVER to any node. Only the master can transfer
+                    // the leadership, so a replica asks the master to hand over to it.
                     Err(FailoverRefused::NotMaster) => {
                         backend.hand_over(FailoverRequest { target: Target::Own, ..order })
                     }

@@ -54,8 +54,8 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
         published = view.take_published();
         Ok((reply, Observed::of(&view)))
     })?;
-    // If the dry run produced no reply, the script runs again from the log, and its messages are
-    // published then.
+    // If the dry run produced no reply, the script runs again as a log entry, and its pub/sub
+    // messages are published then.
     if reply.is_some() && !published.is_empty() {
         // A READONLY client may be running the script on a replica, but only the master may
         // publish.

@@ -1,4 +1,5 @@
-//! EXEC without the log, for transactions of reads and of scripts that turn out to write nothing.
+//! Runs EXEC on a read-only view, without a log entry. This serves transactions that contain only
+//! reads and scripts that turn out to write nothing.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -40,7 +41,7 @@ struct Part {
 /// The result of running a transaction on a read-only view of the store.
 enum Viewed<'a> {
     Parts(Vec<Part>),
-    /// No command runs, and this is EXEC's reply.
+    /// The transaction is aborted, and this is EXEC's reply.
     Aborted(Reply),
     /// This script cannot finish on a read-only view, usually because it writes, so the transaction
     /// must go through the log.
@@ -153,7 +154,8 @@ impl<'a> Job<'a> {
         let mut parts = Vec::with_capacity(self.scans.len());
         for (position, (call, scan)) in self.transaction.calls().zip(&self.scans).enumerate() {
             // Scripts that may write get ascending random seeds, the same ones that they would get
-            // in the log. Other commands get descending seeds, so that the two do not collide.
+            // if the transaction went through the log. Other commands get descending seeds, so that
+            // the two do not collide.
             let is_write = call.spec().is_write();
             let seed =
                 views.seed.wrapping_add(if is_write { scripts_before } else { !(position as u64) });
@@ -210,8 +212,9 @@ impl<'a> Job<'a> {
             Some((position, call, part.reply.as_ref().filter(|it| may_be_limit_error(it))?))
         });
         let Some((position, call, error)) = failed.next() else { return Ok(None) };
-        // A script that may write can have returned the same text on purpose. Only a run from the
-        // log can tell the difference.
+        // The reply looks like a resource limit error, but a script that may write could have
+        // returned that text on purpose. Only running the transaction through the log can tell the
+        // two apart.
         if let Some(script) = self.transaction.calls().find(|call| call.spec().is_write()) {
             return Ok(Some(Viewed::Writes(script)));
         }
