@@ -34,7 +34,7 @@ pub fn print(value: f64) -> String {
     resp::format_double(value)
 }
 
-/// Formats a distance with four decimal places.
+/// Formats a geo distance with four decimal places.
 pub fn print_distance(value: f64) -> String {
     // Round to ten-thousandths, saturating at the range of an i64.
     let scaled = (value * 10_000.0).round_ties_even() as i64;

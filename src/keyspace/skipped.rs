@@ -16,20 +16,20 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'P'];
 
-/// Identifies the commands that this node skipped after a panic, until the cluster confirms the
-/// skips.
+/// Identifies the commands in the log that this node skipped because they panicked. The record is
+/// kept until the cluster confirms that it skipped the same commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skipped {
-    /// The log index of the first skipped command. It is 0 if this node has diverged, because the
-    /// cluster agreed to skip a different set of commands.
+    /// The log index of the first command that was skipped after a panic. It is 0 if this node has
+    /// diverged, because the cluster agreed to skip a different set of commands.
     pub first_index: u64,
-    /// A digest that is equal on nodes that skipped the same commands.
+    /// A digest that is equal on nodes that skipped the same commands after a panic.
     pub digest: u64,
 }
 
 impl Skipped {
-    /// Reads the record. Returns `None` unless this node has skipped commands that the cluster has
-    /// not confirmed, or has diverged.
+    /// Reads the record of commands that were skipped after a panic. Returns `None` unless this
+    /// node has skips that the cluster has not confirmed, or has diverged from the cluster.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<Skipped>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let ([first_index, digest], []) = row.as_chunks::<8>() else {
@@ -39,14 +39,15 @@ impl Skipped {
         Ok(Some(Skipped { first_index, digest }))
     }
 
-    /// Deletes the record, so that a new cluster that starts from this data accepts the skipped
-    /// commands without confirming them.
+    /// Deletes the record of commands that were skipped after a panic, so that a new cluster that
+    /// starts from this data accepts the skips without confirming them.
     pub fn forget(rows: &mut (impl RowsMut + ?Sized)) {
         rows.delete(&ROW);
     }
 
-    /// Returns the record `before` with `event` hashed into its digest. The event is either a
-    /// skipped command or a confirmation from the cluster that did not match this node's digest.
+    /// Returns the record of skipped commands `before`, with `event` hashed into its digest. The
+    /// event is either a command that was skipped after a panic, or a confirmation from the cluster
+    /// that did not match this node's digest.
     fn extended(before: Option<Skipped>, first_index: u64, event: [u64; 2]) -> Skipped {
         let numbers = [before.map_or(0, |it| it.digest), event[0], event[1]];
         Skipped { first_index, digest: xxh3_64(&numbers.map(u64::to_be_bytes).concat()) }

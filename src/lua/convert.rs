@@ -10,8 +10,8 @@ use super::print_number;
 
 /// The nesting limit for tables that are converted to a reply.
 const DEPTH_MAX: usize = 100;
-/// The memory counted for each element of a reply or command, in addition to its strings. It is
-/// fixed so that all nodes agree.
+/// The memory counted for each element of a reply or command, in addition to its strings. It is a
+/// constant, so that all nodes compute the same memory use.
 const ELEMENT_BYTES: usize = 64;
 
 /// Creates an array with the capacity that it would have in Redis, which appends the elements one
@@ -144,7 +144,7 @@ impl ReplyBuilder<'_> {
         })
     }
 
-    /// Returns a string field with its line breaks replaced by spaces.
+    /// Returns the string in a Lua table's `field`, with its line breaks replaced by spaces.
     fn line(&mut self, table: &Table, field: &str) -> Result<Option<String>> {
         let Value::String(string) = table.raw_get(field)? else { return Ok(None) };
         Ok(Some(String::from_utf8_lossy(&self.budget.copy(&string)?).replace(['\r', '\n'], " ")))

@@ -153,7 +153,8 @@ fn read_hexadecimal(text: &[u8]) -> Option<(f64, usize)> {
         if bits >> 60 == 0 {
             bits = bits << 4 | u64::from(digit);
         } else {
-            // Excess digits affect rounding only through a sticky bit.
+            // Digits that do not fit affect rounding only through a sticky bit, which is set if any
+            // of them is nonzero.
             bits |= u64::from(digit != 0);
             dropped += 1;
         }

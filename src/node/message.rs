@@ -1,4 +1,5 @@
-//! The messages between nodes: Paxos, the log clock, snapshot transfer, handover and pub/sub.
+//! The messages between nodes: Paxos, the replicated clock, snapshot transfer, leadership handover
+//! and pub/sub.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -16,9 +17,9 @@ pub enum NodeMessage {
     /// estimate from it.
     Stamp {
         /// The master's ballot. It keeps a delayed message from an earlier master from setting the
-        /// receiver's log clock back.
+        /// receiver's replicated clock back.
         ballot: paxos::Ballot,
-        /// The log clock, in milliseconds since the epoch.
+        /// The replicated clock's time, in milliseconds since the epoch.
         stamp_ms: u64,
         /// The unresponsive nodes that keep the master from acknowledging writes. `None` from nodes
         /// of cluster version 0.
@@ -31,20 +32,20 @@ pub enum NodeMessage {
     SnapshotRequest {
         /// The snapshot that the sender has started to fetch.
         partial: Option<SnapshotId>,
-        /// The offset of the requested chunk in that snapshot.
+        /// The offset of the requested chunk in the snapshot `partial`.
         offset_bytes: u64,
     },
     /// The reply to a snapshot request.
     SnapshotChunk(SnapshotChunk),
     /// Asks the leader to hand over to the sender. Nodes of older versions ignore this message.
     AskForMastership {
-        /// The ballot of the leader that is asked.
+        /// The ballot of the leader that is asked to hand over.
         ballot: paxos::Ballot,
     },
-    /// Tells the master that the log clock is far from the sender's wall clock. It is sent only
-    /// once all nodes support this message.
+    /// Tells the master that the replicated clock is far from the sender's wall clock. It is sent
+    /// only once all nodes support this message.
     WallClock {
-        /// The log clock minus the sender's wall clock, in ms.
+        /// The replicated clock minus the sender's wall clock, in ms.
         ahead_ms: i64,
     },
     /// From the master: a pub/sub message for the receiver's subscribers.
@@ -62,18 +63,18 @@ pub enum NodeMessage {
     Received {
         /// The id of the published message.
         number: u64,
-        /// The number of the sender's subscriptions that received it.
+        /// The number of subscriptions on the replying node that received the published message.
         receivers: u64,
     },
     /// Tells the leader that the sender skipped commands that panicked (`driver/skips.rs`).
     Skipped {
-        /// Identifies the skipped commands.
+        /// Identifies the commands that the sender skipped because they panicked.
         digest: u64,
         /// The last entry that the sender has started to apply.
         index: paxos::Index,
     },
-    /// From the leader: the receiver skipped commands that the leader did not, so the receiver's
-    /// state must be replaced by a snapshot.
+    /// From the leader: the receiver skipped commands that panicked on it but that the leader did
+    /// not skip, so the receiver's state must be replaced by a snapshot.
     SkipsRejected {
         /// The leader's newest snapshot, if it is ahead of the receiver.
         snapshot: Option<SnapshotId>,
@@ -85,7 +86,7 @@ pub enum NodeMessage {
 pub struct SnapshotId {
     /// The last entry that the snapshot includes.
     pub index: paxos::Index,
-    /// The hash of its rows.
+    /// The hash of the snapshot's rows.
     pub hash: [u8; 32],
 }
 

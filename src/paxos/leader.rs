@@ -15,9 +15,9 @@ use crate::planted::{Bug, plants};
 /// A leader steps down if a quorum replies to its heartbeats but no entry is chosen for this long,
 /// or for four leases if that is longer.
 const STUCK_US_MIN: u64 = 2_000_000;
-/// The timeout after which a leader that gets no entry chosen steps down doubles each time it
-/// fires, at most this many times. If no leader can get entries chosen, elections should not
-/// interrupt reads every few seconds.
+/// A leader that gets no entry chosen steps down after a timeout. That timeout doubles each time it
+/// fires, at most this many times, so that elections do not interrupt reads every few seconds when
+/// no leader can get entries chosen.
 const STUCK_DOUBLINGS_MAX: u32 = 5;
 
 /// A learner is admitted as a voter once it lags at most this many chosen entries behind. The lag
@@ -48,8 +48,9 @@ pub(super) struct LeaderState {
     elected_at_us: u64,
     /// The last time at which an entry was chosen, or at which no entry was pending.
     chosen_at_us: u64,
-    /// The most bytes that were in flight to one follower since `chosen_at_us`. The current number
-    /// is no measure of the followers' work, because it drops whenever entries are resent.
+    /// The most bytes that were in flight to one follower since `chosen_at_us`. The peak is used
+    /// because the bytes currently in flight drop whenever entries are resent, and so understate
+    /// the followers' work.
     pending_bytes: usize,
     /// The index up to which the leader's own log is durable. The leader's own vote counts up to
     /// here.

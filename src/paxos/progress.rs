@@ -172,9 +172,11 @@ impl Progress {
     }
 
     /// Returns how many bytes may be in flight to a lagging follower. No client waits for this
-    /// follower, but it may share disk and network with nodes that clients do wait for. It
-    /// therefore gets one message of entries per round trip (such messages are at least half full),
-    /// plus twice the bytes that the leader proposed during that round trip. This lets it catch up
+    /// follower, but it may share disk and network with nodes that clients do wait for, so it is
+    /// throttled.
+    ///
+    /// Per round trip, it gets one message of entries (such messages are at least half full), plus
+    /// twice the bytes that the leader proposed during that round trip. This lets it catch up
     /// however far behind it is.
     fn catch_up_window_bytes(&self, proposed_bytes: u64, settings: &Settings) -> usize {
         let since_bytes = self.in_flight.front().map_or(0, |it| proposed_bytes - it.proposed_bytes);

@@ -62,7 +62,7 @@ pub struct Ballot {
     pub round: u64,
     /// The node that owns the ballot.
     pub node: NodeId,
-    /// The owner's incarnation.
+    /// The incarnation of the node that owns the ballot.
     pub incarnation: Incarnation,
 }
 
@@ -98,8 +98,8 @@ pub struct Position {
 /// because a deposed leader's log may end in entries that were never chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// The ballot of the latest leader for which this log contains every entry that the leader had
-    /// when it was elected.
+    /// The ballot of the latest leader that this log has caught up with, meaning that it contains
+    /// every entry that the leader had when it was elected.
     pub ballot: Ballot,
     /// The index of the last entry.
     pub index: Index,
@@ -182,14 +182,15 @@ impl Entry {
 pub struct DurableState {
     /// Messages with a lower ballot than this are rejected.
     pub promised: Ballot,
-    /// The ballot of the latest leader for which this node holds every entry that the leader had
-    /// when it was elected. Elections compare logs by this ballot first.
+    /// The ballot of the latest leader that this node has caught up with, meaning that it holds
+    /// every entry that the leader had when it was elected. Elections compare logs by this ballot
+    /// first.
     pub accepted: Ballot,
     /// The longest lease ever granted, in microseconds. A restarted node waits this long before it
     /// promises, because it does not know when it last granted a lease.
     pub lease_bound_us: u64,
     /// The incarnation of each member that may vote, ordered by id. The list is empty until this
-    /// node has a cluster.
+    /// node has joined or bootstrapped a cluster.
     pub members: Vec<Incarnation>,
     /// Whether this node may vote: it took part in the bootstrap, or its log holds a chosen Admit
     /// entry for its current incarnation.

@@ -325,7 +325,8 @@ async fn frames_stay_whole_and_in_order_after_a_partial_write() {
     let (mut stream, mut buffer) = accepted.await.expect("accepts");
     let payload = |number: u32| Bytes::from([number.to_le_bytes(); 250].concat());
     let mut sent = 0;
-    // The receiver is not reading yet.
+    // The receiver is not reading yet, so the socket buffers fill up and frames collect in the
+    // sender's queue.
     let fills = async {
         while node.peers.status(NodeId(1)).queue_bytes < 100_000 {
             sent += u32::from(node.peers.send(NodeId(1), Channel::Protocol, payload(sent)));

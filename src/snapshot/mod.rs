@@ -49,7 +49,7 @@ pub enum SnapshotError {
 /// A ballot as plain numbers. The fields are in the order in which ballots compare.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SnapshotBallot {
-    /// The round.
+    /// The ballot's round number, comparable to a Raft term.
     pub round: u64,
     /// The node's member id.
     pub node: u8,

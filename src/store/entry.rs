@@ -40,7 +40,7 @@ pub struct EntryRows {
 
 /// An open savepoint.
 struct Savepoint {
-    /// Numbered from 1 in order of creation.
+    /// The savepoint's number. Savepoints are numbered from 1 in order of creation.
     number: u32,
     /// The index in `undo_log` at which this savepoint's undo records start.
     begin: usize,
@@ -184,10 +184,10 @@ impl Rows for EntryRows {
     ) -> Result<(), StoreError> {
         let mut memtables = self.memtables();
         if !memtables.request_sort(first, end) {
-            // Sorting needs the write lock, so it would deadlock inside another scan. That cannot
-            // happen: only scans of user keys or collection nodes need a sort. An outer scan of
-            // such rows has already sorted them, and no caller scans them from inside a scan of
-            // other rows.
+            // Sorting the memtables needs the write lock, so it would deadlock if this scan were
+            // nested in another. That cannot happen. Only scans of user keys or collection nodes
+            // need a sort; if the outer scan is of that kind, it has already sorted, and no caller
+            // nests such a scan in a scan of other rows.
             drop(memtables);
             self.shared.sort_memtables();
             memtables = self.memtables();

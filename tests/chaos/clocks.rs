@@ -2,8 +2,8 @@
 //!
 //! libfaketime controls the wall clock. It reads the offset and rate from a file, so the clock can
 //! jump while the node runs. The boot clock, which leases use, bypasses libfaketime. Its rate comes
-//! from the node's test variable and changes at each start, and its origin comes from a time
-//! namespace.
+//! from a test-only environment variable and changes at each start, and its origin comes from a
+//! time namespace.
 
 use std::path::{Path, PathBuf};
 

@@ -37,9 +37,9 @@ const THINK_MS_MAX: u64 = 30;
 const RETRY_MS_MAX: u64 = 20;
 /// The number of lists, and of registers, in use at one time.
 const LISTS: u32 = 4;
-/// How far the log clock may be ahead of the runner's wall clock, apart from injected jumps. This
-/// covers clock drift and the amount by which the log clock can run ahead of the master's wall
-/// clock.
+/// How far the cluster's replicated clock may be ahead of the test runner's wall clock, apart from
+/// injected jumps. This covers clock drift and the amount by which the replicated clock can run
+/// ahead of the master's wall clock.
 const CLOCK_SLACK_MS: u64 = 2_000;
 
 /// The history and statistics that the clients collect.
@@ -87,7 +87,8 @@ impl Shared {
         self.wall_ahead_ms.fetch_max(offset_ms, Ordering::Relaxed);
     }
 
-    /// Returns an upper bound on the log clock, which follows the nodes' wall clocks.
+    /// Returns an upper bound on the cluster's replicated clock, which follows the nodes' wall
+    /// clocks.
     fn log_clock_ms_max(&self) -> u64 {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
         let ahead_ms = self.wall_ahead_ms.load(Ordering::Relaxed).max(0) as u64;

@@ -94,7 +94,7 @@ impl Network {
         Ok(Network { cut: BTreeMap::new() })
     }
 
-    /// Cuts these directions on behalf of one fault.
+    /// Cuts these one-way links on behalf of one injected fault.
     pub fn cut(&mut self, links: &[Link]) -> anyhow::Result<()> {
         for link in links {
             *self.cut.entry(*link).or_default() += 1;

@@ -25,8 +25,8 @@ impl RunDirectory {
             let name = entry.file_name();
             let pid = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<u32>().ok());
             if pid.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists()) {
-                // The disks of that run disappeared with its namespaces, so its mount points are
-                // empty.
+                // This directory was left by a killed run. That run's disks disappeared with its
+                // namespaces, so its mount points are empty.
                 let _ = std::fs::remove_dir_all(entry.path());
             }
         }

@@ -52,7 +52,8 @@ fn popped(reply: &Reply) -> Option<Option<usize>> {
     match reply {
         Reply::Null | Reply::NullArray => Some(None),
         Reply::Array(parts) if parts.is_empty() => Some(None),
-        // The queue's name and a score never parse as eight digits.
+        // The reply may also hold the queue's name and a score. Neither parses as eight digits, so
+        // neither is mistaken for the element.
         Reply::Array(parts) => parts.iter().find_map(number).map(Some),
         reply => number(reply).map(Some),
     }
@@ -156,7 +157,8 @@ impl Queues {
             let mut pops = self.unanswered.remove(&queue).unwrap_or_default();
             missing.sort_unstable();
             pops.sort_unstable();
-            // Match the latest missing element with the latest pop.
+            // Each missing element must have been taken by a pop with an unknown outcome. Pair the
+            // elements with those pops, latest first.
             while let Some((invoked_us, op)) = missing.pop() {
                 if pops.pop().is_none_or(|pop_us| pop_us.saturating_add(LATE_US) < invoked_us) {
                     let what =

@@ -1,5 +1,5 @@
-//! Lua versions of the list operations. They return the same replies as the plain commands, so the
-//! same checks apply.
+//! Lua versions of the test workload's list operations. They return the same replies as the plain
+//! commands, so the same checks apply.
 
 use arakoon::lua::name_of;
 use bytes::Bytes;

@@ -34,8 +34,8 @@ fn shown(channel: &[u8], payload: &[u8]) -> String {
     format!("{} {}", channel.escape_ascii(), payload.escape_ascii())
 }
 
-/// Three connections to a real Redis: one for the commands, a subscriber, and a publisher of the
-/// end marker that is never in a transaction.
+/// Three connections to a real Redis: one runs the commands, one subscribes to the events, and one
+/// publishes the end marker. The publisher is separate so that it is never inside a transaction.
 struct Theirs {
     redis: Redis,
     publisher: Redis,

@@ -51,7 +51,8 @@ struct Scripts {
     waiting: BTreeMap<String, VecDeque<Request>>,
     /// If set, the clock does not advance for a blocked client.
     paused: bool,
-    /// If set, no log entries are proposed just to advance the log clock, so it stands still.
+    /// If set, no log entries are proposed just to advance the replicated clock, so that clock
+    /// stands still.
     still: bool,
 }
 

@@ -6,13 +6,13 @@ use crc::{CRC_64_REDIS, Crc};
 
 use crate::values::{LARGE_COLLECTION, Values, text};
 
-/// The format version and the checksum.
+/// The length of a DUMP payload's footer: the format version and the checksum.
 const FOOTER_BYTES: usize = 2 + 8;
 /// The types that hold one listpack: hash, sorted set and set.
 const LISTPACK_TYPES: [u8; 3] = [16, 17, 20];
 const QUICKLIST_TYPE: u8 = 18;
 
-/// Returns a payload for a key of this type, which is often damaged.
+/// Returns a RESTORE payload for a key of this type. The payload is often damaged.
 pub fn payload(values: &mut Values, kind: &str) -> Bytes {
     let mut body = match values.extreme(4) {
         true => compressed_listpack(values),
@@ -29,7 +29,8 @@ pub fn payload(values: &mut Values, kind: &str) -> Bytes {
     body.into()
 }
 
-/// Returns a well-formed payload. Its elements are those that random calls ask for.
+/// Returns a well-formed RESTORE payload. It contains the same elements that the fuzzer's random
+/// commands refer to.
 pub fn valid(values: &mut Values, kind: &str) -> Bytes {
     let count = match values.heavy(2) {
         true => 30 * LARGE_COLLECTION,
@@ -87,8 +88,8 @@ fn stream(values: &mut Values, members: Vec<Bytes>) -> Stream {
     }
 }
 
-/// Returns a type and a compressed listpack of small integers: a short payload with very many
-/// elements.
+/// Returns an RDB type code followed by a compressed listpack of small integers: a short payload
+/// with very many elements.
 fn compressed_listpack(values: &mut Values) -> Vec<u8> {
     let counts = if values.is_heavy { [70_000, 7_000_000, 7_000_000] } else { [0, 2, 100] };
     let count: u32 = values.pick(&counts);

@@ -74,7 +74,7 @@ pub fn loaded_sha1() -> Bytes {
     text(Sha1::digest(LOADED).iter().map(|byte| format!("{byte:02x}")).collect::<String>())
 }
 
-/// Returns an EVAL that runs the call.
+/// Returns an EVAL whose script runs the command `call`.
 pub fn wrap(values: &mut Values, call: Call) -> Call {
     let name = String::from_utf8_lossy(&call[0]);
     let record = text(format!("reply:{name}:{}", values.rng.usize(..20)));

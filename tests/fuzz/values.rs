@@ -29,7 +29,7 @@ const EXTREME_PATTERNS: &str = "[ [^ [a- \\ *\\ [z-a]* *->* ->* *-> \
 /// The range of inputs that a run uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inputs {
-    /// Only inputs that earlier releases survive.
+    /// Only inputs that do not crash earlier releases of the server.
     Moderate,
     /// Anything that the protocol can carry.
     Extreme,
@@ -58,7 +58,7 @@ impl Values {
         self.rng.usize(..count) == 0
     }
 
-    /// Returns true once in `count` calls with extreme inputs, and never with moderate ones.
+    /// Returns true with probability 1/`count` if the run uses extreme inputs, and otherwise false.
     pub fn extreme(&mut self, count: usize) -> bool {
         self.inputs == Inputs::Extreme && self.one_in(count)
     }
@@ -92,7 +92,8 @@ impl Values {
         text(format!("{kind}:{}", self.rng.usize(..KEYS_PER_TYPE)))
     }
 
-    /// Returns a position in a collection: usually one that small collections have too.
+    /// Returns a random position in a collection, usually low enough to exist in small collections
+    /// too.
     pub fn position(&mut self) -> usize {
         let limit = if self.one_in(4) { LARGE_COLLECTION } else { 12 };
         self.rng.usize(..limit)

@@ -2,7 +2,7 @@
 
 use arakoon::paxos::{DurableState, Entry, Incarnation, Index, Position, Recovered, Save, Value};
 
-/// The metadata of a snapshot that the protocol needs.
+/// The part of a snapshot's metadata that Paxos needs.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub position: Position,

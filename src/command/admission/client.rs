@@ -50,8 +50,8 @@ pub(super) fn check(
     // The version check is last, because failing it triggers a cluster version upgrade. A command
     // that is refused for another reason must not cause one.
     let needed = spec.min_version(args);
-    // A read in a transaction may reach other nodes, because the log holds all commands of a
-    // transaction that writes. Other reads stay on this node.
+    // A read inside MULTI may also run on other nodes, because a transaction that writes is
+    // replicated with all its commands. Other reads run only on this node.
     let affects_other_nodes = spec.is_write() || spec.publishes() || mode.in_transaction;
     if (needed > V1 || affects_other_nodes) && !node.has_cluster_version(needed) {
         let text = format!("TRYAGAIN {} needs cluster version {needed}", spec.name.to_uppercase());

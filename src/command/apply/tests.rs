@@ -280,7 +280,8 @@ proptest! {
             let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
             let batch = batch(stamp_ms, &lines);
             let first = apply_batch(index as u64 + 1, &batch, &mut one, Replies::Wanted).unwrap();
-            // Another node would apply its own copy of the bytes.
+            // Apply a copy of the batch to the second store, as another node would have its own
+            // copy of the bytes.
             let copy = Bytes::copy_from_slice(&batch);
             let second = apply_batch(index as u64 + 1, &copy, &mut two, Replies::Unwanted).unwrap();
             let times = |applied: Effects| (applied.stamp_ms, applied.earliest_deadline_ms);

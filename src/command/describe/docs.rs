@@ -39,7 +39,8 @@ pub(super) fn docs(spec: &Spec) -> (Reply, Reply) {
     (Reply::bulk(spec.name), Reply::Map(docs))
 }
 
-/// Assigns key arguments to key specs in order. The last key spec covers all remaining keys.
+/// Assigns a command's key arguments, in order, to its key specs (as in COMMAND DOCS). The last key
+/// spec covers all remaining keys.
 struct Keys {
     seen: usize,
     specs: usize,

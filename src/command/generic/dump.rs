@@ -141,7 +141,7 @@ fn decode_error_reply(error: DecodeError) -> Reply {
 }
 
 /// Returns an upper bound on the decompressed length of the string in a RESTORE payload, for the
-/// size estimate. Returns 0 if the string is no longer than the payload.
+/// size estimate. Returns 0 if the string is not compressed.
 fn bytes_of_dump(args: &[Bytes]) -> usize {
     rdb::string_bytes_max(&args[3])
 }
@@ -186,7 +186,7 @@ impl<'a> RestoreCall<'a> {
         Ok(call)
     }
 
-    /// Returns the expiry time on the log clock, or 0 for none. The time may be in the past.
+    /// Returns the expiry time on the replicated clock, or 0 for none. The time may be in the past.
     fn deadline_ms(&self, clock: LogClock) -> Result<u64, Reply> {
         let time_ms = integer(self.time).ok_or(NOT_AN_INTEGER)?;
         let time_ms = u64::try_from(time_ms);

@@ -1,4 +1,4 @@
-//! The specs of the AK commands that report on the log and the nodes.
+//! The specs of this server's own `AK.*` commands that report on the log and the nodes.
 
 use super::CONNECTION;
 use crate::command::connection::Connection;

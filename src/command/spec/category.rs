@@ -92,7 +92,8 @@ impl Spec {
             Category::Fast => self.has(Flag::Fast),
             Category::Slow => !self.has(Flag::Fast),
             category if !self.more.categories.is_empty() => stated(category),
-            // A command with subcommands is not in its group's category; only the subcommands are.
+            // A command's documentation group implies an ACL category. For a command with
+            // subcommands, only the subcommands are in that category.
             category => self.more.subcommands.is_empty() && self.group.category() == Some(category),
         }
     }

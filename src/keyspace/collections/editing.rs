@@ -98,7 +98,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.count
     }
 
-    /// Returns whether the entry is applied under this cluster version or a later one.
+    /// Returns whether the current log entry is being applied under this cluster version or a later
+    /// one.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.keyspace.is_at_least(version)
     }
@@ -378,7 +379,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         }
 
         let is_gone = count == 0 && kind != Type::Stream;
-        // The last live field may have been removed while expired fields are still stored.
+        // Also delete the key if all remaining hash fields have expired. That happens when the last
+        // live field is removed while expired fields are still stored.
         if is_gone || is_past(fields.last_ms, keyspace.clock_ms()) {
             keyspace.free_nodes(space, &content)?;
             match old {

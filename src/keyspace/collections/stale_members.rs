@@ -22,8 +22,8 @@ use crate::keyspace::tree::{Content, StaleMembers};
 use crate::keyspace::{Keyspace, Stored, Type};
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// The work of purging a sorted set's index is measured in entries examined. A long entry counts as
-/// one more for each this many bytes.
+/// The work of purging a sorted set's index is measured in entries examined. Every `BYTES_PER_WORK`
+/// bytes of an entry count as one additional entry.
 const BYTES_PER_WORK: usize = 32;
 /// The cost of one lookup in a sorted set's score tree, measured in index entries examined.
 const LOOKUP_WORK: usize = 32;
@@ -63,8 +63,8 @@ impl Collection<'_, '_> {
             .map(|stale| StaleMembers { count: stale.count - entries, ..stale });
     }
 
-    /// Purges a few index entries of removed members after an insertion, if such entries are more
-    /// than half of the index.
+    /// After an insertion into a sorted set, deletes a few of the index entries that removed
+    /// members left behind, if such entries are more than half of the index.
     pub(super) fn limit_stale(&mut self) -> Result<(), StoreError> {
         if self.stale.is_some_and(|stale| stale.count > self.count) {
             self.purge(ENTRIES_PER_INSERTION, WORK_PER_INSERTION_MAX)?;
@@ -99,7 +99,8 @@ impl Collection<'_, '_> {
         let mut valid = valid.into_iter();
         let removed =
             self.retain(1, HASHED_PAIRS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
-        // The size estimate does not include stale entries.
+        // The collection's size estimate does not include the stale index entries of removed
+        // members, so purging them must not change it.
         self.bytes = bytes;
         // At the end of the index, the next pass starts at rank 0 right away. Otherwise insertions
         // could keep extending the index, and this pass would never end.
@@ -140,9 +141,9 @@ impl Keyspace<'_> {
         Ok(decoded.encode().into())
     }
 
-    /// Runs the purge task with this number for a bounded time, and queues the key again if stale
-    /// index entries remain. Does nothing if the key no longer holds the sorted set that was
-    /// queued.
+    /// Runs one bounded step of the queued task `queue_number`, which deletes the index entries
+    /// that a bulk removal left in a sorted set. Queues the key again if any remain. Does nothing
+    /// if the key no longer holds the sorted set that was queued.
     ///
     /// The call takes about as long as deleting `nodes_max` tree nodes. Returns its cost in that
     /// unit.

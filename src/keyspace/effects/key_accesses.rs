@@ -46,7 +46,7 @@ impl Changed {
     /// The value that invalidates all keys.
     pub const ALL: Changed = Changed { keys: Vec::new(), all: true };
 
-    /// Returns whether there is nothing to report.
+    /// Returns whether no key was accessed or may have changed.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty() && !self.all
     }

@@ -73,15 +73,15 @@ impl Type {
     }
 }
 
-/// A summary of the expiry times of a hash's fields, on the log clock in ms since the epoch.
+/// A summary of the expiry times of a hash's fields, on the replicated clock in ms since the epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FieldDeadlines {
-    /// The earliest expiry time of a stored field, or 0 if no field has one.
+    /// The earliest expiry time among a hash's stored fields, or 0 if no field has one.
     pub first_ms: u64,
     /// The time at which the last field expires, or 0 if some field never expires.
     pub last_ms: u64,
-    /// The time up to which expired fields are already counted as changes in the key's stored
-    /// version. Reads add the fields that expired later.
+    /// Each field that expires counts as a change to the key's version. The stored version includes
+    /// the fields that expired up to this time; a read advances it by those that expired later.
     pub counted_ms: u64,
 }
 
@@ -212,7 +212,7 @@ impl Header {
         }
     }
 
-    /// Returns whether the key has expired when the log clock is at `clock_ms`.
+    /// Returns whether the key has expired when the replicated clock is at `clock_ms`.
     pub fn gone_at(&self, clock_ms: u64) -> bool {
         is_past(self.gone_ms(), clock_ms)
     }

@@ -23,8 +23,8 @@ pub fn mean_ttl_ms(
     let Some(last) = last.filter(|_| database.keys_with_deadline > 0) else { return Ok(0) };
     let left = |deadline_ms: u64| (deadline_ms - now_ms) as f64;
     let (mut read, mut sum) = (0, 0.0);
-    // Sums over the skipped intervals: the estimated number of keys, and that number times their
-    // mean TTL.
+    // Sums over the intervals between samples. `weights` adds up each interval's estimated share of
+    // the unread keys, and `weighted` adds up that share times the interval's mean TTL.
     let (mut weights, mut weighted) = (0.0, 0.0);
     let mut from = now_ms + 1;
     loop {

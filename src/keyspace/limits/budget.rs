@@ -72,15 +72,15 @@ pub struct Budget {
     is_transaction: bool,
     is_in_script: Cell<bool>,
     /// The rows that the running transaction has deleted, so that its scans can be charged for
-    /// skipping them. They are recorded only if it scans keys.
+    /// skipping them. They are recorded only if the transaction scans keys.
     deleted_rows: Option<BTreeSet<Vec<u8>>>,
     /// The size of the latest write to each row, by the hash of the row key. Earlier writes to the
     /// same row no longer take memory.
     row_bytes: foldhash::HashMap<u64, u64>,
 }
 
-/// The saved counters of a budget, used to undo the charges of a script attempt, which may differ
-/// between nodes.
+/// A budget's saved counters. They are restored when a script is run again from the start, because
+/// the work of the abandoned attempt may differ between nodes and must not be charged.
 pub struct Checkpoint {
     steps: u64,
     usage: Option<Usage>,
@@ -263,7 +263,8 @@ impl Budget {
     ) {
         let later = std::mem::replace(&mut self.row_bytes, earlier);
         if kept {
-            // Only the sum is used, so the order of the table does not matter.
+            // Only the sum of the replaced sizes is used, so the hash table's iteration order does
+            // not matter.
             let replaced =
                 later.into_iter().filter_map(|(row, bytes)| self.row_bytes.insert(row, bytes));
             let replaced_bytes = replaced.sum();

@@ -12,8 +12,8 @@ use crate::store::StoreError;
 
 /// The most pending ids per group that trimming keeps in memory at a time.
 const BATCH_MAX: usize = 16_384;
-/// If at least one stream entry in this many must be kept because it is unacknowledged, one pass
-/// over the leaves is faster than removing each range between the kept entries.
+/// If at least 1 in `PASS_RATIO` stream entries is unacknowledged and must be kept, one pass over
+/// the tree's leaves is faster than removing each range between the kept entries.
 const PASS_RATIO: u64 = 256;
 /// Up to this many adjacent stream entries are deleted one by one, which is faster than removing
 /// them from the tree as a range.
@@ -105,7 +105,7 @@ impl Collection<'_, '_> {
         let count = ranks.end - ranks.start;
         if count > self.consumer_count(group)? {
             // The group's pending entries sort before their per-consumer index in the same tree, so
-            // `ranks` stays valid while index records are removed.
+            // the outer `ranks` stays valid while this loop removes index records.
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;

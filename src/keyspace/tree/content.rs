@@ -84,8 +84,8 @@ impl StaleMembers {
         bound
     }
 
-    /// Returns whether the sorted set element `front` + `back` lies in the range that was removed
-    /// in bulk, so that its index entry may be stale.
+    /// Returns whether a sorted set element, given as `front` followed by `back`, lies in the range
+    /// that was removed in bulk, so that its index entry may be stale.
     pub fn covers(&self, front: &[u8], back: &[u8]) -> bool {
         (self.low..=self.high).contains(&StaleMembers::bound(front, back))
     }
@@ -111,7 +111,8 @@ impl StaleMembers {
 /// The part of a collection's row that follows the key header: its tree roots and their metadata.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
-    /// `None` for a small collection, which is a single leaf in the key's row.
+    /// The collection's id and next free tree node number. `None` for a small collection, which is
+    /// a single leaf in the key's row.
     pub allocation: Option<Allocation>,
     /// The size of all elements in bytes.
     pub bytes: u64,
@@ -160,7 +161,7 @@ impl Content {
         Ok(Content { allocation: Some(Allocation { id, next_node }), bytes, stale, trees })
     }
 
-    /// Encodes the content for the key's row.
+    /// Encodes the collection's content for storage in its key's row.
     pub fn encode(&self) -> Vec<u8> {
         if let ([Root { level: 0, node }], None) = (&self.trees[..], self.allocation) {
             return [&[SMALL], &node[..]].concat();

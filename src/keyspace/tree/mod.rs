@@ -89,7 +89,7 @@ const U48_BYTES: usize = 6;
 /// large to be stored inline in its key's row. Ids are never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Id {
-    /// The index of the log entry that allocated the id.
+    /// The index of the log entry that allocated this collection id.
     pub index: u64,
     /// The sequence number among the ids allocated by the same log entry, starting at 1.
     pub number: u32,

@@ -23,7 +23,7 @@ impl Found {
     }
 }
 
-/// Reads one tree.
+/// A reader for one B+ tree.
 pub struct Reader<'a, N> {
     /// The source of the tree's nodes.
     pub nodes: &'a N,
@@ -165,9 +165,9 @@ impl<'a, N: Nodes> Reader<'a, N> {
                 }
             }
             let Some(next) = next else { return Ok(0) };
-            // Elements with the same hash can span several leaves, and a cursor cannot point
-            // between them. So a page may end only where the next leaf's lower bound consists of
-            // hash bytes alone.
+            // Elements with the same hash can span several leaves, and a cursor, which is only a
+            // hash, cannot point between them. So a page may end only where the next leaf's lower
+            // bound is no longer than a hash.
             let is_clean = next.len() <= bytes_of_cursor(0).len();
             if visited >= count && is_clean {
                 return Ok(cursor_of(&next));

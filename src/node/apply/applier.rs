@@ -121,12 +121,13 @@ impl Applier {
         self.counts.clone()
     }
 
-    /// Returns the progress of the store.
+    /// Returns how far the log has been applied to the store.
     pub fn applied(&self) -> Applied {
         self.applied
     }
 
-    /// Returns the submissions that must be proposed again, as [`crate::node::Input::Deferred`].
+    /// Takes the remainders of the submissions that were only partly executed. The caller passes
+    /// them on as [`crate::node::Input::Deferred`], so that they are proposed again.
     pub fn take_deferred(&mut self) -> Vec<Submission> {
         std::mem::take(&mut self.deferred)
     }
@@ -204,8 +205,8 @@ impl Applier {
                 continue;
             }
             if effects.changes_skips {
-                // No events were sent while this node waited for the cluster to agree on a skipped
-                // command, so tell the sessions that anything may have changed.
+                // No events were sent while this node waited for the cluster to agree to skip a
+                // command that panicked, so tell the sessions that anything may have changed.
                 (effects.changed, effects.swapped, effects.removal_ended) =
                     (Changed::ALL, true, true);
             }
@@ -418,7 +419,8 @@ impl Applier {
 fn tracking_clients(waiters: &[Waiter]) -> TrackingClients {
     let (mut tracking_clients, mut before) = (TrackingClients::default(), 0);
     for waiter in waiters {
-        // A client that already got UNCERTAIN needs the invalidations even with NOLOOP.
+        // Leave out a client that was already told that its write's outcome is unknown (UNCERTAIN).
+        // It needs the invalidations for that write even with NOLOOP.
         if waiter.respond.is_some() {
             tracking_clients.append(before, &waiter.tracking_clients);
         }
@@ -445,8 +447,8 @@ mod tests {
     use crate::paxos::{Ballot, Index};
     use crate::store::{StoreLocation, StoreOptions};
 
-    /// Without the rollback, such an entry would stop every node, and would do so again after each
-    /// restart.
+    /// Without the rollback, a log entry whose command fails halfway would stop every node, and
+    /// would do so again after each restart.
     #[test]
     fn a_command_that_fails_half_way_is_rolled_back() {
         let (store, _) =

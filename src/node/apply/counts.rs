@@ -27,8 +27,8 @@ impl AppliedCounts {
         self.changes.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the visible state may lack a command that other nodes applied. The flag is
-    /// set before such a state becomes visible.
+    /// Returns whether this node has skipped a command that panicked, and other nodes may have
+    /// applied it. The flag is set before the state without that command becomes visible.
     pub fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed.load(Ordering::SeqCst)
     }

@@ -9,21 +9,23 @@
 
 use crate::paxos::NodeId;
 
-/// Offsets up to this size are not corrected by a log entry. Slewing (running the log clock 10%
-/// fast or slow) removes them at one second per ten seconds.
+/// If the replicated clock is at most this far from real time, the offset is not corrected by a log
+/// entry. Slewing (running the clock 10% fast or slow) removes it at one second per ten seconds.
 pub const SLEW_OFFSET_MS_MAX: i64 = 5_000;
 /// Two clocks agree if they differ by at most this.
 const AGREE_WITHIN_MS: i64 = 1_000;
-/// A majority must agree for this long before the offset is recorded.
+/// A majority must agree on the replicated clock's offset from real time for this long before the
+/// offset is recorded.
 const AGREED_FOR_US: u64 = 3_000_000;
-/// A node's report is valid for this long.
+/// How long a node's report of its wall clock's offset stays valid.
 const REPORT_VALID_US: u64 = 2_000_000;
 
-/// The wall clock reports that a master has collected from the other nodes. They are cleared when
-/// the node is elected.
+/// The wall clock reports that a master has collected from the other nodes. They are cleared
+/// whenever this node is elected.
 #[derive(Debug, Default)]
 pub struct WallClockReports {
-    /// Each node's latest report: the log clock minus its wall clock, and the time of receipt.
+    /// Each node's latest report: the replicated clock minus that node's wall clock, and the time
+    /// of receipt.
     reports: Vec<(NodeId, i64, u64)>,
     agreed_since_us: Option<u64>,
     /// How far the master's own wall clock is behind that of the majority.
@@ -33,15 +35,16 @@ pub struct WallClockReports {
 }
 
 impl WallClockReports {
-    /// Records a node's report that the log clock is `ahead_ms` ahead of its wall clock.
+    /// Records a node's report that the replicated clock is `ahead_ms` ahead of that node's wall
+    /// clock.
     pub fn hear(&mut self, node: NodeId, ahead_ms: i64, now_us: u64) {
         self.reports.retain(|(other, ..)| *other != node);
         self.reports.push((node, ahead_ms, now_us));
     }
 
-    /// Returns the offset of the log clock from real time, once a majority of `member_count` has
-    /// agreed for long enough on an offset that is far from `known_ms`. `own_ms` is the log clock's
-    /// offset from this node's wall clock.
+    /// Returns the offset of the replicated clock from real time, once a majority of `member_count`
+    /// has agreed for long enough on an offset that is far from the currently known one,
+    /// `known_ms`. `own_ms` is the replicated clock's offset from this node's wall clock.
     pub fn look(
         &mut self,
         own_ms: i64,
@@ -84,8 +87,9 @@ mod tests {
     const SECOND_US: u64 = 1_000_000;
     const HOUR_MS: i64 = 3_600_000;
 
-    /// Feeds these reports once per second for ten seconds. Returns the second at which a
-    /// correction was made, the corrected offset, and the error of the master's own wall clock.
+    /// Feeds these wall clock reports once per second for ten seconds. Returns the second at which
+    /// the replicated clock's offset was corrected, the new offset, and the error of the master's
+    /// own wall clock.
     fn found(own_ms: i64, others: &[i64], known_ms: i64) -> Option<(u64, i64, i64)> {
         let mut clocks = WallClockReports::default();
         (0..10).find_map(|second| {
@@ -122,7 +126,8 @@ mod tests {
             let found = clocks.look(0, 0, 3, second * SECOND_US);
             assert_eq!(found, (second == 3).then_some(HOUR_MS));
         }
-        // Before the correction is applied, after it, and after the master's wall clock was fixed.
+        // The three cases are: before the clock correction is applied, after it is applied, and
+        // after the master's wall clock has been fixed.
         for (own_ms, known_ms, behind_ms) in
             [(0, 0, -HOUR_MS), (0, HOUR_MS, -HOUR_MS), (HOUR_MS, HOUR_MS, 0)]
         {

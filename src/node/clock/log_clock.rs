@@ -12,17 +12,17 @@ use crate::planted::{Bug, plants};
 /// A node warns if its wall clock differs from the cluster's time by more than this.
 pub const REPORTED_OFFSET_MS: u64 = 1000;
 
-/// A lower bound of the log clock, which clients use as the current time between two status updates
-/// of the driver.
+/// A lower bound on the replicated clock. Client sessions use it as the current time between two
+/// status updates from the consensus driver.
 ///
-/// It advances at the slowest rate that slewing allows. So on a master this time never goes back
-/// when the driver publishes a new bound, is never behind an entry that was applied, and is never
-/// ahead of an entry that is proposed later.
+/// It advances at the slowest rate at which the clock can run while it is being adjusted. So on a
+/// master this time never goes back when the driver publishes a new bound, is never behind an entry
+/// that was applied, and is never ahead of an entry that is proposed later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StampFloor(pub(in crate::node) i64);
 
 impl StampFloor {
-    /// Returns the lower bound of the log clock, in ms, at this time of the boot clock.
+    /// Returns the lower bound of the replicated clock, in ms, at the boot clock time `now_us`.
     pub fn stamp_ms(self, now_us: u64) -> u64 {
         self.0.saturating_add(slowest_us(now_us)).max(0) as u64 / 1000
     }
@@ -38,8 +38,8 @@ fn slowest_us(now_us: u64) -> i64 {
 pub struct StampClock {
     stamp_us: u64,
     at_us: u64,
-    /// The node has led or received the time from a leader since it started, so the clock must not
-    /// jump.
+    /// Whether this node has been the leader, or has received the time from one, since it started.
+    /// If so, the clock must not jump.
     is_synchronized: bool,
 }
 
@@ -54,12 +54,12 @@ impl StampClock {
         }
     }
 
-    /// Returns the log clock, in ms, at the boot clock time `now_us`.
+    /// Returns the replicated clock's time, in ms, at the boot clock time `now_us`.
     pub fn stamp_ms(&self, now_us: u64) -> u64 {
         self.exact_us(now_us) / 1000
     }
 
-    /// Returns the lower bound of this clock from `now_us` on.
+    /// Returns a lower bound on the replicated clock that holds from `now_us` on.
     pub fn floor(&self, now_us: u64) -> StampFloor {
         StampFloor(self.exact_us(now_us) as i64 - slowest_us(now_us))
     }
@@ -82,15 +82,15 @@ impl StampClock {
         }
     }
 
-    /// Returns the log clock, in ms, if this node has led or received the time from a leader since
-    /// it started.
+    /// Returns the replicated clock's time, in ms, if this node has been the leader or has received
+    /// the time from one since it started.
     pub fn kept_ms(&self, now_us: u64) -> Option<u64> {
         self.is_synchronized.then(|| self.stamp_ms(now_us))
     }
 
-    /// Sets the clock of a new leader. `kept_ms` is the latest log clock among its voters, or 0 if
-    /// none of them is synchronized. If neither the voters nor this node are synchronized, the
-    /// clock jumps forward to the wall clock.
+    /// Sets the replicated clock on a new leader. `kept_ms` is the latest clock value that its
+    /// voters reported, or 0 if none of them is synchronized. If neither the voters nor this node
+    /// are synchronized, the clock jumps forward to the wall clock.
     pub fn lead(&mut self, wall_ms: u64, kept_ms: u64, now_us: u64) {
         let none_synchronized =
             !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterJumpsToWallClock));
@@ -159,8 +159,8 @@ mod tests {
         }
     }
 
-    /// Otherwise a node that is elected just after its start would impose its wrong wall clock on
-    /// the log, although its voters know the time.
+    /// Without the voters' time, a node that is elected just after its start would set the
+    /// replicated clock from its own wall clock, even if that is wrong.
     #[test]
     fn an_unsynchronized_master_adopts_the_time_of_its_voters() {
         let mut clock = StampClock::new(1_000, 0);

@@ -18,10 +18,11 @@ const PAUSE_FACTOR: u64 = 2;
 const PAUSE_US_MAX: u64 = 100_000;
 /// The target time for applying one entry that deletes expired keys.
 const APPLY_US: u64 = 4_000;
-/// The target time per entry grows by [`APPLY_US`] each time expiry falls behind by this much,
-/// since freeing memory becomes more urgent.
+/// The target time for applying one entry that deletes expired keys grows by [`APPLY_US`] each time
+/// expiry falls behind by this much, since freeing memory becomes more urgent.
 const LATE_MS: u64 = 10_000;
-/// The target time per entry grows by at most this factor.
+/// When key expiry falls behind, the target time for applying one entry that deletes expired keys
+/// grows by at most this factor.
 const LATE_FACTOR_MAX: u64 = 4;
 /// The limit on expired keys deleted per entry never drops below this, because each entry has a
 /// fixed cost.
@@ -64,7 +65,8 @@ impl ClockEntries {
         self.expired_keys_max
     }
 
-    /// Records that an entry was proposed, `late_ms` after it was due.
+    /// Records that an entry that advances the replicated clock was proposed, `late_ms` after it
+    /// was due.
     pub fn proposed(&mut self, index: Index, late_ms: u64, applied: &Applied, now_us: u64) {
         assert!(self.in_flight.is_none(), "a clock entry is already in flight");
         let expiry_us = applied.expiry_us;
@@ -98,7 +100,8 @@ impl ClockEntries {
         self.in_flight.is_some()
     }
 
-    /// Returns whether the pause after the last entry is still running.
+    /// Returns whether the pause after the last log entry for background work, such as key expiry,
+    /// is still running.
     pub fn is_paused(&self, now_us: u64) -> bool {
         now_us < self.paused_until_us
     }
@@ -136,11 +139,13 @@ mod tests {
         assert!(entries.may_propose(0));
     }
 
-    /// Simulates an entry that takes `apply_us` to apply. Returns the next entry's limit on keys.
+    /// Simulates a log entry that takes `apply_us` to apply. Returns how many expired keys the next
+    /// entry may delete.
     fn next_max(entries: &mut ClockEntries, apply_us: u64, late_ms: u64) -> u16 {
         let began_us = entries.paused_until_us;
         entries.proposed(Index(1), late_ms, &applied(0, 5000), began_us);
-        // The entry also waits for a second, which must not affect the limit.
+        // The log entry also spends one second waiting, which must not affect the limit on expired
+        // keys per entry.
         entries.applied(&applied(2, 5000 + apply_us), began_us + 1_000_000);
         entries.expired_keys_max()
     }
@@ -160,7 +165,8 @@ mod tests {
             next_max(&mut entries, 100_000, 0);
         }
         assert_eq!(entries.expired_keys_max(), EXPIRED_KEYS_MIN);
-        // An entry that deleted nothing leaves the limit unchanged.
+        // A log entry that deleted no expired keys does not change how many the next one may
+        // delete.
         assert_eq!(next_max(&mut entries, 0, 0), EXPIRED_KEYS_MIN);
         for _ in 0..20 {
             next_max(&mut entries, 100, 0);

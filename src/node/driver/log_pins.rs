@@ -14,8 +14,9 @@ use crate::paxos::{Index, NodeId};
 
 /// The log is no longer retained for a follower that has been silent for this long.
 const SILENT_US_MAX: u64 = 30_000_000;
-/// The log is retained for a follower only if the follower reduces its lag each time the log has
-/// grown by this much, or by [`STATES_LOGGED_MAX`] times the size of the state if that is more.
+/// The log is retained for a lagging follower only while it is catching up. Its lag is checked each
+/// time the log has grown by this many bytes, or by [`STATES_LOGGED_MAX`] times the size of the
+/// stored data if that is more, and must have shrunk.
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
 /// The delay before retrying when a snapshot that a follower needs could not be written.

@@ -18,8 +18,8 @@ use crate::node::submission::{Submission, Waiter};
 use crate::paxos::{Index, Position, large_write_us};
 use crate::planted::{Bug, plants};
 
-/// No further entry is proposed while this many bytes are proposed and not handed to the applier.
-/// Further entries could not be chosen before their deadline.
+/// Proposing pauses while this many bytes have been proposed but not yet handed to the applier,
+/// because further entries could not be chosen before their deadline.
 const PROPOSED_BYTES_MAX: usize = 16 << 20;
 /// Once this many bytes of writes are queued, they are proposed without waiting for the previous
 /// entry to be saved.
@@ -149,8 +149,8 @@ impl Proposals {
         submission.read_at_us.max(self.progress_us) + self.write_timeout_us
     }
 
-    /// Restarts the deadlines of the queue and of the entries up to `chosen`. The driver calls this
-    /// while the store is behind but making progress.
+    /// Restarts the timeouts of the queued submissions and of the proposed entries up to `chosen`.
+    /// The driver calls this while the store is behind but making progress.
     pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
         self.progress_us = self.progress_us.max(now_us);
         for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
@@ -160,8 +160,8 @@ impl Proposals {
 
     /// Removes and returns the submissions that wait for the chosen entry at `position`.
     pub fn take(&mut self, position: Position) -> Vec<Waiter> {
-        // An entry that was never dispatched, because a snapshot covered it, has an unknown
-        // outcome.
+        // An earlier proposal was never handed to the applier, because a snapshot covered its
+        // index. Its outcome is unknown.
         while let Some(mut skipped) =
             self.proposed.pop_front_if(|proposed| proposed.position.index < position.index)
         {
@@ -217,7 +217,7 @@ impl Proposals {
         }
     }
 
-    /// Implements the planted fault [`Bug::RefusedWritesProposedLater`].
+    /// Implements [`Bug::RefusedWritesProposedLater`], a deliberate bug that the tests must detect.
     fn refuse_and_keep(&mut self, refusal: &Refusal) {
         for submission in &mut self.queue {
             let respond = std::mem::replace(&mut submission.respond, Box::new(|_| ()));

@@ -1,5 +1,5 @@
-//! Computes the status that the driver publishes: whether the node serves, and the error for
-//! clients if it does not.
+//! Computes the status that the driver (the consensus loop) publishes: whether the node serves
+//! requests, and the error for clients if it does not.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl Driver {
         self.established() && self.now_us < self.replica.lease_until_us()
     }
 
-    /// Returns the error for requests to a node that does not serve.
+    /// Returns the error that clients get while this node cannot serve requests.
     pub(super) fn refusal(&self) -> Refusal {
         if self.replica.is_leader() {
             return match self.established() {
@@ -127,8 +127,8 @@ impl Driver {
             Some(lead) if !plants(Bug::ServesBeforeEstablished) => lead.establish,
             _ => Index(0),
         };
-        // The log clock is unknown until it is synchronized with a master: it still has its value
-        // from before the restart, or 0.
+        // This node does not know the replicated clock until it has synchronized with a master.
+        // Until then, its estimate still has the value from before the restart, or 0.
         let kept_ms = self.clock.kept_ms(self.now_us);
         let real_ms = |kept_ms: u64| kept_ms as i64 - self.applied.ahead_ms;
         let wall_off = kept_ms.map_or(0, |kept_ms| environment.wall_ms() as i64 - real_ms(kept_ms));
@@ -188,8 +188,9 @@ impl Driver {
         environment.publish(&self.status);
     }
 
-    /// Returns the master, if this node knows one. Another node counts as the master once it has
-    /// sent its log clock, which a leader does only after its first entry is applied.
+    /// Returns the master (the leader, once it serves clients), if this node knows one. Another
+    /// node counts as the master once it has sent the replicated clock's value, which a leader does
+    /// only after its first entry is applied.
     fn master(&self) -> Option<NodeId> {
         let leader = self.replica.leader()?;
         let serves = match leader == self.settings.node {

@@ -24,7 +24,8 @@ const SLEEP_FACTOR: f64 = 4.0;
 pub(super) fn run(context: &ThreadContext) {
     let mut waiting = Vec::new();
     while context.frozen.take(&mut waiting) {
-        // Only the newest state is written. Older ones would keep memtables from being flushed.
+        // Write a snapshot only of the newest frozen state. Holding on to the older ones would keep
+        // memtables from being flushed.
         let Some(frozen) = waiting.drain(..).next_back() else { continue };
         let mut next_sleep_bytes = PIECE_BYTES;
         let (mut began, mut applied) = (Instant::now(), context.store.applied());

@@ -93,7 +93,7 @@ impl Fetch {
         }
     }
 
-    /// Continues with this sender if the current one times out.
+    /// Makes the transfer continue with the sender `from` if the current sender times out.
     pub fn fall_back_to(&mut self, from: NodeId) {
         self.fallback = from;
     }
@@ -203,7 +203,8 @@ impl Fetch {
         self.progress_at_us = now_us;
         file.kept_bytes = kept_bytes.min(file.received_bytes);
         if kept_bytes == 0 && self.writing == 0 {
-            // The partial file is gone.
+            // No bytes are on disk and none are being written, so the partial file is gone. Restart
+            // the transfer.
             (self.file, self.started) = (None, false);
         }
         self.is_complete()

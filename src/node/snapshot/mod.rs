@@ -1,6 +1,6 @@
 //! A node's snapshots: their files, when they are taken, and their transfer to other nodes.
 //!
-//! The file format is a module of its own at the root of the crate. The driver's part in a transfer
+//! The file format is in the top-level `snapshot` module. The consensus driver's part in a transfer
 //! is in `driver/catch_up.rs` (receiver) and `driver/log_pins.rs` (sender).
 
 mod directory;

@@ -28,8 +28,8 @@ impl EarlyStop {
         was_requested || !state.is_saving_progress
     }
 
-    /// Runs work that polls [`EarlyStop::is_requested`] and saves its progress on a stop. While it
-    /// runs, the first stop request does not exit the process immediately.
+    /// Runs `work`, which must poll [`EarlyStop::is_requested`] and save its progress when asked to
+    /// stop. While it runs, the first stop request does not exit the process immediately.
     pub(super) fn run_resumable<T>(&self, work: impl FnOnce() -> T) -> T {
         self.0.lock().is_saving_progress = true;
         let done = work();

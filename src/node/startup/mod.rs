@@ -191,8 +191,8 @@ struct IncarnationBounds {
     fresh: Incarnation,
     /// A new incarnation must exceed this one.
     lowest: Incarnation,
-    /// An existing log is discarded if its incarnation is at most this value and has never been a
-    /// voter.
+    /// An existing log is discarded if its incarnation is at most this value and the node has never
+    /// been a voter under that incarnation.
     above: Incarnation,
     seed: u64,
 }
@@ -272,7 +272,8 @@ fn reset_log(
     Ok(())
 }
 
-/// Reads the store's metadata, the members' incarnations and the cluster's record.
+/// Reads the store's metadata, the members' incarnations and the cluster record (identity, version
+/// and members).
 fn read_state(
     store: &Store,
 ) -> Result<(Meta, Vec<Incarnation>, Option<ClusterRecord>), StoreError> {

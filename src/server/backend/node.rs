@@ -115,8 +115,9 @@ impl NodeBackend {
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
     ) {
-        // A submission that holds a permit delays other writes and may come from another thread, so
-        // wake the consensus loop immediately instead of batching the wakeup.
+        // While this submission holds the list push/pop permit, other writes wait, and it may come
+        // from another thread. So wake the consensus loop immediately instead of batching the
+        // wakeup.
         let is_urgent = permit.is_some();
         let outcomes = self.services.outcomes.clone();
         let respond = Box::new(move |outcome| {

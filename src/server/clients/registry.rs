@@ -242,7 +242,7 @@ impl ClientRegistry {
         self.clients_max.load(Ordering::Relaxed)
     }
 
-    /// Changes the limit. Existing connections stay open.
+    /// Changes the maximum number of connections. Existing connections stay open.
     pub fn set_clients_max(&self, clients_max: usize) {
         self.clients_max.store(clients_max, Ordering::Relaxed);
     }
@@ -301,8 +301,8 @@ impl Registration {
         &self.client
     }
 
-    /// Returns the node-wide budget for input buffers that are allocated as soon as a client has
-    /// sent the length of an argument.
+    /// Returns the node-wide memory budget for preallocating input buffers. Such a buffer is
+    /// allocated as soon as a client has sent an argument's length, before the bytes arrive.
     pub fn announced_bytes(&self) -> &Arc<AnnouncedBytes> {
         &self.registry.announced_bytes
     }

@@ -31,9 +31,9 @@ pub(in crate::server) enum ClientFlag {
 /// How CLIENT UNBLOCK ends a blocking command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Unblock {
-    /// As if its timeout had passed.
+    /// The blocked command returns as if its timeout had passed.
     Timeout = 2,
-    /// With an UNBLOCKED error.
+    /// The blocked command fails with an UNBLOCKED error.
     Error = 3,
 }
 
@@ -59,7 +59,8 @@ pub(in crate::server) struct ClientState {
     /// One bit for each [`ClientFlag`].
     flags: AtomicU8,
     db: AtomicU8,
-    /// The lowest log index that reads may see (AK.ATLEAST).
+    /// A read must see a state that includes at least this log index. The client sets it with
+    /// AK.ATLEAST.
     min_index: AtomicU64,
     /// Set by CLIENT KILL. The session closes the next time it runs, and a long-running read is
     /// aborted.

@@ -85,8 +85,8 @@ thread_local! {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sending {
     Open,
-    /// The client has closed its sending side. The instant is when it did so, or when the server
-    /// last wrote to it, whichever is later.
+    /// The client has closed its sending side. Holds the time of the close or of the server's last
+    /// write to the client, whichever is later.
     Closed(Instant),
 }
 
@@ -108,8 +108,8 @@ struct State<H: ConnectionHandler> {
     backlog: Backlog,
     /// Whether bytes were written to the stream since it was last flushed.
     needs_flush: bool,
-    /// When the connection last made progress while replies were pending; the write timeout counts
-    /// from this time. Every read and write resets it to `None`.
+    /// When the connection began to wait, without progress, for the client to take pending replies.
+    /// The write timeout counts from this time. Every read and write resets it to `None`.
     progress_at: Option<Instant>,
     watch: OutputWatch,
     sending: Sending,
@@ -272,7 +272,8 @@ impl<H: ConnectionHandler> Connection<H> {
                     }
                     if state.registration.client().must_finish() && !state.handler.awaits_outcome()
                     {
-                        // Reply only to the requests that have already started.
+                        // The connection is closing gracefully, so drop the requests that have not
+                        // started yet.
                         state.input.requests.clear();
                     }
                 }

@@ -55,8 +55,8 @@ pub(super) fn borrow(replies: &mut BytesMut) {
 pub(super) fn give_back(replies: &mut BytesMut) {
     let mut buffer = std::mem::take(replies);
     buffer.clear();
-    // Bytes that were written and consumed reduce the buffer's capacity until their space is
-    // reclaimed.
+    // Bytes that were consumed from the front of the buffer still reduce its capacity, so reclaim
+    // their space before checking the size.
     if buffer.try_reclaim(REPLY_BYTES) && buffer.capacity() <= REPLY_BYTES {
         REPLIES.set(Some(buffer));
     }

@@ -36,7 +36,7 @@ pub(in crate::server) fn role(node: &NodeInfo) -> Reply {
     ])
 }
 
-/// Adds the fields of the section `replication`.
+/// Adds the fields of INFO's `replication` section.
 pub(in crate::server) fn section(node: &NodeInfo, add: &mut dyn FnMut(&str, &dyn Display)) {
     let topology = Topology::of(node);
     if node.role == NodeRole::Master {

@@ -247,11 +247,13 @@ fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> Optio
         _ => writes(spec),
     };
     let busy = needs_log.then(|| cx.check_busy(&cx.shared.scripts.running.in_log))?.err()?;
-    // A replica runs the long script too, but must reply with a redirect instead of BUSY.
+    // A replica also executes the long-running script, but must answer writes with a redirect
+    // instead of BUSY.
     cx.backend.may_write().is_ok().then(|| busy.reply(None))
 }
 
-/// Returns whether a command may add or remove elements of keys that other clients are blocked on.
+/// Returns how a command may change keys that other clients are blocked on: by adding elements,
+/// removing them, or both. Returns `None` if it does neither.
 fn access_to_awaited_keys(
     cx: Context,
     transaction: &TransactionState,

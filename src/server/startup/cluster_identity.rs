@@ -43,8 +43,9 @@ fn path(directory: &Path) -> PathBuf {
 }
 
 impl ClusterIdentity {
-    /// Reads the file. Returns `None` if the file is damaged or missing. It is missing if the
-    /// directory belongs to no cluster yet, or if its cluster is still at cluster version 0.
+    /// Reads the data directory's `cluster` file. Returns `None` if the file is damaged or missing.
+    /// It is missing if the directory belongs to no cluster yet, or if its cluster is still at
+    /// cluster version 0.
     pub fn read(directory: &Path) -> anyhow::Result<Option<ClusterIdentity>> {
         let path = path(directory);
         let Some(bytes) = RealFile::new(&path).read()? else { return Ok(None) };
@@ -62,12 +63,12 @@ impl ClusterIdentity {
         Ok(stored)
     }
 
-    /// Writes the file durably.
+    /// Durably writes the data directory's `cluster` file.
     pub fn write(&self, directory: &Path) -> std::io::Result<()> {
         RealFile::new(path(directory)).replace(&self.encode())
     }
 
-    /// Returns the contents of the file.
+    /// Encodes this identity as the contents of the data directory's `cluster` file.
     pub fn encode(&self) -> Vec<u8> {
         let ClusterIdentity { identity, members } = self.clone();
         let contents = FileContents { identity: identity.to_string(), members };

@@ -64,7 +64,8 @@ pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::R
     open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)
 }
 
-/// Returns the options with the nodes in the order that the directory records, if it records one.
+/// Returns the options with the nodes in the member order stored in the data directory, if one is
+/// stored.
 pub(super) fn in_member_order(
     options: &ServerOptions,
     stored: Option<&ClusterIdentity>,

@@ -228,7 +228,7 @@ fn persistence(facts: &Facts, add: Add) {
     add("aof_enabled", &1);
     add("aof_rewrite_in_progress", &u8::from(node.snapshot_in_progress));
     add("aof_last_bgrewrite_status", &status);
-    // A failed write to the log ends the process, so this is never an error.
+    // A failed write to the log ends the process, so this field is always `ok`.
     add("aof_last_write_status", &"ok");
     // The log is compacted automatically, so report the same current and base size, which tells
     // monitoring tools that no AOF rewrite is due.
@@ -301,7 +301,7 @@ fn commandstats(facts: &Facts, add: Add) {
 
 fn errorstats(facts: &Facts, add: Add) {
     for (word, count) in facts.shared.stats.counters().errors() {
-        // These characters would end the field's name. Redis replaces them, too.
+        // In INFO output, `:` and `,` would end the field's name. Redis replaces them, too.
         let word = word.replace([':', ','], "_");
         add(&format!("errorstat_{word}"), &format!("count={count}"));
     }

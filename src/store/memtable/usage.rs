@@ -13,8 +13,8 @@ pub struct MemtableUsage {
     /// The size of all unflushed changes, including spilled ones. It approximates their size on
     /// disk.
     pub changes_bytes: usize,
-    /// The part of [`MemtableUsage::changes_bytes`] that a flush in progress has written. A
-    /// memtable is freed only when its flush is complete.
+    /// The part of [`MemtableUsage::changes_bytes`] that a flush in progress has already written.
+    /// It is still in memory, because a memtable is freed only when its flush is complete.
     pub written_bytes: usize,
 }
 

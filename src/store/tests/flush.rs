@@ -271,7 +271,7 @@ fn many_short_rows_are_ingested_and_others_are_batched() {
     let step = |store: &Store| store.flush_step(&|| u64::MAX).expect("flushes");
     put(&names(4));
     assert_eq!(step(&store), FlushProgress::Flushed(1));
-    // Too few rows for ingestion.
+    // Three rows are too few for bulk ingestion, so this flush goes through the journal.
     put(&names(3));
     assert_eq!(step(&store), FlushProgress::Worked);
     assert!(persistent.journal.bytes().is_some());

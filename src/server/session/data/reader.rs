@@ -52,8 +52,8 @@ pub struct Observed {
     /// The limit that the read exceeded, if any. The result is then invalid, unless it is the error
     /// that reports this limit.
     pub exceeded: Option<Exceeded>,
-    /// A write was dry-run to see whether it changes anything. Its result is valid only on the
-    /// master's current state.
+    /// A write command was run against a read-only view, to see whether it would change anything.
+    /// Its result is valid only on the master's current state.
     pub write: bool,
 }
 
@@ -66,8 +66,8 @@ impl Observed {
         }
     }
 
-    /// Merges in the conditions that another read encountered on `view`, and resets the view's
-    /// record of an exceeded limit.
+    /// Adds what another read ran into on `view` (an expired key, an attempted write or an exceeded
+    /// limit), and resets the view's record of an exceeded limit.
     pub fn add(&mut self, view: &View) {
         self.expired_key |= view.saw_due_key();
         self.write |= view.saw_write();
@@ -115,7 +115,8 @@ struct Retry {
     /// The time against which the read checks expiry, in milliseconds since the epoch.
     now_ms: u64,
     attempts: u32,
-    /// Why the log entry to advance the clock was refused, if it was.
+    /// If this read requested a log entry to advance the replicated clock and was refused, the
+    /// reason for the refusal.
     refusal: Option<ClientRefusal>,
 }
 
@@ -126,8 +127,8 @@ pub struct Reader {
     random: fastrand::Rng,
     /// The random seed of the current request, see [`Reader::seed`].
     seed: Option<u64>,
-    /// The commands that the current request's scripts called while running outside the log.
-    /// Recorded only for MONITOR.
+    /// The commands that the current request's scripts called while running locally, without a log
+    /// entry. Recorded only for MONITOR.
     script_calls: trace::Calls,
     /// The keyspace hits and misses that have not yet been added to the node-wide counters.
     lookups: (u64, u64),
@@ -159,7 +160,8 @@ impl Reader {
         counters.looked_up(hits, misses);
     }
 
-    /// Returns whether replies to later requests have been read ahead.
+    /// Returns whether later requests in the pipeline have already been executed, so that their
+    /// replies are waiting.
     pub fn has_replies_ahead(&self) -> bool {
         !self.ahead.is_empty()
     }

@@ -34,8 +34,8 @@ struct TrackingMode {
     no_loop: bool,
     /// The argument of CLIENT CACHING, which applies to the next command.
     caching: Option<bool>,
-    /// Whether to track the keys that the current batch of writes reads when its log entry is
-    /// applied.
+    /// Whether to track the keys that the current batch of write commands reads. Those reads happen
+    /// when the batch's log entry is applied.
     reads_in_log: bool,
 }
 
@@ -107,7 +107,8 @@ fn check_prefixes(before: &[Bytes], new: &[Bytes]) -> Result<(), Reply> {
     Ok(())
 }
 
-/// Registers the keys that a script reads outside the log for client-side caching invalidations.
+/// Registers the keys that a script reads while it runs locally, without a log entry, so that the
+/// client receives invalidation messages for them.
 pub struct ScriptReads<'a> {
     tracking: &'a Tracking,
     client: u64,

@@ -49,16 +49,16 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     if let Err(error) = check_command(command_bytes(args)).and_then(check) {
         return Ok(error.into());
     }
-    // Scripts are skipped here, because `run_script` has already dry-run those that might be
-    // read-only.
+    // A dry run (executing a command without the log, to see whether it writes) is skipped for
+    // scripts, because `run_script` has already tried those that might be read-only.
     if data.pipeline.is_empty()
         && !spec.runs_lua()
         && let Some(handled) = dry_run::handle(data, call)
     {
         return handled;
     }
-    // The memtables are sorted now, because sorting them while the entry is applied would delay all
-    // other writes.
+    // The command will scan, which needs sorted memtables. Sort them now, because sorting them
+    // while the log entry is applied would delay all other writes.
     if spec.does(Behaviour::Scans) {
         sort_rows(cx)?;
     }

@@ -38,8 +38,8 @@ enum Parked {
     Wait(WaitTarget),
     /// SAVE waits for a snapshot.
     Save(Saving),
-    /// The last reply to the previous batch of writes waits for background range deletions to count
-    /// their deleted keys. It is the next reply to be sent.
+    /// The last reply to the previous batch of writes is the next one to be sent, but must wait
+    /// until background range deletions have counted their deleted keys.
     Counts(IncompleteReply),
     /// DEBUG SLEEP waits until the monotonic clock reaches `until_us`.
     Sleep { since_us: u64, until_us: u64 },
@@ -86,7 +86,8 @@ impl Parking {
             return false;
         };
         waiters.add(awaited, connection);
-        // After CLIENT PAUSE, the same request may wait for another event.
+        // A request that waited for CLIENT PAUSE to end may now wait for a different event, so
+        // remove its earlier registration.
         if let Some(before) = self.registered.replace(awaited) {
             waiters.remove(before, connection);
         }

@@ -90,8 +90,8 @@ impl Saving {
         }
         let was_in_progress = std::mem::replace(&mut self.in_progress, info.snapshot_in_progress);
         if info.snapshot_index != self.newest {
-            // The new snapshot is too old, because it was requested before this SAVE. No other
-            // could be requested while it was pending, so SAVE asks again.
+            // The snapshot that just finished was requested before this SAVE, so it is too old. No
+            // other could be requested while it was pending, so request one now.
             self.newest = info.snapshot_index;
             (self.since_us, self.quiet_since_us) = (now_us, now_us);
             return SaveStep::Ask;

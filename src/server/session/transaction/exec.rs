@@ -32,7 +32,7 @@ pub fn run(data: &mut DataContext, state: &mut TransactionState, exec: Admitted)
     } else {
         run_queued(data, transaction, &state.watches, exec)
     };
-    // An EXEC that has to wait is handled again, so its transaction stays open.
+    // An EXEC that has to wait runs again later, so its transaction stays open until then.
     if handled.is_ok() {
         *state = TransactionState::default();
     }
