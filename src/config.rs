@@ -119,10 +119,10 @@ pub struct NodeConfig {
 /// Which clients may use a dangerous command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Allowed {
-    /// No client.
+    /// No client is allowed.
     #[default]
     No,
-    /// Every client.
+    /// Every client is allowed.
     Yes,
     /// Only clients on the same machine.
     Local,

@@ -80,11 +80,12 @@ pub enum Bug {
     DeliveredEntryNotPending,
     /// A stream entry that another consumer claims also stays pending for its previous owner.
     ClaimedEntryKeepsOldOwner,
-    /// A consumer group that reads some entries of a stream counts as having read all.
+    /// A consumer group that reads only some entries of a stream is recorded as having read them
+    /// all.
     GroupSkipsEntries,
     /// Tracking clients get an invalidation only for the first key that an entry changes.
     OnlyFirstKeyInvalidated,
-    /// The reads of a transaction that also writes are not tracked.
+    /// CLIENT TRACKING misses the keys that a transaction reads if the transaction also writes.
     TransactionReadsUntracked,
     /// A deleted field still counts towards the length of its collection.
     RemovedStillCounted,
@@ -98,10 +99,10 @@ pub enum Bug {
     /// A read is served from a view of the store that was taken before this node's current
     /// leadership began.
     ViewOfEarlierMastership,
-    /// A new master sets the log clock, which timestamps entries, to its own wall clock, although
-    /// the nodes that elected it know the log clock's current time.
+    /// A new master sets the replicated clock, which timestamps entries, to its own wall clock,
+    /// although the nodes that elected it know the replicated clock's current time.
     NewMasterJumpsToWallClock,
-    /// The log clock, which timestamps entries, jumps to the master's wall clock instead of
+    /// The replicated clock, which timestamps entries, jumps to the master's wall clock instead of
     /// approaching it by running at most 10% faster or slower.
     ClockSlewsAtOnce,
     /// A read decides whether a key has expired by the node's local clock instead of the replicated
@@ -154,15 +155,15 @@ pub enum Bug {
     /// different entries up to that index.
     ChosenIndexAdoptedUnchecked,
     /// A node that lost its disk stops waiting for old leases to end as soon as one leader releases
-    /// its lease, although the node's earlier incarnation may have granted a lease to another
-    /// leader.
+    /// its lease, although it may have granted a lease to another leader before it lost the disk.
     ReleaseEndsInheritedWait,
     /// A leader that cannot get entries chosen stays the leader as long as its heartbeats are
     /// acknowledged.
     StuckLeaderStays,
     /// Leases are measured by a clock whose rate a time daemon adjusts.
     LeasesUseSlewedClock,
-    /// A recovered node adopts the members of the old cluster from a node that still knows them.
+    /// A node on which `arakoon recover` started a new cluster adopts the members of the old
+    /// cluster from a node that still knows them.
     RecoveredNodeJoinsOldCluster,
     /// `arakoon recover` compares the surviving nodes by log length alone, ignoring ballots.
     RecoveryPrefersLongestLog,
@@ -180,16 +181,16 @@ pub enum Bug {
     /// A command that is deferred because its log entry has used up its work budget gets an error
     /// reply, but is still proposed again.
     DeferredAndRefused,
-    /// A node that skipped a command because it panicked continues without confirming that the
-    /// other nodes skipped it too.
+    /// After skipping a command that panicked, a node continues without confirming that the other
+    /// nodes skipped the command too.
     SkipNotConfirmed,
     /// The lowest bit of the result of an exponentiation in a script depends on the node.
     ScriptUsesLocalRounding,
     /// The cluster version is upgraded although a learner (a non-voting member) does not support
     /// the new version.
     GateIgnoresLearner,
-    /// The version that a node reported still counts towards an upgrade after its connections have
-    /// closed.
+    /// The version that a node reported still counts towards a cluster upgrade after that node's
+    /// connections have closed.
     GateTrustsClosedLink,
     /// A script can call a command that is newer than the cluster version.
     ScriptBypassesVersionGate,

@@ -66,7 +66,7 @@ pub struct Watch {
     pub db: u8,
     /// The watched key.
     pub key: Bytes,
-    /// The version that WATCH saw.
+    /// The key's version (the log position of its last change) when WATCH ran.
     pub version: Version,
 }
 
@@ -105,13 +105,15 @@ pub enum Item {
     /// Records the offset between real time and the log clock, the replicated time by which keys
     /// expire.
     RealTime {
-        /// The milliseconds by which the log clock is ahead; negative if it is behind.
+        /// The milliseconds by which the replicated clock is ahead of real time; negative if it is
+        /// behind.
         ahead_ms: i64,
     },
     /// Confirms that a majority of nodes skipped the same commands after those commands panicked.
     /// It also requests a snapshot, so that later log replays do not run the commands again.
     ConfirmSkips {
-        /// A hash that identifies the skipped commands; see [`crate::keyspace::Skipped::digest`].
+        /// A hash that identifies the commands that were skipped because they panicked; see
+        /// [`crate::keyspace::Skipped::digest`].
         digest: u64,
     },
 }
@@ -187,8 +189,8 @@ pub fn encode_transaction<'a>(
     calls.for_each(|(db, args)| put_call(out, db, args));
 }
 
-/// Appends an operation that advances the log clock and deletes at most `expired_keys_max` expired
-/// keys, capped at [`EXPIRED_PER_CLOCK_MAX`].
+/// Appends an operation that advances the replicated clock and deletes at most `expired_keys_max`
+/// expired keys, capped at [`EXPIRED_PER_CLOCK_MAX`].
 pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
     if expired_keys_max >= EXPIRED_PER_CLOCK_MAX {
         // Nodes at cluster version 0 can decode only this form, which has no explicit limit.
@@ -210,7 +212,7 @@ pub fn encode_cluster(out: &mut BytesMut, record: &ClusterRecord) {
     put_string(out, &record.encode());
 }
 
-/// Appends an [`Item::RealTime`], which records how far the log clock is ahead of real time.
+/// Appends an [`Item::RealTime`], which records how far the replicated clock is ahead of real time.
 pub fn encode_real_time(out: &mut BytesMut, ahead_ms: i64) {
     out.put_u8(REAL_TIME);
     out.put_i64(ahead_ms);

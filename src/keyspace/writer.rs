@@ -21,8 +21,8 @@ use crate::store::{RowList, Rows, RowsMut, StoreError};
 /// caches, and larger batches are no faster.
 const PREFETCHED_KEYS: usize = 64;
 
-/// Write access to the keyspace while one log entry is applied. The key counts and the log clock
-/// are buffered until [`Keyspace::finish`], which must be called at the end.
+/// Write access to the keyspace while one log entry is applied. The key counts and the replicated
+/// clock are buffered until [`Keyspace::finish`], which must be called at the end.
 pub struct Keyspace<'a> {
     pub(super) rows: MeteredRows<'a>,
     pub(super) meta: Meta,
@@ -32,7 +32,8 @@ pub struct Keyspace<'a> {
     /// The background range deletions, oldest first. A finished deletion stays here as long as its
     /// record holds the number of deleted keys for the client.
     pub(super) removals: Vec<Removal>,
-    /// See [`Keyspace::reply_later`].
+    /// The range deletion that the current command's reply waits for; see
+    /// [`Keyspace::reply_later`].
     pub(super) replies_later: Option<Version>,
     /// The open savepoints, innermost last.
     parts: Vec<Savepoint>,
@@ -43,9 +44,10 @@ pub struct Keyspace<'a> {
     cluster_version: u16,
     /// The seed of all random choices in the entry.
     seed: u64,
-    /// See [`Keyspace::seed_scripts`].
+    /// The random seed for scripts, if one was set; see [`Keyspace::seed_scripts`].
     pub(super) script_seed: Option<u64>,
-    /// See [`Keyspace::add_script_bytes`].
+    /// The bytes that scripts have written or published in this log entry; see
+    /// [`Keyspace::add_script_bytes`].
     pub(super) script_bytes: u64,
     /// The buffer in which short values are encoded.
     pub(super) buffer: BytesMut,
@@ -53,16 +55,16 @@ pub struct Keyspace<'a> {
     pub(super) collections: u32,
     /// The bounds of the queue of tree nodes awaiting deletion, as they were before this log entry.
     garbage_before: GarbageQueue,
-    /// See [`Keyspace::take_ready_keys`].
+    /// The keys that blocked clients should check again; see [`Keyspace::take_ready_keys`].
     ready_keys: Vec<ReadyKey>,
     swapped: bool,
-    /// See [`Keyspace::publish`].
+    /// The messages and keyspace events for subscribers; see [`Keyspace::publish`].
     pub(super) published: Vec<Published>,
     /// The enabled classes of keyspace events.
     pub(super) events: EventClasses,
-    /// See [`Keyspace::take_changed`].
+    /// Records which keys the log entry accesses; see [`Keyspace::take_changed`].
     pub(super) accesses: AccessRecorder,
-    /// See [`Keyspace::expired_fields`].
+    /// The number of expired hash fields deleted in this entry; see [`Keyspace::expired_fields`].
     pub(super) expired_fields: usize,
 }
 
@@ -84,7 +86,7 @@ pub struct ReadyKey {
     pub db: u8,
     /// The key.
     pub key: Bytes,
-    /// The type of key that the affected clients wait for, or `None` for all types.
+    /// The type of key that the blocked clients to be woken wait for, or `None` for all types.
     pub kind: Option<Type>,
     /// The number of elements available. For a stream, it is the number of new entries, or
     /// `u64::MAX` to wake all clients.
@@ -92,8 +94,8 @@ pub struct ReadyKey {
 }
 
 impl<'a> Keyspace<'a> {
-    /// Starts to apply the log entry at `index`, and advances the log clock to its timestamp
-    /// `stamp_ms` if that is later. All random choices are derived from `seed`.
+    /// Starts to apply the log entry at `index`, and advances the replicated clock to the entry's
+    /// timestamp `stamp_ms` if that is later. All random choices are derived from `seed`.
     pub fn begin(
         rows: &'a mut dyn RowsMut,
         index: u64,
@@ -133,8 +135,8 @@ impl<'a> Keyspace<'a> {
         })
     }
 
-    /// Writes the buffered key counts and log clock, and returns the metadata as of the end of the
-    /// log entry.
+    /// Writes the buffered key counts and the replicated clock, and returns the metadata as of the
+    /// end of the log entry.
     pub fn finish(mut self) -> Meta {
         assert!(self.parts.is_empty(), "the entry ended with an open savepoint");
         self.meta.garbage.write(&mut self.rows, self.garbage_before);
@@ -152,7 +154,8 @@ impl<'a> Keyspace<'a> {
         (std::mem::take(&mut self.ready_keys), self.swapped)
     }
 
-    /// See [`ClusterRecord::adopt`].
+    /// Applies a record of the cluster's identity, members and version; see
+    /// [`ClusterRecord::adopt`].
     pub fn adopt_cluster(&mut self, record: &ClusterRecord) -> Result<(), StoreError> {
         record.adopt(&mut self.rows)
     }
@@ -346,7 +349,8 @@ impl<'a> Keyspace<'a> {
         Ok(self.check_visible(key, &stored.header)?.then_some(stored))
     }
 
-    /// Like [`Keyspace::find`], but returns only the header.
+    /// Like [`Keyspace::find`], but returns only the key's header (its metadata), without the
+    /// value.
     pub fn find_header(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
         let space = self.selected_mut().space;
         let mut header = None;
@@ -412,7 +416,8 @@ impl<'a> Keyspace<'a> {
         let content = self.requeue_purge(name, header.kind, stored.content())?;
         self.put(name, header, &content, old)?;
         self.changes += 1;
-        // The tree nodes of a collection now belong to the new key.
+        // If the value is a collection, its tree nodes now belong to the new key, so only the old
+        // key's row is removed.
         self.remove_row(self.database, key, &stored.header);
         Ok(())
     }
@@ -495,7 +500,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Writes a key and frees the tree nodes of its `old` value. If there is no old value, the key
-    /// is created at this version, regardless of `header.created`.
+    /// is recorded as created at the current log position, regardless of `header.created`.
     pub(super) fn put(
         &mut self,
         key: &[u8],
@@ -562,8 +567,8 @@ impl<'a> Keyspace<'a> {
         let before = old.filter(|old| old.kind == header.kind).map_or(0, |old| old.size);
         let was_stream = old.is_some_and(|old| old.kind == Type::Stream);
         if was_stream != (header.kind == Type::Stream) {
-            // Blocked readers must check the key again, because consumer groups were created or
-            // deleted with the stream.
+            // Clients blocked on the key must check it again, because creating or deleting a stream
+            // also creates or deletes its consumer groups.
             self.signal_ready(key, Type::Stream, u64::MAX);
         }
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {

@@ -13,7 +13,8 @@ use super::libraries::{Loader, Registered};
 use super::{Host, Limits, Program, Stop, convert, redis};
 use crate::planted::{Bug, noise};
 
-/// A Lua state that still uses more memory than this after a script is replaced by a new one.
+/// If a Lua state still uses more memory than this when a script has finished, the state is
+/// replaced by a new one.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 /// A Lua state that caches more compiled chunks than this is replaced by a new one, because every
 /// garbage collection traverses them.

@@ -1,4 +1,5 @@
-//! The driver's interface: the jobs that it hands out, and the inputs that it receives.
+//! The interface of the driver, a node's consensus loop: the jobs that it hands out, and the inputs
+//! that it receives.
 //!
 //! [`Environment`] has two implementations: the threads of a real node
 //! (`runtime/thread_environment.rs`) and the simulator (`tests/simulation`). The result of a job
@@ -13,9 +14,10 @@ use super::submission::{Submission, Waiter};
 use crate::keyspace::{Identity, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
-/// Entries for the applier.
+/// Chosen log entries to apply to the store.
 pub struct ApplyJob {
-    /// Contiguous chosen entries in log order, each with the submissions that wait for its replies.
+    /// Contiguous chosen entries in log order, each with the clients' requests that wait for its
+    /// replies.
     pub entries: Vec<(Entry, Vec<Waiter>)>,
 }
 
@@ -46,14 +48,14 @@ impl ReadPurpose {
 /// A job on snapshot files.
 #[derive(Clone, Debug)]
 pub enum SnapshotJob {
-    /// Sends a chunk of `partial`, or the first chunk of the newest snapshot if `partial` is not
-    /// available.
+    /// Sends a chunk of `partial`, the snapshot that the other node has partly fetched, or the
+    /// first chunk of the newest snapshot if `partial` is not available.
     Serve {
         /// The recipient.
         to: NodeId,
         /// The snapshot that the recipient has started to fetch.
         partial: Option<SnapshotId>,
-        /// The offset of the requested chunk in that snapshot.
+        /// The offset of the requested chunk in the snapshot file.
         offset_bytes: u64,
     },
     /// Closes the snapshot that was held open for this node, whose transfer has ended.
@@ -68,28 +70,28 @@ pub enum SnapshotJob {
     Install(SnapshotId),
 }
 
-/// An input to the driver: a message, a request, or the result of a job.
+/// An input to the consensus loop: a message, a request, or the result of a job.
 #[derive(Debug)]
 pub enum Input {
     /// A message from another node.
     Message {
         /// The sender's member id.
         from: NodeId,
-        /// The sender's incarnation.
+        /// The sender's incarnation, which identifies one lifetime of its disk.
         incarnation: Incarnation,
         /// The message.
         message: NodeMessage,
     },
     /// Writes from a client.
     Submission(Submission),
-    /// The commands of a submission that were not executed because their log entry reached its work
-    /// limit. They must be proposed again.
+    /// Commands of a client that were not executed because their log entry reached its work limit.
+    /// They must be proposed again.
     Deferred(Submission),
-    /// This save and all earlier ones are durable.
+    /// The write to the transaction log with this id and all earlier ones are durable.
     Saved(SaveId),
     /// The result of a read of the log. The list is empty if the entries are no longer in the log.
     Read(ReadPurpose, Vec<Entry>),
-    /// The applier has made progress.
+    /// More log entries have been applied to the store.
     Applied(Applied),
     /// This node has written and verified a snapshot.
     SnapshotWritten {
@@ -124,11 +126,11 @@ pub enum Input {
     /// The operator allows the cluster to skip commands that panic, even if an earlier master may
     /// have acknowledged them.
     SkipFailedCommands,
-    /// Requests a graceful stop: hand over leadership, then end the driver.
+    /// Requests a graceful stop: transfer the leadership, then end the consensus loop.
     Stop,
     /// Requests that this master hands over leadership and continues as a replica.
     HandOver(HandOverRequest),
-    /// Cancels a handover that is not complete yet.
+    /// Cancels a leadership transfer that is not complete yet.
     AbortHandOver,
     /// Requests that this node becomes the master, by asking the current master to hand over.
     AskForMastership {
@@ -143,7 +145,7 @@ pub enum Input {
     RaiseVersion(u16),
 }
 
-/// The progress of the store, and the parts of its state that the driver needs.
+/// How far the store has applied the log, and the parts of its state that the consensus loop needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
     /// The last applied entry.
@@ -151,7 +153,7 @@ pub struct Applied {
     /// The log clock (the replicated time by which keys expire) at the last applied entry, in ms
     /// since the epoch.
     pub stamp_ms: u64,
-    /// The earliest expiry time of any key, on the log clock.
+    /// The earliest expiry time of any key, on the replicated clock.
     pub earliest_deadline_ms: Option<u64>,
     /// The number of expired keys deleted since the process started.
     pub expired_keys: u64,
@@ -162,7 +164,8 @@ pub struct Applied {
     pub expiry_us: u64,
     /// The number of changes to keys since the process started, not counting expiry.
     pub changes: u64,
-    /// The known offset of the log clock from real time, in ms; positive if the log clock is ahead.
+    /// The known offset of the replicated clock from real time, in ms; positive if the replicated
+    /// clock is ahead.
     pub ahead_ms: i64,
     /// The cluster's identity and its cluster version. `None` until an entry sets them.
     pub cluster: Option<(Identity, u16)>,
@@ -171,7 +174,7 @@ pub struct Applied {
     pub skipped: Option<Skipped>,
 }
 
-/// The disk, network and store as the driver uses them. No method blocks.
+/// The disk, network and store as the consensus loop uses them. No method blocks.
 pub trait Environment {
     /// Appends to the transaction log and syncs it. The result is [`Input::Saved`].
     fn save(&mut self, saves: Vec<Save>);
@@ -187,19 +190,19 @@ pub trait Environment {
     /// [`Input::Compacted`], if anything was dropped.
     fn compact_log(&mut self, below: Index);
     /// Publishes the status to client sessions. It must take effect before this method returns,
-    /// because a driver that has stopped serving may release its lease in the next call.
+    /// because a master that has stopped serving may release its lease in the next call.
     fn publish(&mut self, status: &Arc<Status>);
     /// Closes the connection of every client that is not in READONLY mode.
     fn close_clients(&mut self);
-    /// Returns whether the store's memtables are full. No entries are dispatched while they are.
-    /// Must not wait for the store.
+    /// Returns whether the store's memtables are full. No entries are handed over to be applied
+    /// while they are. Must not wait for the store.
     fn is_memory_full(&self) -> bool;
     /// Returns whether another entry with client writes may be proposed now. Returns false while
     /// the memtables are full, or during the delay that a write stall puts between entries. Must
     /// not wait for the store.
     fn admits_writes(&self) -> bool;
-    /// Returns whether the store is known to be working off its backlog. If so, writes that are
-    /// waiting for the store should not time out.
+    /// Returns whether the store is known to be making progress in flushing its memtables. If so,
+    /// writes that are waiting for the store should not time out.
     fn store_makes_progress(&mut self) -> bool {
         false
     }
@@ -216,13 +219,14 @@ pub trait Environment {
     fn was_paused(&mut self) -> bool;
 }
 
-/// The parameters of a planned handover.
+/// The parameters of a planned leadership transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HandOverRequest {
-    /// The successor. `None` selects the follower with the longest matching log.
+    /// The node that should become the leader. `None` selects the follower with the longest
+    /// matching log.
     pub target: Option<NodeId>,
-    /// Hands over at the timeout even if the successor is behind. The successor then fetches the
-    /// missing entries.
+    /// Transfers the leadership at the timeout even if the successor is behind. The successor then
+    /// fetches the missing entries.
     pub force: bool,
     /// How long to wait for the successor to catch up. `None` waits without limit.
     pub timeout_us: Option<u64>,

@@ -15,7 +15,7 @@ pub enum NodeEvent {
     /// The background deletion of a large range has finished, so a reply that needs the number of
     /// deleted elements can now be sent.
     RemovalEnded,
-    /// These keys gained elements that blocked clients may want. The callback sends the entry's
+    /// These keys gained elements that blocked clients may want. The callback sends the log entry's
     /// replies, and must be called after the blocked clients have been served.
     ReadyKey(Vec<ReadyKey>, Callback),
     /// Databases were swapped, or a snapshot replaced them.
@@ -27,7 +27,8 @@ pub enum NodeEvent {
     /// says which of its commands came from clients with CLIENT TRACKING. The entry's replies are
     /// sent after the listener returns.
     Changed(Changed, TrackingClients),
-    /// A script in the log starts to run (`Some`), or has finished (`None`).
+    /// A script that is being applied from the log starts to run (`Some`), or has finished
+    /// (`None`).
     Script(Option<LuaCall>),
 }
 

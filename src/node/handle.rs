@@ -1,5 +1,5 @@
-//! The server's handle on a running node. Writes go to the driver's inbox. Reads use the store and
-//! the published status directly, without leaving the caller's task.
+//! The server's handle on a running node. Writes are queued for the driver, which runs consensus.
+//! Reads use the store and the node's published status directly, without leaving the caller's task.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -19,13 +19,14 @@ use crate::store::Store;
 /// Returns the boot clock (the node's monotonic clock, real or simulated) in microseconds.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// The status that the driver publishes. The values that are checked on every client read are
-/// atomics.
+/// The status that the consensus loop publishes. The values that are checked on every client read
+/// are atomics.
 struct Published {
     serving_until_us: AtomicU64,
     serving_from: AtomicU64,
     stamp_floor: AtomicI64,
-    /// The boot clock time of the last publication; 0 before the first.
+    /// The boot clock time at which the node's status was last published; 0 if it has not been
+    /// published yet.
     stepped_us: AtomicU64,
     status: RwLock<Option<Arc<Status>>>,
 }
@@ -43,9 +44,9 @@ impl Published {
 
     /// Publishes a status, which is in effect when this returns.
     fn publish(&self, status: &Arc<Status>) {
-        // Store `serving_from` before the lease, so that a thread that sees the lease also sees the
-        // index. The index never decreases, so a stale read view cannot become valid again when
-        // leadership ends.
+        // Store `serving_from`, the lowest log index that a read must see, before the lease, so
+        // that a thread that sees the lease also sees the index. The index never decreases, so a
+        // stale read view cannot become valid again when leadership ends.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
         self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
@@ -80,13 +81,13 @@ impl Handle {
         &self.counts
     }
 
-    /// Publishes the driver's status. It is in effect for every clone when this returns.
+    /// Publishes the node's status. Every clone of the handle sees it once this returns.
     pub fn publish(&self, status: &Arc<Status>) {
         self.published.publish(status);
         self.published.stepped_us.store(self.boot_us(), Ordering::SeqCst);
     }
 
-    /// Returns the microseconds since the driver last published its status; 0 if it has not
+    /// Returns the microseconds since the consensus loop last published its status; 0 if it has not
     /// published one yet.
     pub fn silent_us(&self) -> u64 {
         match self.published.stepped_us.load(Ordering::SeqCst) {
@@ -126,7 +127,8 @@ impl Handle {
         }
     }
 
-    /// Checks that this node currently accepts writes. A submission may still fail.
+    /// Checks that this node currently accepts writes. A write that is submitted afterwards may
+    /// still fail.
     pub fn may_write(&self) -> Result<(), Refusal> {
         let serves = self.serves(u64::MAX);
         let status = self.published.status.read();
@@ -138,31 +140,32 @@ impl Handle {
         status.write_refusal.clone().map_or(Ok(()), Err)
     }
 
-    /// Returns the master's estimate of the log clock, in milliseconds since the epoch.
+    /// Returns the master's estimate of the replicated clock, by which keys expire, in milliseconds
+    /// since the epoch.
     pub fn stamp_ms(&self) -> u64 {
-        // Load the log clock's lower bound before reading the boot clock, because the bound is not
-        // valid for times before the driver published it.
+        // Load the replicated clock's lower bound before reading the boot clock, because the bound
+        // is not valid for times before it was published.
         let floor = StampFloor(self.published.stamp_floor.load(Ordering::SeqCst));
         floor.stamp_ms(self.boot_us())
     }
 
-    /// Returns the latest status, or `None` if the driver has not published one yet.
+    /// Returns the node's latest status, or `None` if the consensus loop has not published one yet.
     pub fn status(&self) -> Option<Arc<Status>> {
         self.published.status.read().clone()
     }
 
-    /// Queues a submission and wakes the driver.
+    /// Queues a client's writes for the log and wakes the consensus loop.
     pub fn submit(&self, submission: Submission) {
         self.inbox.push(Input::Submission(submission));
     }
 
-    /// Queues a submission without waking the driver. The driver takes it in the next iteration of
-    /// its loop, or after [`Handle::wake_driver`].
+    /// Queues a client's writes without waking the consensus loop. The loop takes them in its next
+    /// iteration, or after [`Handle::wake_driver`].
     pub fn submit_quietly(&self, submission: Submission) {
         self.inbox.push_quietly(Input::Submission(submission));
     }
 
-    /// Wakes the driver if its inbox holds anything.
+    /// Wakes the consensus loop if any input is queued for it.
     pub fn wake_driver(&self) {
         self.inbox.wake();
     }
@@ -187,7 +190,7 @@ impl Handle {
         self.inbox.push(Input::HandOver(order));
     }
 
-    /// Cancels a handover that is not complete yet.
+    /// Cancels a leadership transfer that is not complete yet.
     pub fn abort_hand_over(&self) {
         self.inbox.push(Input::AbortHandOver);
     }

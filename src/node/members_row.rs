@@ -10,14 +10,15 @@ use crate::store::{Rows, RowsMut, StoreError};
 /// snapshot records exactly which incarnations had been admitted as voters at its index.
 const MEMBERS_ROW: [u8; 5] = [0, 0, 0, 0, b'L'];
 
-/// Returns the incarnation of each member, by member id. The list is empty before the first
-/// leader's entry is applied.
+/// Returns each member's incarnation (a number that identifies one lifetime of its disk), by member
+/// id. The list is empty before the first leader's entry is applied.
 pub fn members(rows: &dyn Rows) -> Result<Vec<u64>, StoreError> {
     let row = rows.get(&MEMBERS_ROW)?.unwrap_or_default();
     Ok(row.chunks_exact(8).map(|mut bytes| bytes.get_u64()).collect())
 }
 
-/// Deletes the row of member incarnations. Afterwards no member has a vote, as before bootstrap.
+/// Deletes the row that records which incarnation (disk lifetime) of each member may vote.
+/// Afterwards no member has a vote, as before bootstrap.
 pub fn forget_members(rows: &mut dyn RowsMut) {
     rows.delete(&MEMBERS_ROW);
 }

@@ -10,7 +10,7 @@
 //! | `driver` | Proposes writes, dispatches chosen entries, catches up and hands over. |
 //! | [`apply`] | Applies chosen entries to the store and replies to clients. |
 //! | [`snapshot`] | Writes, schedules, serves and fetches snapshots. |
-//! | [`clock`] | Provides the boot clock, the wall clock and the log clock. |
+//! | [`clock`] | Provides the boot clock, the wall clock and the replicated clock. |
 //! | [`runtime`] | Runs the threads of a real node. |
 //! | [`disaster_recovery`] | Starts a new cluster from one survivor (`arakoon recover`). |
 //!

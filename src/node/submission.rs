@@ -10,7 +10,7 @@ use super::refusal::Refusal;
 use super::tracking::TrackingClients;
 use crate::command::apply::PendingCount;
 
-/// The result of a submission that was applied.
+/// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionReplies {
     /// One reply per item (a command or a transaction).
@@ -22,10 +22,10 @@ pub struct SubmissionReplies {
     pub time_ms: u64,
 }
 
-/// The replies to a submission, or the reason why there are none.
+/// The replies to the writes that a client submitted, or the reason why there are none.
 pub type Outcome = Result<SubmissionReplies, Refusal>;
 
-/// Called exactly once with a submission's outcome.
+/// Called exactly once with the outcome of the writes that a client submitted.
 pub type Respond = Box<dyn FnOnce(Outcome) + Send>;
 
 /// The commands and transactions, called items, that one client wants appended to the log, in
@@ -39,8 +39,8 @@ pub struct Submission {
     pub charge: usize,
     /// The boot clock time at which the request was completely read.
     pub read_at_us: u64,
-    /// Present if these commands are part of a larger submission that exceeded the work limit of
-    /// one log entry.
+    /// Present if these commands are only part of what the client submitted, because the whole
+    /// exceeded the work limit of one log entry.
     pub remainder: Option<Box<Remainder>>,
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
@@ -67,11 +67,12 @@ pub struct Remainder {
     pub(super) held_bytes: usize,
 }
 
-/// A proposed submission that waits for its share of an entry's replies.
+/// One client's commands in a proposed log entry, waiting for their share of the entry's replies.
 pub struct Waiter {
-    /// The number of commands and transactions that the submission has in the entry.
+    /// The number of this client's commands and transactions in the log entry.
     pub count: u32,
-    /// See [`Submission::remainder`].
+    /// Present if the commands are part of a larger submission that did not fit in one log entry's
+    /// work limit; see [`Submission::remainder`].
     pub remainder: Option<Box<Remainder>>,
     /// The encoded commands. They are kept so that they can be proposed again if the entry reaches
     /// its work limit before executing them.
@@ -83,8 +84,8 @@ pub struct Waiter {
 }
 
 impl Waiter {
-    /// Returns whether the whole submission is finished if this entry produces `replies` replies
-    /// for it.
+    /// Returns whether all commands that the client submitted together are finished, if the log
+    /// entry produces `replies` replies for them.
     pub(super) fn is_finished_by(&self, replies: usize) -> bool {
         replies == self.remainder.as_ref().map_or(self.count, |it| it.count) as usize
     }

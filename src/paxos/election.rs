@@ -37,7 +37,7 @@ pub(super) enum Campaign {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReceivedPromise {
     pub node: NodeId,
-    /// The sender's incarnation.
+    /// The sender's incarnation, which identifies one lifetime of its disk.
     pub incarnation: Incarnation,
     pub accepted: Ballot,
     pub last: Position,
@@ -52,8 +52,8 @@ pub(super) struct ReceivedPromise {
 }
 
 impl ReceivedPromise {
-    /// Extrapolates the sender's log clock to `now_us`. Returns 0 if the sender's clock was not
-    /// synchronized.
+    /// Extrapolates the sender's replicated clock to `now_us`. Returns 0 if the sender's clock was
+    /// not synchronized.
     pub fn time_now_ms(&self, now_us: u64) -> u64 {
         match self.time_ms {
             0 => 0,
@@ -159,8 +159,9 @@ impl Replica {
         if !self.quorums.prepare(*willing) || !self.willing() {
             return;
         }
-        // This incarnation never reuses a ballot. The new round exceeds every round seen, including
-        // the durably promised one, and the new ballot is synced before any other node sees it.
+        // A node never reuses a ballot while it keeps its disk. The new round exceeds every round
+        // seen, including the durably promised one, and the new ballot is synced before any other
+        // node sees it.
         let round = self.round_seen + 1;
         let ballot =
             Ballot { round, node: self.settings.node, incarnation: self.settings.incarnation };
@@ -207,8 +208,9 @@ impl Replica {
         }
         if ballot < self.state.promised || (ballot > self.state.promised && !self.willing()) {
             let promised = self.state.promised;
-            // After a Reject, the candidate retries with a higher round. If this node merely cannot
-            // promise yet, it stays silent and the candidate resends.
+            // Send `Reject` only if the ballot is too low, because it makes the candidate retry
+            // with a higher round. If this node merely cannot promise yet, it stays silent and the
+            // candidate resends.
             if ballot < promised {
                 self.send(from, Message::Reject { ballot, promised });
             }
@@ -350,10 +352,11 @@ impl Replica {
     /// Becomes the leader if the promises still form a quorum after discarding promises from
     /// members that have since lost their disks.
     ///
-    /// The log copied during the election may hold an Admit entry, which makes a newer incarnation
-    /// of a promising member a voter. A quorum of other members accepted that entry, so at least
-    /// one node of this candidate's quorum knows it. The new incarnation knows nothing of the old
-    /// promise and may have voted for entries since, so the promise must not count.
+    /// A member that replaces its disk rejoins as a new incarnation, which an `Admit` entry makes a
+    /// voter. The log copied during the election may hold such an entry for a member that has
+    /// promised. A quorum of other members accepted that entry, so at least one node of this
+    /// candidate's quorum knows it. The new incarnation knows nothing of the old promise and may
+    /// have voted for entries since, so the promise must not count.
     fn lead_if_promises_still_count(&mut self, ballot: Ballot, promises: &[ReceivedPromise]) {
         let is_current = |promise: &&ReceivedPromise| {
             promise.incarnation >= self.latest_incarnation(promise.node)
@@ -424,8 +427,8 @@ impl Replica {
         let ballot = leading.ballot;
         self.role = Role::Follower;
         self.election_at_us = self.now_us + self.settings.lease_us + self.jitter_us();
-        // The driver handles events before messages, so it stops serving before the Release is
-        // sent.
+        // The caller handles events before it sends messages, so this node stops serving clients
+        // before `Release` gives up its lease.
         self.event(Event::Deposed { ballot, reason });
         self.broadcast(&Message::Release { ballot });
     }

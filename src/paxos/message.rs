@@ -15,27 +15,29 @@ use super::types::{Ballot, Entry, Incarnation, Index, Position, Value};
 /// A protocol message. `docs/paxos.md` lists the sender, receiver and timing of each.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// A node without a cluster, or a learner, asks all nodes which members and incarnations they
-    /// know.
+    /// Asks all nodes which members and incarnations (disk lifetimes) they know. It is sent by a
+    /// node that has not joined a cluster yet or cannot vote yet.
     Discover,
     /// The reply to [`Message::Discover`].
     DiscoverReply {
-        /// The incarnation of the node that asked. Later incarnations of that node ignore the
-        /// reply, because it may be outdated.
+        /// The incarnation (one lifetime of a disk) of the node that asked. Later incarnations of
+        /// that node ignore the reply, because it may be outdated.
         to: Incarnation,
-        /// The incarnation of each member. The list is empty if the sender has no cluster either.
+        /// The incarnation of each member, a number that identifies one lifetime of its disk. The
+        /// list is empty if the sender has not joined a cluster either.
         members: Vec<Incarnation>,
-        /// The newest incarnation of the asking member that the sender has heard from, whether or
-        /// not it has become a voter.
+        /// The newest incarnation (one lifetime of a disk) of the asking member that the sender has
+        /// heard from, whether or not that incarnation has become a voter.
         newest: Incarnation,
-        /// The position after which the sender's log starts. For a sender without a cluster, it is
-        /// non-zero only after `arakoon recover`. Nodes of cluster version 0 send `None`.
+        /// The position after which the sender's log starts. If the sender has not joined a
+        /// cluster, it is non-zero only after `arakoon recover`. Nodes of cluster version 0 send
+        /// `None`.
         base: Option<Position>,
     },
     /// Announces that the cluster has been bootstrapped, after all members reported that they had
     /// no cluster.
     Bootstrap {
-        /// The incarnation of each member.
+        /// The incarnation of each member, a number that identifies one lifetime of its disk.
         members: Vec<Incarnation>,
     },
     /// A pre-vote: asks whether the receiver would promise a new ballot. It changes no state.
@@ -45,7 +47,7 @@ pub enum Message {
     },
     /// The reply to [`Message::PreVote`].
     PreVoteReply {
-        /// The attempt from the request.
+        /// The attempt counter, copied from the request.
         attempt: u64,
         /// Whether the sender may vote and is not bound by a lease.
         willing: bool,
@@ -63,7 +65,8 @@ pub enum Message {
     Promise {
         /// The promised ballot.
         ballot: Ballot,
-        /// The sender's accepted ballot. Logs are ranked by this ballot, then by length.
+        /// The ballot under which the sender last accepted entries. Logs are ranked by this ballot,
+        /// then by length.
         accepted: Ballot,
         /// The sender's last entry.
         last: Position,
@@ -71,7 +74,7 @@ pub enum Message {
         base: Index,
         /// The sender knows that all entries up to this index are chosen.
         chosen: Index,
-        /// The sender's log clock; see [`super::Replica::set_time`].
+        /// The sender's replicated clock, by which keys expire; see [`super::Replica::set_time`].
         time_ms: u64,
         /// The ballot of the entry at `chosen`. Nodes of cluster version 0 send `None`.
         chosen_ballot: Option<Ballot>,
@@ -128,7 +131,7 @@ pub enum Message {
     Gap {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The sender's chosen index. Every leader's log matches up to here.
+        /// The sender's chosen index. Every leader's log matches the sender's up to this index.
         chosen: Index,
     },
     /// Shows that the leader is alive, and asks for a lease.

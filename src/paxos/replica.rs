@@ -40,11 +40,12 @@ pub struct Recovered {
     /// The ballots of the entries after `base`, run-length encoded: the first index and the ballot
     /// of each run.
     pub runs: Vec<(Index, Ballot)>,
-    /// The Admit entries after `base`. Each makes a member's new incarnation a voter.
+    /// The `Admit` entries after `base`. Each gives voting rights to a member's new incarnation
+    /// (one lifetime of its disk).
     pub admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 
-/// A change that the driver must act on.
+/// A change of the protocol state that the caller must act on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// This node was elected. It becomes the master once its first entry, at `establish`, is
@@ -54,8 +55,8 @@ pub enum Event {
         ballot: Ballot,
         /// The index of the new leader's first entry.
         establish: Index,
-        /// The latest log clock among the nodes that elected this node, or 0 if none of their
-        /// clocks was synchronized.
+        /// The latest time on the replicated clocks of the nodes that elected this node, or 0 if
+        /// none of their clocks was synchronized.
         time_ms: u64,
     },
     /// This node is no longer the leader. The outcome of its pending proposals is unknown.
@@ -67,18 +68,19 @@ pub enum Event {
     },
     /// This node must fetch a snapshot, because the entries it needs have been compacted.
     SnapshotNeeded {
-        /// The node to fetch it from.
+        /// The node to fetch the snapshot from.
         from: NodeId,
     },
-    /// The cluster knows a later incarnation of this member. The node must restart with an even
-    /// higher incarnation.
+    /// The cluster knows a later incarnation (one lifetime of a disk) of this member. The node must
+    /// restart with an even higher incarnation number.
     Superseded {
-        /// The incarnation that the new one must exceed.
+        /// The node must restart with an incarnation (the number that identifies one lifetime of
+        /// its disk) higher than this.
         above: Incarnation,
     },
     /// This node has bootstrapped the cluster or joined it.
     Joined {
-        /// Whether this incarnation may vote.
+        /// Whether the node may vote in this incarnation (one lifetime of its disk).
         voting: bool,
     },
     /// This node, which joined as a learner, has been admitted as a voter.
@@ -94,7 +96,7 @@ pub enum Reader {
     Candidate(NodeId, Ballot),
 }
 
-/// A request to read entries that are no longer cached from the transaction log.
+/// A request to read entries from the transaction log, because they are no longer cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadRequest {
     /// The node that will receive the entries.
@@ -105,13 +107,13 @@ pub struct ReadRequest {
     pub to: Index,
 }
 
-/// The work that the caller must do. Saves go to the transaction log in order. Events must be
-/// handled before the messages are sent.
+/// The work that the caller must do. `saves` must be written to the transaction log in order.
+/// Events must be handled before the messages are sent.
 #[derive(Debug, Default)]
 pub struct Ready {
     /// Records to make durable. Report each with [`Replica::saved`].
     pub saves: Vec<Save>,
-    /// Messages to send, with their receivers. They need not wait for the saves.
+    /// Messages to send, with their receivers. They may be sent before the log writes are durable.
     pub messages: Vec<(NodeId, Message)>,
     /// Entries to read. Deliver each result with [`Replica::entries_read`].
     pub reads: Vec<ReadRequest>,
@@ -180,14 +182,15 @@ pub struct Replica {
     pub(super) bootstrap: Bootstrap,
     /// The highest round in any ballot or message seen so far.
     pub(super) round_seen: u64,
-    /// The log clock, as set by [`Replica::set_time`].
+    /// The replicated clock by which keys expire, as set by [`Replica::set_time`].
     pub(super) time_ms: u64,
     pub(super) catching_up: bool,
     /// This node makes no promise before this time, because a lease granted before the restart may
     /// still be valid.
     pub(super) restart_wait_until_us: u64,
-    /// The ballot promised before the restart. If its leader releases the lease,
-    /// `restart_wait_until_us` ends early. With [`Ballot::ZERO`], no release ends the wait.
+    /// The ballot promised before the restart. If its leader releases the lease, this node need not
+    /// wait until `restart_wait_until_us` to promise again. With [`Ballot::ZERO`], no release ends
+    /// that wait.
     restart_ballot: Ballot,
     /// The time at which this node campaigns, unless it hears from a leader first.
     pub(super) election_at_us: u64,
@@ -235,8 +238,8 @@ impl Replica {
             time_ms: 0,
             catching_up: false,
             restart_wait_until_us: now_us + wait_us,
-            // A learner does not know to which leader it granted a lease before it lost its disk,
-            // so no Release may end its wait early.
+            // A node that lost its disk and cannot vote yet does not know to which leader it had
+            // granted a lease, so no `Release` message may end its wait for that lease early.
             restart_ballot: match state.voting || plants(Bug::ReleaseEndsInheritedWait) {
                 true => state.promised,
                 false => Ballot::ZERO,
@@ -256,8 +259,8 @@ impl Replica {
             settings,
         };
         replica.election_at_us = now_us + wait_us + replica.jitter_us();
-        // The node may have crashed after an Admit entry was chosen but before it saved the new
-        // list of voters, so apply those entries again.
+        // The node may have crashed after an `Admit` entry (which makes a member a voter) was
+        // chosen but before it saved the new list of voters, so apply those entries again.
         for (index, node, incarnation) in replica.log.admissions().to_vec() {
             if index <= replica.chosen {
                 replica.admit(node, incarnation);
@@ -279,8 +282,8 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// Handles a message from an incarnation of the member `from`. Invalid messages are dropped and
-    /// never cause a panic.
+    /// Handles a message from the member `from`, whose current disk is identified by `incarnation`.
+    /// Invalid messages are dropped and never cause a panic.
     pub fn receive(
         &mut self,
         now_us: u64,
@@ -308,7 +311,7 @@ impl Replica {
                 self.on_discover_reply(from, incarnation, to, members, newest, base);
             }
             Message::Bootstrap { members } => self.join_cluster(members),
-            // A node without a cluster ignores all other messages.
+            // A node that has not joined a cluster yet ignores all other messages.
             _ if self.state.members.is_empty() => {}
             Message::PreVote { attempt } => self.on_pre_vote(from, attempt),
             Message::PreVoteReply { attempt, willing, round } => {
@@ -493,7 +496,8 @@ impl Replica {
     }
 
     fn advance(&mut self, now_us: u64) {
-        // Threads may pass times slightly out of order, but the replica's time never goes back.
+        // Threads may supply timestamps slightly out of order, but the replica's time never goes
+        // back.
         self.now_us = self.now_us.max(now_us);
     }
 
@@ -630,8 +634,8 @@ impl Replica {
         }
     }
 
-    /// Marks all entries up to `index` as chosen, and updates the voters from the Admit entries
-    /// among them.
+    /// Marks all entries up to `index` as chosen, and applies the `Admit` entries among them, which
+    /// give members voting rights.
     pub(super) fn advance_chosen(&mut self, index: Index) {
         assert!(index <= self.log.last().index, "chosen {index} past {}", self.log.last().index);
         if index <= self.chosen {
@@ -665,8 +669,8 @@ impl Replica {
         }
     }
 
-    /// Returns a member's newest incarnation according to this log, including Admit entries that
-    /// are not chosen yet. Returns 0 if no incarnation is known.
+    /// Returns a member's newest incarnation (one lifetime of its disk) according to this log,
+    /// including `Admit` entries that are not chosen yet. Returns 0 if no incarnation is known.
     pub(super) fn latest_incarnation(&self, node: NodeId) -> Incarnation {
         let member = self.state.members.get(usize::from(node.0)).copied().unwrap_or_default();
         self.log
@@ -677,8 +681,8 @@ impl Replica {
             .fold(member, Ord::max)
     }
 
-    /// Returns whether this incarnation may promise, vote and campaign. Promises and votes are not
-    /// sent until the `voting` flag is durable.
+    /// Returns whether this node may promise, vote and campaign with its current disk. Promises and
+    /// votes are not sent until the `voting` flag is durable.
     pub(super) fn may_vote(&self) -> bool {
         plants(Bug::WipedNodeVotes) || self.state.voting
     }

@@ -109,9 +109,10 @@ fn a_chosen_admission_survives_a_restart() {
     assert_eq!(replica.state().members, members, "the second one is not chosen yet");
 }
 
-/// A member loses its disk twice, and the leader has heard from the intermediate incarnation, which
-/// never became a voter. If the latest incarnation has a lower number than the intermediate one,
-/// the leader ignores it, so the member must be told to restart with a higher number.
+/// A member loses its disk twice, and each new disk gets a new incarnation number. The leader has
+/// heard from the intermediate incarnation, which never became a voter. If the latest incarnation
+/// has a lower number than the intermediate one, the leader ignores it, so the member must be told
+/// to restart with a higher number.
 #[test]
 fn an_incarnation_below_an_unadmitted_one_must_restart() {
     let mut leader = voter(0);
@@ -184,8 +185,8 @@ fn a_node_that_is_catching_up_does_not_campaign() {
     assert!(campaigns(&mut replica, 20 * LEASE_US));
 }
 
-/// A candidate takes time to fetch a long log. The log clock that it received in a promise must
-/// advance by that time.
+/// A candidate takes time to fetch a long log. The replicated clock's value, which it received in a
+/// promise, must advance by that time.
 #[test]
 fn the_log_clock_advances_during_adoption() {
     let mut candidate = voter(0);
@@ -238,7 +239,7 @@ fn the_log_clock_advances_during_adoption() {
     assert_eq!(times.collect::<Vec<_>>(), [5_100], "the suffix came a step after the promise");
 }
 
-/// A read for a follower may complete after this node has lost its leadership.
+/// A log read on behalf of a follower may complete after this node has lost its leadership.
 #[test]
 fn a_late_read_does_not_end_a_campaign() {
     let mut replica = voter(0);
@@ -335,7 +336,8 @@ fn a_recovered_node_leaves_the_old_cluster_and_does_not_join_it_again() {
     assert!(replica.state().voting, "the new cluster");
 }
 
-/// Generates small numbers, which sometimes match each other, and the edges of the range.
+/// Generates mostly small numbers, so that generated values are sometimes equal, and occasionally
+/// extreme ones.
 fn number() -> impl Strategy<Value = u64> {
     prop_oneof![8 => 0..6u64, 1 => Just(u64::MAX), 1 => Just(u64::MAX - 1), 1 => Just(1 << 62)]
 }

@@ -15,7 +15,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
         {
             return Some(value);
         }
-        // Postcard encodes `None` as a zero byte.
+        // Pad the message with a zero byte, which Postcard decodes as `None` for a missing field.
         padded.push(0);
     }
     None

@@ -42,7 +42,8 @@ pub(super) struct Outbound {
     pub(super) to: NodeId,
     pub(super) channel: Channel,
     pub(super) queue: Arc<Queue>,
-    /// This node's incarnation number, which is sent in the handshake. A change causes a reconnect.
+    /// This node's incarnation number, which identifies one lifetime of its disk and is sent in the
+    /// handshake. A change causes a reconnect.
     pub(super) incarnation: watch::Receiver<Incarnation>,
     /// Once this is true, the task writes the queued frames and ends.
     pub(super) stopping: watch::Receiver<bool>,

@@ -33,8 +33,8 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
     }
 }
 
-/// Wakes waiting clients from the relay thread, so that this work does not delay the consensus
-/// thread.
+/// Wakes waiting clients on a helper thread (the relay), so that this work does not delay the
+/// consensus thread.
 fn wake_on_relay(shared: &Arc<Shared>, awaited: Awaited) {
     if shared.waiters.schedule(awaited) {
         let for_relay = shared.clone();

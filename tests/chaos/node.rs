@@ -85,7 +85,8 @@ impl Node {
     }
 
     fn signal(&self, signal: Signal) {
-        // This fails if the node has exited by itself, which `poll` reports.
+        // Sending the signal fails if the node has already exited. The error is ignored because
+        // `poll` reports the exit.
         let _ = self.process.signal(signal);
     }
 

@@ -10,8 +10,8 @@ use super::scripts;
 /// The number of keys in each group of keys that are set only once, with SET NX.
 pub const ONCE_MEMBERS: u32 = 8;
 
-/// The kind and arguments of an operation. Most operations move on to new keys over time, so that
-/// values do not keep growing.
+/// The kind and arguments of an operation. The workload moves most kinds on to new keys over time,
+/// so that values do not keep growing.
 #[derive(Clone, Debug)]
 pub enum Kind {
     /// APPEND of the operation's number.
@@ -131,12 +131,13 @@ pub enum Kind {
     GetExpiring {
         set: usize,
     },
-    /// SET of a new key in a group that is scanned.
+    /// SET of a new key in a group of keys that clients iterate over with SCAN.
     SetScanned {
         group: u32,
         member: u32,
     },
-    /// SET of an existing key in a scanned group. The key is never deleted afterwards.
+    /// SET of an existing key in a group of keys that clients iterate over with SCAN. The key is
+    /// never deleted afterwards.
     OverwriteScanned {
         group: u32,
         member: u32,
@@ -147,7 +148,8 @@ pub enum Kind {
         member: u32,
         to: u32,
     },
-    /// DEL of a key in a scanned group. No other operation deletes the key.
+    /// DEL of a key in a group of keys that clients iterate over with SCAN. No other operation
+    /// deletes the key.
     DeleteScanned {
         group: u32,
         member: u32,
@@ -250,7 +252,7 @@ fn register(key: u32) -> Bytes {
     text(format!("register{key}"))
 }
 
-/// The data type that stores a register.
+/// The Redis data type that stores a register (a value that is repeatedly overwritten).
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     String,
@@ -331,8 +333,9 @@ fn range_sample(key: u32) -> impl Iterator<Item = u32> {
         .chain([last])
 }
 
-/// Returns the value of a range in a reply: the operation that filled it, or `Some(None)` if it is
-/// empty. Returns `None` if the read is torn or the reply is malformed.
+/// Decodes the reply to a read of a key range. Returns the number of the operation that filled the
+/// range, or `Some(None)` if the range is empty. Returns `None` if the read is torn or the reply is
+/// malformed.
 pub fn range_value(key: u32, whole: bool, reply: &Reply) -> Option<Option<u64>> {
     let Reply::Array(parts) = reply else { return None };
     let values: Vec<&Reply> = match whole {
@@ -423,7 +426,8 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
         }
         Kind::ReadAppend { keys } => transaction([get(keys.0), append(keys.1)]),
         Kind::Get { key } => one(get(*key)),
-        // The reply proves that the node is still the master. Its value is not used.
+        // The value comes from the client's cache. This GET of an unrelated key only proves that
+        // the node is still the master.
         Kind::GetCached { .. } => one(call("GET", [text("nothing")])),
         Kind::GetBoth { keys } | Kind::Stale { keys } => {
             one(call("MGET", [list_key(keys.0), list_key(keys.1)]))
@@ -530,7 +534,8 @@ pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
         }
     }
     if let (Kind::ReadAppend { .. }, Reply::Array(replies)) = (kind, &mut last) {
-        // Any further replies are those of `over_limits`.
+        // Drop any further replies. They belong to the commands that `over_limits` adds to exceed
+        // the server's limits.
         replies.truncate(2);
     }
     let Reply::Error(error) = &last else { return Response::Reply(last) };

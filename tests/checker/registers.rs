@@ -14,7 +14,8 @@ use resp::Reply;
 use super::operation::{Kind, Shape, number, range_keys, range_value, shape};
 use super::{Checked, Violation};
 
-/// A register, which is one key or a range of keys.
+/// A register in the linearizability check: one key, or a range of keys that is treated as a single
+/// value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Register {
     Key(u32),
@@ -42,8 +43,8 @@ pub enum Action {
     Put(usize),
     /// A read that returned this value.
     Read(Option<usize>),
-    /// A write of the first value that returned the second. The outer `None` means that the result
-    /// is unknown.
+    /// A write that returns the old value. The fields are the value written and the value returned;
+    /// the outer `None` means that the result is unknown.
     Exchange(usize, Option<Option<usize>>),
     /// A deletion, with whether the register had a value, if that is known.
     Delete(Option<bool>),
@@ -76,7 +77,7 @@ pub fn action(kind: &Kind, op: usize, reply: &Reply) -> Option<Action> {
             let seen = range_value(*key, *whole, reply)?;
             Some(Action::Read(seen.map(|op| op as usize)))
         }
-        // The range must have been either complete or empty.
+        // The deletion must have found either all keys of the range or none.
         (Kind::ClearRange { key, .. }, Reply::Integer(count)) => match *count {
             0 => Some(Action::Delete(Some(false))),
             count if count == i64::from(range_keys(*key)) => Some(Action::Delete(Some(true))),
@@ -225,7 +226,7 @@ fn search(recorded: &[RecordedOp]) -> Search {
             left().filter_map(|index| recorded[index].completed_us).min().unwrap_or(u64::MAX);
         let next: Vec<usize> =
             left().take_while(|index| recorded[*index].invoked_us <= first_completed_us).collect();
-        // The earliest is tried first, so it is pushed last.
+        // The earliest operation should be tried first, so it is pushed onto the stack last.
         for index in next.into_iter().rev() {
             let RecordedOp { action, completed_us, .. } = recorded[index];
             let Some(register) = action.apply(placed.register) else { continue };
@@ -277,7 +278,8 @@ fn the_search_accepts_only_linearizable_histories() {
     assert_eq!(check(&late), Ok(()));
     let twice = [late[0], late[1], late[3], (Read(Some(1)), 7, Some(8)), late[3]];
     assert_eq!(check(&twice), no);
-    // Two exchanges cannot see the same value, and a delete finds what was put.
+    // Two atomic exchanges cannot both return the same old value, and a delete must find the value
+    // that was written before it.
     let exchanges = |seen| {
         check(&[
             (Put(0), 0, Some(1)),

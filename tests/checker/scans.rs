@@ -19,8 +19,8 @@ struct KeyHistory {
     /// The time at which the SET was acknowledged.
     set_us: Option<u64>,
     refused: bool,
-    /// Whether an overwrite was invoked. It may take effect late and undo a DEL, so the key is
-    /// never deleted.
+    /// Whether an overwrite of the key was invoked. It may take effect late and undo a DEL, so the
+    /// workload never deletes such a key.
     overwritten: bool,
     delete_invoked_us: Option<u64>,
     /// The time at which the DEL was acknowledged.
@@ -38,7 +38,8 @@ struct Scan {
     invoked_us: u64,
     /// The completion time of the first SCAN call, by which the scan had definitely begun.
     began_us: Option<u64>,
-    /// Whether keys recorded their creation when the scan began (cluster version 1 or later).
+    /// Whether the cluster version was at least 1 when the scan began. From that version on, keys
+    /// record when they were created.
     upgraded: bool,
     seen: BTreeSet<u32>,
     /// The cursor for the next SCAN call, or `None` once the scan has ended.
@@ -163,7 +164,7 @@ impl Scans {
         let Some(history) = self.keys.get_mut(&(group, member)) else { return Ok(()) };
         match outcome {
             Outcome::Unknown => {}
-            // The key still exists, and the DEL is never retried.
+            // The DEL was refused, so the key still exists. The DEL is never retried.
             Outcome::Refused => history.delete_invoked_us = Some(u64::MAX),
             Outcome::Reply(Reply::Integer(1)) => history.deleted_us = Some(completed_us),
             Outcome::Reply(reply) => {

@@ -68,7 +68,8 @@ fn a_script_draws_the_same_random_numbers_when_it_reruns_from_the_log() {
             let mut client = Client::new();
             client.ask(&[b"sadd", b"coin", b"heads", b"tails"]);
             for number in 0..400 {
-                // Each script is different, so none is already known to write.
+                // Make each script's text unique, so that the node has not already learned that the
+                // script writes.
                 let script = format!("if {draw} then redis.call('sadd', 'written', {number}) end");
                 if in_transaction {
                     client.ask(&[b"multi"]);

@@ -17,7 +17,8 @@ fn lengths(reply: &Reply) -> Vec<usize> {
     items(reply).iter().map(|stream| items(&items(stream)[1]).len()).collect()
 }
 
-/// Adds entries of this size, with the ids from 1, to a new stream with the group `g`.
+/// Creates a stream with the group `g`, and adds `entries` entries of `bytes` bytes each, with ids
+/// counting from 1.
 fn backlog(client: &mut Client, key: &str, entries: usize, bytes: usize) {
     assert_eq!(client.run(&format!("XGROUP CREATE {key} g 0 MKSTREAM")), Reply::OK);
     for id in 1..=entries {
@@ -77,7 +78,8 @@ fn a_long_history_is_read_to_its_end_or_its_count() {
         assert_eq!(entries.len(), expected);
         assert_eq!(items(&entries[expected - 1])[0], Reply::bulk(format!("{expected}-0")));
     }
-    // Entries that are delivered as new again change their owner.
+    // When XGROUP SETID causes pending entries to be delivered again, they move to the new
+    // consumer.
     client.run("XGROUP SETID a g 1000");
     assert_eq!(lengths(&client.run("XREADGROUP GROUP g two STREAMS a >")), [1500]);
     let Reply::Bulk(payload) = client.run("DUMP a") else { panic!("no payload") };

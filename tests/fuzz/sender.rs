@@ -14,7 +14,8 @@ use crate::calls::{self, Call};
 use crate::scripts;
 use crate::values::{Values, text, words};
 
-/// Generous, because three unoptimized nodes may share one busy processor.
+/// The timeout for a reply. It is generous because three unoptimized nodes may share one busy
+/// processor.
 pub const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// The minimum number of requests on each connection in a round, however slow the machine is.
@@ -90,7 +91,8 @@ impl Sender {
             0 => calls::populate(&mut self.values),
             1 | 2 => vec![self.straining_script()],
             3 | 7 => {
-                // The script inflates the arguments, so the calls themselves stay small.
+                // The Lua script enlarges the arguments on the server, so the calls that are sent
+                // can stay small.
                 self.values.is_heavy = false;
                 let calls = (0..8).map(|_| self.data_call()).collect();
                 vec![scripts::inflate(&mut self.values, calls)]
@@ -157,14 +159,15 @@ impl Sender {
         scripts::wrap(&mut self.values, call)
     }
 
-    /// Returns different calls, or one small call many times.
+    /// Returns either several different calls, or many repetitions of one small call.
     fn several_calls(&mut self) -> Vec<Call> {
         if self.values.extreme(15) || self.values.heavy(2) {
             let call = self.data_call();
             let is_small = call.iter().map(|argument| argument.len() + 8).sum::<usize>() < 1000;
             let blocks = arakoon::command::find(&call[0]).is_some_and(|it| it.more.waits.is_some());
             let many = if self.values.is_heavy { 3000 } else { 30 };
-            // A transaction may run this test 1,000 times, which takes minutes and checks nothing new.
+            // Do not repeat PFSELFTEST many times: running it 1,000 times in a transaction takes
+            // minutes and checks nothing new.
             let is_slow = call[0].eq_ignore_ascii_case(b"pfselftest");
             return vec![call; if is_small && !blocks && !is_slow { many } else { 3 }];
         }
@@ -177,7 +180,8 @@ impl Sender {
     fn transaction(&mut self) -> Vec<Call> {
         let watch = self.values.one_in(5).then(|| vec![text("watch"), self.values.key("list")]);
         let mut calls: Vec<Call> = watch.into_iter().chain([words("multi")]).collect();
-        // One malformed call would abort the transaction before it reaches the log.
+        // Leave out malformed calls, because even one would abort the transaction before it reaches
+        // the log.
         calls.extend(self.several_calls().into_iter().filter(|call| calls::is_well_formed(call)));
         calls.push(words("exec"));
         calls
@@ -222,8 +226,9 @@ impl Sender {
         calls.iter().map(receive).collect()
     }
 
-    /// A node may close the connection, for example after an oversized request. A reply may also be
-    /// larger than the client accepts. Silence and malformed replies are faults.
+    /// Reconnects after an I/O error, unless the error indicates a server bug. A node may close the
+    /// connection, for example after an oversized request, and a reply may be larger than the
+    /// client accepts. Silence and malformed replies are bugs.
     fn reconnect_after(&mut self, error: &io::Error) -> Result<(), String> {
         let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
         match (error.kind(), cause) {

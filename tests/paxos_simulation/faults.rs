@@ -31,7 +31,7 @@ pub enum Fault {
     Snapshot,
     /// A node is far behind in applying, and does not campaign.
     CatchUp,
-    /// The leader hands over, or steps down.
+    /// The leader transfers its leadership, or steps down.
     HandOver,
     /// A node campaigns.
     Campaign,
@@ -197,9 +197,9 @@ impl Cluster {
         }
     }
 
-    /// Gives a node an empty disk and an unused incarnation number. If the cluster has reported an
-    /// earlier incarnation to the node, the new number is higher. Otherwise it is random, and may
-    /// be lower than earlier numbers.
+    /// Gives a node an empty disk and an unused incarnation number, which identifies that disk. If
+    /// the cluster has told the node an earlier incarnation number, the new one is higher.
+    /// Otherwise it is random, and may be lower than earlier numbers.
     pub fn new_incarnation(&mut self, node: usize) {
         let above = self.nodes[node].above.take();
         let incarnation = loop {

@@ -40,8 +40,8 @@ pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
     pub incarnation: Incarnation,
-    /// An earlier incarnation number of this member, as reported by the cluster. The next
-    /// incarnation number must be higher.
+    /// An earlier incarnation number of this member (each identifies one lifetime of its disk), as
+    /// reported by the cluster. The next incarnation number must be higher.
     pub above: Option<Incarnation>,
     /// The replica, or `None` while the process is down.
     pub replica: Option<Replica>,

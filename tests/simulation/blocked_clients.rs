@@ -13,8 +13,8 @@ const POLL_US: u64 = 20_000;
 /// How long a reply may take on a healed cluster with the slowest disks and network.
 const REPLY_TIMEOUT_US: u64 = 15_000_000;
 
-/// Returns whether the encoded commands belong to this check's clients. No other client uses their
-/// keys.
+/// Returns whether the encoded commands belong to the blocked clients that this module tests. No
+/// other client uses their keys.
 pub fn is_for_idle_client(items: &[u8]) -> bool {
     items.windows(5).any(|bytes| bytes == b"idle:")
 }

@@ -6,7 +6,7 @@ use arakoon::paxos::Index;
 
 use crate::world::World;
 
-/// One in this many entries panics, until the faults end.
+/// One in this many log entries panics when it is applied, until fault injection ends.
 const ENTRIES_PER_PANIC: u64 = 211;
 
 /// The nodes on which commands panic.

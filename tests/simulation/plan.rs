@@ -139,7 +139,7 @@ pub struct Plan {
     pub snapshot_chunk_bytes: usize,
     /// The probability of a crash, disk failure or power cut at each step of a snapshot transfer.
     pub snapshot_interrupts: f64,
-    /// The probability that a machine loses power just before a promise becomes durable.
+    /// The probability that a machine loses power just before its Paxos promise becomes durable.
     pub promise_interrupts: f64,
     /// The probability that a session reads from a view of the store taken when the session was
     /// scheduled, rather than when it runs.
@@ -149,7 +149,7 @@ pub struct Plan {
     /// Whether log writes stay queued until the sync in progress ends, as in the real log thread.
     /// Killing the process loses the queued writes.
     pub saves_wait: bool,
-    /// Whether the engine of every second machine supports bulk ingestion.
+    /// Whether every second machine has a storage engine that supports bulk ingestion.
     pub ingests: bool,
     /// Whether large memtables are spilled to files when an open read view prevents flushing them.
     pub spills: bool,

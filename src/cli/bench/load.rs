@@ -332,7 +332,8 @@ impl Connection {
             }
             Some(Refusal::Retryable) => {
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
-                // This server may stay unavailable while another one becomes the master.
+                // Switch to the next server, because this one may stay unavailable while another
+                // becomes the master.
                 round.shared.switch_from(self.position);
                 false
             }

@@ -26,7 +26,8 @@ pub fn exec_self() -> std::io::Error {
 /// file, the path still refers to the old program, because the operator decides when the new
 /// version starts.
 fn program(running: &Path) -> PathBuf {
-    // For a deleted file the link ends in " (deleted)", so that path does not exist.
+    // If the executable was deleted, the symlink's target ends in " (deleted)", and no such path
+    // exists.
     let file = std::fs::read_link(running).ok().filter(|file| file.exists());
     file.unwrap_or_else(|| running.to_owned())
 }
@@ -35,7 +36,7 @@ fn program(running: &Path) -> PathBuf {
 /// and `top`.
 pub fn keep_process_name() {
     if thread::name().is_ok_and(|name| name.as_bytes() == b"exe") {
-        // A failure affects only the name.
+        // Ignore a failure, which only leaves the process with the wrong name.
         let _ = thread::set_name(c"arakoon");
     }
 }

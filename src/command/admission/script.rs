@@ -1,5 +1,5 @@
-//! The checks for a call from a script. Scripts can catch these errors, so their texts and their
-//! order are replicated state.
+//! Validates the commands that a script calls. Scripts can catch the resulting errors, so the error
+//! texts and the order of the checks must be the same on every node.
 
 use std::borrow::Cow;
 

@@ -84,8 +84,8 @@ struct Position {
     /// The exclusive upper bound, above every key that existed when the scan began. Empty means
     /// unbounded.
     end: Bytes,
-    /// The scan skips keys that were created after this version. `None` means that the version is
-    /// unknown.
+    /// The log position at which the scan began, or `None` if it is unknown. Keys that were created
+    /// later are skipped.
     since: Option<Version>,
 }
 
@@ -182,8 +182,8 @@ fn scan(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Array(vec![next.map_or(Reply::Null, Reply::Bulk), Reply::Array(found)]))
 }
 
-/// Returns whether a key matches, and counts the work against the view's budget, because a long
-/// pattern can be slow.
+/// Returns whether a key matches the pattern. The work counts against the read's budget, because
+/// matching a long pattern can be slow.
 fn matches(view: &View, pattern: &[u8], key: &[u8]) -> bool {
     view.spend(glob::steps(pattern, key)).is_ok() && glob::matches(pattern, key)
 }

@@ -147,7 +147,7 @@ enum Pattern<'a> {
     Element,
     /// A pattern without `*`, which finds no value.
     Constant,
-    /// The value of the key whose name is the element with this prefix and suffix.
+    /// The value of the key named by `prefix`, the element and `suffix`, concatenated.
     Key {
         prefix: &'a [u8],
         suffix: &'a [u8],

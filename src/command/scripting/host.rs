@@ -279,7 +279,7 @@ impl Host for FromLog<'_, '_> {
 
 /// The reason why a script that runs on a read-only view was stopped.
 pub(super) enum StopReason {
-    /// The script needs to write, so it must run from the log.
+    /// The script needs to write, so it must be run as part of a log entry.
     Writes,
     /// A command failed in a way that the script cannot handle.
     Failed(Failure),
@@ -314,7 +314,7 @@ impl<'v, 'a> OnView<'v, 'a> {
     }
 
     /// Runs a command in the selected database. If `run` returns `None`, the command needs to
-    /// write, and the script stops.
+    /// write, which a read-only view cannot do, so the script is stopped.
     fn run_on_view(
         &mut self,
         run: impl FnOnce(&View) -> Result<Option<Reply>, Failure>,
@@ -327,8 +327,8 @@ impl<'v, 'a> OnView<'v, 'a> {
             }
             None => run(self.view),
         };
-        // Restore the view's quota of reply bytes. A reply that the script keeps counts against the
-        // Lua memory limit instead.
+        // A command's reply does not count against the read's limit on reply bytes, so restore that
+        // quota. A reply that the script keeps counts against the Lua memory limit instead.
         self.view.allow(ReadQuota { reply_bytes, ..self.view.left() });
         match self.view.exceeded().map_or(result, |what| Err(Failure::Exceeded(what))) {
             Ok(Some(reply)) | Err(Failure::Refused(reply)) => Ok(reply),

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-/// The factors that can make a command's written row and reply larger than its arguments.
+/// The factors that can make the data that a command writes or returns larger than its arguments.
 /// [`super::super::size_estimate`] turns them into a number of bytes.
 #[derive(Clone, Copy)]
 pub struct Cost {

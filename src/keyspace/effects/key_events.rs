@@ -159,7 +159,8 @@ impl KeyEvent {
 /// A message or event that an entry produces for subscribers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Published {
-    /// A client's message. The node that proposed the entry sends it to all other nodes.
+    /// A message that a client published. The node that proposed the log entry sends it to all
+    /// other nodes.
     Message(ChannelMessage),
     /// A keyspace event. Every node produces it and notifies its own subscribers.
     Event(KeyEvent),

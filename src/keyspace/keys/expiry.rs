@@ -54,8 +54,8 @@ impl Keyspace<'_> {
         Ok(deleted)
     }
 
-    /// Returns how many fields [`Keyspace::delete_expired`] has deleted in this entry. A hash that
-    /// expired as a whole counts as one field.
+    /// Returns how many hash fields [`Keyspace::delete_expired`] has deleted in the current log
+    /// entry. A hash that expired as a whole counts as one field.
     pub fn expired_fields(&self) -> usize {
         self.expired_fields
     }
@@ -140,7 +140,8 @@ impl Keyspace<'_> {
         Ok(deleted)
     }
 
-    /// Returns at most `limit` expired keys of an index, starting at the expiry time `from_ms`.
+    /// Returns at most `limit` expired keys from an expiry index, starting at the expiry time
+    /// `from_ms`.
     fn scan_index(
         &self,
         space: u32,
@@ -150,7 +151,8 @@ impl Keyspace<'_> {
     ) -> Result<IndexScan, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let mut scan = IndexScan { expired: Vec::new(), next_ms: u64::MAX };
-        // Starting at `from_ms` saves the store from skipping the tombstones of earlier index rows.
+        // Start the scan at `from_ms`, so that the store need not step over the tombstones of
+        // earlier index rows.
         let first = index_row(space, tag, from_ms, b"");
         let mut damage = None;
         self.rows.scan(&first, Some(&prefix(space, tag + 1)), false, &mut |row, _| {

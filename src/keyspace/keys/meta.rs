@@ -14,21 +14,21 @@ use crate::store::{Rows, StoreError};
 pub const DATABASES: usize = 16;
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
-/// The base format of the meta row, written while there are no background range deletions. Every
-/// release can read it.
+/// The base format of the keyspace's metadata row, written while there are no background range
+/// deletions. Every release can read it.
 const FORMAT: u8 = 1;
-/// The base format followed by the number of range deletions and the time when their next work is
-/// due. It is written only while such deletions exist.
+/// The metadata row's format that extends the base format with the number of range deletions and
+/// the time when their next work is due. It is written only while such deletions exist.
 const FORMAT_REMOVALS: u8 = 2;
 const REMOVALS_BYTES: usize = 4 + 8;
-/// Like `FORMAT_REMOVALS`, followed by the version of each range deletion. It is written only while
-/// a deletion of record format 2 (`removal_record.rs`) exists. Reads can then fetch the deletion
-/// records with point lookups, whereas a scan would go to the storage engine each time and wait for
-/// any running flush.
+/// The metadata row's format that extends `FORMAT_REMOVALS` with the version (log position) of each
+/// background range deletion. It is written only while a deletion of record format 2
+/// (`removal_record.rs`) exists. Reads can then fetch the deletion records with point lookups,
+/// whereas a scan would go to the storage engine each time and wait for any running flush.
 const FORMAT_LISTED: u8 = 3;
 const VERSION_BYTES: usize = 8 + 4;
-/// Like `FORMAT_LISTED`, followed by the offset of the log clock from real time. It is written only
-/// while that offset is not 0.
+/// The metadata row's format that extends `FORMAT_LISTED` with the offset of the replicated clock
+/// from real time. It is written only while that offset is not 0.
 const FORMAT_AHEAD: u8 = 4;
 const AHEAD_BYTES: usize = 8;
 /// A flag in the meta row's format byte, set while hashes have expiring fields. The row then ends
@@ -85,17 +85,18 @@ impl Database {
 pub struct LogClock {
     /// The time in ms since the epoch. It never goes back, and expiry times refer to it.
     pub now_ms: u64,
-    /// The offset by which the log clock is ahead of real time.
+    /// The offset by which the replicated clock is ahead of real time.
     pub ahead_ms: i64,
 }
 
 impl LogClock {
-    /// Converts real time to the log clock. A result before the epoch becomes 0.
+    /// Converts real time to the replicated clock, by which keys expire. A result before the epoch
+    /// becomes 0.
     pub fn at_real_ms(self, real_ms: u64) -> u64 {
         real_ms.saturating_add_signed(self.ahead_ms)
     }
 
-    /// Converts a time on the log clock to real time.
+    /// Converts a time on the replicated clock, by which keys expire, to real time.
     pub fn real_ms(self, shown_ms: u64) -> u64 {
         shown_ms.saturating_add_signed(-self.ahead_ms)
     }
@@ -116,15 +117,17 @@ pub struct Meta {
     /// When the next background work on a range deletion is due, in ms since the epoch. It is
     /// unused if `removals` is 0.
     pub removals_due_ms: u64,
-    /// The offset by which the log clock is ahead of real time. The log clock cannot go back, so a
-    /// wrong clock is corrected through this offset. Expiry times stay on the log clock.
+    /// The offset by which the replicated clock is ahead of real time. That clock cannot go back,
+    /// so a wrong time is corrected through this offset. Expiry times still refer to the replicated
+    /// clock.
     pub ahead_ms: i64,
     /// The bounds of the garbage collection queue, which are stored in a separate row.
     pub garbage: GarbageQueue,
 }
 
 impl Meta {
-    /// Reads the meta row. Returns the initial state if no entry has been applied yet.
+    /// Reads the keyspace's metadata row. Returns the initial state if no log entry has been
+    /// applied yet.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Meta, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(Meta::initial()) };
         let (checked, garbage) = (Checked::new(&row)?, GarbageQueue::read(rows)?);
@@ -139,8 +142,8 @@ impl Meta {
         Ok(Meta { clock_ms, next_space, databases, removals, removals_due_ms, ahead_ms, garbage })
     }
 
-    /// Decodes only what a read needs: the log clock with its offset, one database's metadata, and
-    /// how to find the records of range deletions.
+    /// Decodes only what a read needs: the replicated clock with its offset from real time, one
+    /// database's metadata, and how to find the records of range deletions.
     pub(in crate::keyspace) fn read_for_view(
         rows: &(impl Rows + ?Sized),
         database: u8,
@@ -177,8 +180,9 @@ impl Meta {
         Bytes::from_static(&ROW)
     }
 
-    /// Encodes the meta row. `listed` holds the versions of all range deletions if the row should
-    /// list them. The list is required while the log clock has an offset from real time.
+    /// Encodes the metadata row. `listed` holds the versions (log positions) of all range deletions
+    /// if the row should list them. The list is required while the replicated clock has an offset
+    /// from real time.
     pub(in crate::keyspace) fn encode(&self, listed: Option<&[Version]>) -> Bytes {
         let is_ahead = self.ahead_ms != 0;
         let with_hashes = self.databases.iter().any(|database| database.expiring_hashes > 0);
@@ -215,7 +219,7 @@ impl Meta {
         row.freeze()
     }
 
-    /// Allocates a database prefix for row keys that has never been used.
+    /// Allocates a row key prefix for a database. The prefix has never been used before.
     pub(in crate::keyspace) fn take_space(&mut self) -> u32 {
         let space = self.next_space;
         assert!(space < u32::MAX, "space {space} is reserved for the store");
@@ -233,10 +237,11 @@ impl Meta {
     }
 }
 
-/// A meta row whose format and length have been validated.
+/// A row of keyspace metadata whose format and length have been validated.
 struct Checked<'a> {
     format: u8,
-    /// The meta row without its trailing counts of hashes with expiring fields.
+    /// The metadata row, without the counts of hashes with expiring fields that are stored at its
+    /// end.
     row: &'a [u8],
     /// The number of hashes with expiring fields in each database. Empty if there are none.
     expiring_hashes: &'a [u8],
@@ -317,8 +322,10 @@ impl<'a> Checked<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::keyspace) enum RemovalRows {
     None,
-    /// The rows have to be found by a scan.
+    /// The records of the range deletions are not listed in the metadata row, so a scan must find
+    /// them.
     Unlisted,
-    /// The meta row lists the versions of the range deletions, which determine their row keys.
+    /// The metadata row lists the version (log position) of each range deletion, which determines
+    /// the row key of its record.
     Listed(Vec<Version>),
 }

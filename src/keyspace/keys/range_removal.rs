@@ -18,8 +18,8 @@ pub enum Removed {
     BoundTooLong,
     /// This many keys were deleted at once.
     Now(u64),
-    /// The keys are now invisible. The range deletion with this version will delete and count their
-    /// rows in the background.
+    /// The keys are now invisible. A background range deletion, identified by this log position,
+    /// will delete and count their rows.
     Later(Version),
     /// Nothing was deleted, because [`REMOVALS_MAX`] range deletions are already in progress.
     Refused,
@@ -35,8 +35,8 @@ struct FoundRows {
 /// The most bytes that one scan reads for a range deletion of record format 2
 /// (`removal_record.rs`). Changing the value would change how old log entries replay.
 const BYTES_AT_ONCE_MAX: usize = 4 << 20;
-/// One background round of a range deletion (record format 2) may examine this many times as many
-/// rows as it may delete, so that it skips newly written keys faster than clients add them.
+/// The ratio of rows examined to rows deleted that one background round of a range deletion (record
+/// format 2) is allowed. It lets the deletion skip newly written keys faster than clients add them.
 /// Changing the value would change how old log entries replay.
 const EXAMINED_PER_DELETED: usize = 10;
 
@@ -60,8 +60,8 @@ impl ScanLimits {
 }
 
 impl Keyspace<'_> {
-    /// Deletes all keys in a range of the selected database. It does so at once if the range has at
-    /// most `at_once_max` rows.
+    /// Deletes all keys in a range of the selected database. A range of at most `at_once_max` rows
+    /// is deleted at once, and a larger one gradually by later log entries.
     pub fn remove_range(
         &mut self,
         range: KeyRange,
@@ -88,8 +88,9 @@ impl Keyspace<'_> {
         if self.unfinished().count() >= REMOVALS_MAX {
             return Ok(Removed::Refused);
         }
-        // Keys that this transaction or script sets afterwards get the same version as the range
-        // deletion, which hides only older keys.
+        // Start a new version (log position) for the range deletion. It hides only older keys, so
+        // keys that this transaction or script sets afterwards, which get the same version, stay
+        // visible.
         self.version.place += 1;
         self.changes += 1;
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
@@ -108,7 +109,8 @@ impl Keyspace<'_> {
         self.replies_later = Some(removal);
     }
 
-    /// Returns and clears the range deletion recorded by [`Keyspace::reply_later`].
+    /// Returns and clears the id of the range deletion that the current command's reply must wait
+    /// for; see [`Keyspace::reply_later`].
     pub fn take_replies_later(&mut self) -> Option<Version> {
         self.replies_later.take()
     }
@@ -142,8 +144,8 @@ impl Keyspace<'_> {
             removal.removed += u64::from(!header.gone_at(removal.clock_ms));
             match database {
                 Some(database) => self.remove(database, key, header)?,
-                // A flushed database has no counts to update. The row is still deleted, so that a
-                // later range deletion does not count it again.
+                // The database has been flushed, so it has no key counts to update. The row is
+                // still deleted, so that a later range deletion does not count it again.
                 None => with_key_row(removal.space, key, |row| self.rows.delete(row)),
             }
         }
@@ -151,7 +153,7 @@ impl Keyspace<'_> {
         let finished = found.next.is_none();
         match found.next {
             Some(next) => removal.range.first = next,
-            // A `finished_ms` of 0 would mean that the deletion is unfinished.
+            // Use at least 1, because a `finished_ms` of 0 means that the deletion is unfinished.
             None => removal.finished_ms = clock_ms.max(1),
         }
         let space = removal.space;
@@ -159,8 +161,9 @@ impl Keyspace<'_> {
             self.removals.remove(position);
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
-            // Waiting clients detect progress by the latest `stepped_ms` among the unfinished range
-            // deletions. Updating it on the next deletion keeps that time from going back.
+            // Waiting clients detect progress by the latest `stepped_ms` (the time of the last work
+            // done) among the unfinished range deletions. This deletion has finished, so update the
+            // next one to keep that time from going back.
             let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
             if let Some(next) = next.filter(|_| self.is_at_least(V2)) {
                 self.removals[next].stepped_ms = clock_ms;

@@ -12,8 +12,8 @@ use crate::keyspace::{Collection, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// Pending entries are removed in one pass over the group's whole list, rather than by individual
-/// lookups, if at least one entry in this many is removed.
+/// If at least one in this many of a group's pending entries is removed, the removal makes one pass
+/// over the whole list instead of looking up each entry.
 const PASS_RATIO: u64 = 32;
 /// Up to this many pending entries are written one by one.
 const ONE_BY_ONE_MAX: usize = 16;
@@ -184,8 +184,8 @@ impl Collection<'_, '_> {
         self.put_element(GROUPS, &group.pending_name(*id), &pending.encode()).map(drop)
     }
 
-    /// Returns whether [`Collection::add_all_pending`] is faster for this many entries, and allowed
-    /// by the cluster version.
+    /// Returns whether to add this many pending entries with [`Collection::add_all_pending`]: the
+    /// cluster version must allow it, and it must be faster than adding them one by one.
     pub fn adds_pending_in_bulk(&self, entries: usize) -> bool {
         self.is_at_least(V2) && entries > ONE_BY_ONE_MAX
     }

@@ -45,7 +45,7 @@ pub trait ReadStream {
     /// Returns the number of entries.
     fn entries(&self) -> u64;
 
-    /// Returns whether the rules of this cluster version or a later one apply.
+    /// Returns whether the cluster version is at least `version`.
     fn follows(&self, version: u16) -> bool;
 
     /// Returns the stream's state.
@@ -254,8 +254,8 @@ pub trait ReadStream {
         }
     }
 
-    /// Returns whether an entry with at least this id was deleted while earlier entries still
-    /// exist.
+    /// Returns whether an entry with an id of `after` or higher was deleted while earlier entries
+    /// still exist.
     fn has_gap(&self, state: &StreamState, after: StreamId) -> Result<bool, Self::Error> {
         if state.deleted == StreamId::MIN || after > state.deleted {
             return Ok(false);

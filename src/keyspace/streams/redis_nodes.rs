@@ -20,13 +20,15 @@ const NODE_BYTES_MAX: usize = 4096;
 const NODE_OVERHEAD_BYTES: usize = 7 + 2 + 2 + 2;
 
 impl Collection<'_, '_> {
-    /// Returns how many of the oldest entries, at most `most`, would fill whole Redis nodes and can
-    /// therefore be trimmed with `~`. `added` counts all entries that the stream ever had. Only the
-    /// entries of a few nodes are read, however long the stream is.
+    /// Returns how many of the oldest entries, at most `most`, would fill whole listpack nodes in
+    /// Redis and can therefore be removed by approximate (`~`) trimming. `added` counts all entries
+    /// that the stream ever had. Only the entries of a few nodes are read, however long the stream
+    /// is.
     pub fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
         let trimmed = added.saturating_sub(self.entries()) % NODE_ENTRIES_MAX;
         let Some(mut end) = self.node_length(0, most, trimmed)? else { return Ok(0) };
-        // The following Redis stream nodes are assumed to have as many entries as the second node.
+        // Redis stores a stream in nodes of many entries. Assume that all later nodes have as many
+        // entries as the second one.
         if let Some(length) = self.node_length(end, most - end, 0)? {
             end += (most - end) / length * length;
             while let Some(length) = self.node_length(end, most - end, 0)? {
@@ -85,7 +87,8 @@ fn entry_bytes(id: StreamId, fields: &[u8], first_id: StreamId, first_fields: &[
         false => 2 + strings(fields).map(string_bytes).sum::<usize>(),
     };
     let deltas = [id.ms.wrapping_sub(first_id.ms), id.sequence.wrapping_sub(first_id.sequence)];
-    // A listpack entry has its flags before the id, and its element count after the values.
+    // Add two bytes for the entry's flags, which precede the id, and two for its element count,
+    // which follows the values.
     2 + deltas.map(|delta| number_bytes(delta as i64)).iter().sum::<usize>() + body + 2
 }
 

@@ -9,7 +9,7 @@ use super::{Map, change, set};
 use crate::keyspace::keys::removal_record::FINISHED_MAX;
 use crate::keyspace::{KeyRange, Keyspace, Meta, REMOVALS_MAX, Removal, Removed, Version, View};
 
-/// Sets `count` keys of four digits.
+/// Sets `count` keys whose names are four-digit numbers.
 fn fill(rows: &mut Map, index: u64, count: usize) {
     change(rows, index, 10, |keyspace| {
         (0..count).for_each(|key| set(keyspace, format!("{key:04}").as_bytes(), b"1", 0));
@@ -206,7 +206,7 @@ fn two_removals_in_a_flushed_database_count_each_key_once() {
     assert!(rows.0.keys().all(|row| row[..4] == [0; 4]), "the old space is retired");
 }
 
-/// One operation of the comparison with a plain map.
+/// One operation of the test that compares the keyspace with a plain map.
 #[derive(Clone, Debug)]
 enum Action {
     Set {
@@ -344,7 +344,8 @@ proptest! {
             clock_ms += if let Action::Clock { ms } = action { *ms } else { 1 };
             removals.extend(apply(&mut rows, &mut model, clock_ms, action, *bounded));
         }
-        // This finishes all range deletions, long before their key counts are discarded.
+        // Advance the clock until all range deletions have finished, but not so far that their
+        // counts of deleted keys are discarded.
         for _ in 0..400 {
             clock_ms += 10;
             apply(&mut rows, &mut model, clock_ms, &Action::Clock { ms: 10 }, true);

@@ -112,8 +112,8 @@ fn operate(
         0..6 => edit(keyspace, key, |set| {
             let members = model.entry(key).or_default();
             for _ in 0..if count < 600 { 2000 } else { random.u64(1..600) } {
-                // Most removed members are added again with their old score, which is still in the
-                // leftover index entry.
+                // Most removed members are added again with their old score, which matches the
+                // stale entry that their removal left in the member-to-score index.
                 let number = random.u64(..NAMES);
                 let score = ((number + random.u64(..4) / 3) % scores) as f64;
                 let old = set.set_score(&name(number), score).unwrap();

@@ -76,7 +76,8 @@ impl<'a> SortKey<'a> {
         }
     }
 
-    /// Returns whether the key starts with this prefix, which must be longer than a hash.
+    /// Returns whether the sort key starts with `prefix`, which must be longer than the hash at the
+    /// start of the key.
     pub fn starts_with(&self, prefix: &[u8]) -> bool {
         let rest = prefix.strip_prefix(&self.hash[..self.hash_bytes]);
         rest.is_some_and(|rest| self.name.starts_with(rest))
@@ -135,7 +136,7 @@ pub fn cursor_of(bytes: &[u8]) -> u64 {
     (0..HASH_BYTES).fold(0, |number, at| number << 8 | byte(at))
 }
 
-/// Returns the hash bytes of a cursor.
+/// Converts a scan cursor to the hash bytes that a sort key starts with.
 pub fn bytes_of_cursor(cursor: u64) -> [u8; HASH_BYTES] {
     let [_, _, bytes @ ..] = cursor.to_be_bytes();
     bytes

@@ -38,7 +38,8 @@ fn ballot(round: u64) -> Ballot {
 }
 
 impl Machine {
-    /// Creates a node of cluster version 1 whose entries after the first each set one key to 2 KiB.
+    /// Creates a node of cluster version 1 with `last` log entries. Every entry but the first sets
+    /// one key to a 2 KiB value.
     fn with_log(seed: u64, last: u64, chosen: u64) -> Machine {
         let (journal, trust) = (MemoryFile::new(), MemoryFile::new());
         let (disk, engine) = (SimulatedDisk::new(seed), MemoryEngine::new());

@@ -5,7 +5,7 @@ use crate::node::environment::{ApplyJob, Environment, ReadPurpose};
 use crate::paxos::Entry;
 use crate::planted::{Bug, plants};
 
-/// The most bytes of entries that may be dispatched and not applied yet.
+/// The most bytes of entries that may have been handed to the apply thread and not be applied yet.
 const APPLY_BYTES_MAX: usize = 8 << 20;
 /// The target size of one apply job, in bytes.
 const APPLY_JOB_BYTES: usize = 1 << 20;

@@ -1,5 +1,5 @@
-//! The driver's part in cluster version upgrades: it tracks the versions that the members support,
-//! proposes upgrades, and records the version in the transaction log.
+//! The consensus loop's part in cluster version upgrades: it tracks the versions that the members
+//! support, proposes upgrades, and records the version in the transaction log.
 
 use bytes::BytesMut;
 
@@ -39,14 +39,14 @@ impl Driver {
                 false => environment.peer_version(node),
             }
         });
-        // Only entries that carry commands set the log clock. If it is still 0, no such entry was
-        // applied.
+        // Only entries that carry commands set the replicated clock. If it is still 0, no such
+        // entry was applied.
         let leads_empty_cluster = self.established() && self.applied.stamp_ms == 0;
         self.version_gate.observe(highest, leads_empty_cluster, self.now_us);
     }
 
-    /// Returns whether the cluster has this version. If not, the leader proposes the upgrade as
-    /// soon as all members support the version.
+    /// Returns whether the cluster version is at least `version`. If not, the leader proposes the
+    /// upgrade as soon as all members support that version.
     pub(super) fn require_version(
         &mut self,
         version: u16,

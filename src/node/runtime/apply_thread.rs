@@ -56,16 +56,16 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
     let applied = Input::Applied(applier.applied());
     match context.applied_is_awaited.load(Ordering::SeqCst) || applier.applied().skipped.is_some() {
         true => context.inbox.push(applied),
-        // The driver picks this input up in the next iteration of its loop. Waking the driver for
+        // The consensus thread picks this input up in the next iteration of its loop. Waking it for
         // each entry would cost a system call.
         false => context.inbox.push_quietly(applied),
     }
     Ok(())
 }
 
-/// Waits until the store has flushed enough for the next entry. The driver checks the same before
-/// it dispatches, but it dispatches many entries at once, and a few bytes of log can write hundreds
-/// of megabytes.
+/// Waits until the store has flushed enough to apply the next entry. The consensus loop makes the
+/// same check, but it hands over many entries at once, and a few bytes of log can write hundreds of
+/// megabytes.
 fn wait_for_memory(context: &ThreadContext) {
     while context.store.unflushed().is_overfull() && !context.stopping.load(Ordering::SeqCst) {
         std::thread::sleep(Duration::from_millis(2));

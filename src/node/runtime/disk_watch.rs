@@ -92,7 +92,7 @@ impl DiskWatch {
         (now != before).then_some(now)
     }
 
-    /// Returns [`DiskUsage::is_scarce`] for the latest measurement.
+    /// Returns whether disk space was low at the latest measurement; see [`DiskUsage::is_scarce`].
     pub fn is_scarce(&self) -> bool {
         self.scarce.load(Ordering::SeqCst)
     }

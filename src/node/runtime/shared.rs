@@ -16,7 +16,7 @@ use crate::paxos::{NodeId, Position};
 use crate::store::Store;
 
 /// How long the housekeeping and flush threads sleep when idle. Free space is checked at this
-/// interval, which is much shorter than a fast disk needs to fill the reserve.
+/// interval, which is much shorter than the time that a fast disk needs to fill the reserved space.
 pub(super) const IDLE_SLEEP: Duration = Duration::from_millis(20);
 
 /// The longest single sleep of a throttled thread.
@@ -45,12 +45,13 @@ pub(super) struct ThreadContext {
     pub(super) read_jobs: Arc<JobQueue<ReadJob>>,
     pub(super) frozen: Arc<JobQueue<FrozenState>>,
     pub(super) stopping: Arc<AtomicBool>,
-    /// The driver is waiting for the applier's progress, and must be woken for it.
+    /// Whether the consensus loop is waiting for the apply thread to make progress, and must be
+    /// woken when it does.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
     /// The log on disk is durable and matches the Paxos replica's log up to this index, so the
-    /// store may flush up to here. The driver updates this index before it dispatches entries. When
-    /// the end of the log is overwritten, the index therefore drops before the new entries can be
-    /// applied.
+    /// store may flush up to here. The consensus loop updates this index before it hands entries to
+    /// the apply thread. When the end of the log is overwritten, the index therefore drops before
+    /// the new entries can be applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
     pub(super) snapshots: SnapshotDirectory,

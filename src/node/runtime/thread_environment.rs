@@ -1,4 +1,5 @@
-//! The [`Environment`] of a real node, which passes the driver's jobs to the worker threads.
+//! The [`Environment`] of a real (not simulated) node. It passes jobs from the consensus thread to
+//! the worker threads.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -40,7 +41,7 @@ pub(super) struct ThreadEnvironment {
     pub(super) next_pause_check_us: u64,
     /// The time at which an entry with client writes was last proposed.
     pub(super) proposed_at_us: Cell<u64>,
-    /// The store's backlog, and the time at which it was last seen to change.
+    /// The store's unflushed data, and the time at which its size was last seen to change.
     pub(super) backlog: (MemtableUsage, u64),
     pub(super) master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
 }

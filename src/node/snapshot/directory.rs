@@ -33,7 +33,7 @@ const PART: &str = ".part";
 pub struct FrozenState {
     /// The last entry that the state includes.
     pub position: Position,
-    /// The log clock at the last included entry, in ms since the epoch.
+    /// The replicated clock at the last included entry, in ms since the epoch.
     pub stamp_ms: u64,
     /// The number of changes to keys between the start of the process and the last included entry.
     pub changes: u64,
@@ -55,13 +55,14 @@ pub struct SnapshotSize {
 pub struct SnapshotInfo {
     /// The snapshot's index and hash.
     pub name: SnapshotId,
-    /// The last entry that it includes.
+    /// The last log entry that the snapshot includes.
     pub position: Position,
-    /// The incarnation of each member as of the snapshot's last entry, by member id.
+    /// The incarnation (disk lifetime) of each member as of the snapshot's last entry, by member
+    /// id.
     pub members: Vec<Incarnation>,
-    /// The log clock at the snapshot's last entry, in ms since the epoch.
+    /// The replicated clock at the snapshot's last entry, in ms since the epoch.
     pub stamp_ms: u64,
-    /// The sizes of the file and of the state.
+    /// The size of the snapshot file, and the uncompressed size of the data in it.
     pub size: SnapshotSize,
 }
 
@@ -79,7 +80,7 @@ pub struct SnapshotDirectory {
     /// The last attempt to write a snapshot failed.
     failed: Arc<AtomicBool>,
     failures: Arc<AtomicU64>,
-    /// See [`SnapshotDirectory::saved_changes`].
+    /// How many key changes the newest snapshot includes; see [`SnapshotDirectory::saved_changes`].
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
     pub(super) served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
@@ -174,7 +175,8 @@ impl SnapshotDirectory {
         self.saved.load(Ordering::Relaxed)
     }
 
-    /// See [`SnapshotDirectory::saved_changes`].
+    /// Records how many key changes the newest snapshot includes; see
+    /// [`SnapshotDirectory::saved_changes`].
     pub(in crate::node) fn note_saved(&self, changes: u64) {
         self.saved.store(changes, Ordering::Relaxed);
     }

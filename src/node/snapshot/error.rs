@@ -15,7 +15,7 @@ pub enum SnapshotFileError {
     Snapshot {
         /// The file.
         path: PathBuf,
-        /// The problem with its content.
+        /// The problem with the file's content.
         error: SnapshotError,
     },
     /// A file system operation failed.

@@ -16,7 +16,8 @@ const RETRY_DOUBLINGS_MAX: u32 = 6;
 /// When the data set is large, the interval between snapshots grows by at most this factor.
 const INTERVAL_FACTOR_MAX: u64 = 4;
 
-/// The driver's record of this node's snapshots and of the other nodes' digests.
+/// The consensus loop's record of this node's snapshots and of the hashes of the other nodes'
+/// snapshots.
 #[derive(Debug)]
 pub(in crate::node) struct SnapshotSchedule {
     /// This node's verified snapshots, oldest first. At most two are kept.
@@ -33,7 +34,7 @@ pub(in crate::node) struct SnapshotSchedule {
     /// The number of consecutive failures.
     failures: u32,
     digests: Vec<(NodeId, SnapshotId)>,
-    /// An index, and two nodes whose snapshots of it differ.
+    /// A log index, and two nodes whose snapshots at that index differ.
     mismatch: Option<(Index, [NodeId; 2])>,
 }
 
@@ -76,9 +77,9 @@ impl SnapshotSchedule {
             || self.since_bytes >= self.every_bytes.max(of_state).max(newest.file_bytes / 2)
     }
 
-    /// Requests a snapshot now, if this node leads and has no request outstanding. Requests are
-    /// limited because each snapshot freezes a memtable on all nodes, and no memtable is flushed
-    /// while an older snapshot is being written.
+    /// Requests a snapshot now, if this node leads and has no request outstanding. Only one request
+    /// may be outstanding because each snapshot freezes a memtable on all nodes, and no memtable is
+    /// flushed while an older snapshot is being written.
     pub fn want(&mut self, leads: bool) {
         self.wanted = leads && self.outstanding.is_none();
     }
@@ -251,7 +252,7 @@ mod tests {
         schedule.proposed(Index(10));
         schedule.logged(100);
         assert!(schedule.due(0));
-        // A larger state raises the threshold.
+        // The larger the data set, the more the log must grow before the next snapshot is due.
         for (state_bytes, file_bytes, enough) in
             [(50, 50, 100), (300, 100, 300), (1000, 100, 400), (9000, 1000, 500)]
         {

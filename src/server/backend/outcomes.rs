@@ -64,7 +64,7 @@ impl Outcomes {
             queue.arrived.notified().await;
             let outcomes = std::mem::take(&mut *queue.outcomes.lock());
             for (to, outcome) in outcomes {
-                // The client may have disconnected.
+                // Sending fails if the client has disconnected, which is harmless.
                 let _ = to.send(outcome);
             }
         }

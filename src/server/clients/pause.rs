@@ -14,7 +14,8 @@ pub(in crate::server) enum Paused {
 /// The pause state of a node.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Pause {
-    /// A copy of the mode in `state`, or 0. Commands need no lock while nothing is paused.
+    /// A copy of the pause mode in `state`, or 0 if there is no pause. It lets commands skip the
+    /// lock while nothing is paused.
     hint: AtomicU8,
     /// The mode, and when the pause ends, in milliseconds by the clock that timestamps log entries.
     state: Mutex<Option<(Paused, u64)>>,

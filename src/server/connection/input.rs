@@ -122,7 +122,8 @@ impl Input {
         }
         self.decoded_bytes += before - self.undecoded_bytes();
         if self.buffer.is_empty() && !self.keeps_buffer() {
-            // The requests keep the allocation alive, and it is freed with them.
+            // The decoded requests share the buffer's allocation. Dropping this reference lets the
+            // memory be freed when they are dropped.
             self.buffer = BytesMut::new();
         }
     }
@@ -201,7 +202,7 @@ impl Input {
     pub fn record_read(&mut self, count: usize) {
         (self.announced, self.is_idle) = (None, false);
         if count >= self.read_bytes {
-            // The read filled the buffer, so more is probably waiting.
+            // The read filled the buffer, so more input is probably waiting.
             self.read_bytes = (self.read_bytes * 4).min(READ_BYTES_MAX);
         }
     }

@@ -24,7 +24,8 @@ use crate::planted::{Bug, plants};
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::state::{ClientFlag, ClientState};
 
-/// The most keys that are tracked. Beyond that, other keys are evicted by invalidating them.
+/// The most keys that are tracked. To track more, keys that are already tracked are evicted by
+/// invalidating them.
 pub(in crate::server) const KEYS_MAX: usize = 1_000_000;
 /// The maximum number of tracked (key, client) pairs.
 const ITEMS_MAX: usize = 5_000_000;
@@ -41,7 +42,8 @@ const CHANNEL: &[u8] = b"__redis__:invalidate";
 struct Tracker {
     /// The client that receives the invalidations.
     target: Weak<ClientState>,
-    /// With REDIRECT: the tracking client itself, and the id of the target.
+    /// Set for CLIENT TRACKING with REDIRECT: the tracking client, and the id of the client that
+    /// receives its invalidation messages.
     redirected: Option<(Weak<ClientState>, u64)>,
     /// In BCAST mode, the prefixes of the keys to report, whether the client has read them or not.
     prefixes: Option<Vec<Bytes>>,
@@ -205,7 +207,8 @@ impl Table {
             let others: Vec<Bytes> = self.by_key.keys().take(EVICTED_AT_ONCE).cloned().collect();
             others.iter().for_each(|other| self.invalidate(other, None));
         }
-        // The copy avoids keeping the connection's input buffer alive. Both maps share it.
+        // Copy the key, so that it does not keep the connection's input buffer alive. Both maps
+        // share the copy.
         let known = self.by_key.get_key_value(key).map(|(key, _)| key.clone());
         let key = known.unwrap_or_else(|| Bytes::copy_from_slice(key));
         self.keys_of.entry(client).or_default().insert(key.clone());

@@ -60,8 +60,8 @@ pub struct Accounting {
     /// far.
     run_index: usize,
     run_count: u64,
-    /// When the calls that are being timed began; 0 if the clock has not been read since the
-    /// connection last called the session.
+    /// The start time of the commands that are being timed; 0 if the clock has not been read since
+    /// the connection last passed control to the session.
     since_us: u64,
     /// Whether `since_us` is also the start of the current request, which saves reading the clock
     /// again.

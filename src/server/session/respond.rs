@@ -66,7 +66,8 @@ impl Responder<'_> {
         }
     }
 
-    /// Encodes pending pub/sub messages and MONITOR lines. No reply may be waiting for a write.
+    /// Encodes pending pub/sub messages and MONITOR lines. Call this only when no earlier reply is
+    /// still waiting for a write to be applied.
     pub fn deliver(&mut self) {
         let SessionState { publisher, parking, .. } = &*self.state;
         if publisher.is_idle() && !parking.owes_reply(&self.shared.blocked) {

@@ -10,7 +10,8 @@ use super::reply_mode::ReplyMode;
 use super::transaction::TransactionState;
 use crate::server::statistics::monitors::Monitor;
 
-/// The parts of a session. Only `turn`, `dispatch` and `respond` see all of them.
+/// The components of a client session's state. Only the modules `turn`, `dispatch` and `respond`
+/// see all of them.
 pub struct SessionState {
     pub pipeline: Pipeline,
     pub reader: Reader,

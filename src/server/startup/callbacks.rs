@@ -99,8 +99,8 @@ impl MasterEvents {
         }
     }
 
-    /// Publishes the events that do not come with a change of the master, such as an unreachable
-    /// replica.
+    /// Publishes the Sentinel events that are not caused by a change of master, such as a replica
+    /// becoming unreachable.
     pub(super) fn poll(&self) {
         // The lock keeps the events in the order in which they were detected.
         let state = self.0.lock();

@@ -3,7 +3,7 @@
 
 type Field = (&'static str, &'static str);
 
-/// Returns the constant fields of a section.
+/// Returns the fields of an INFO section that have constant values.
 pub(super) fn fields(section: &str) -> &'static [Field] {
     match section {
         "Server" => SERVER,

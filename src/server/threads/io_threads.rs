@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 /// such as expensive reads. Further such requests wait, because many runnable threads would starve
 /// the consensus thread.
 pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
-/// The upper bound of the default thread count. It has not been benchmarked on more than two
+/// The upper bound of the default thread count. The value has not been benchmarked on more than two
 /// processors.
 const THREADS_MAX: usize = 8;
 /// How long shutdown waits for read commands that are still running.

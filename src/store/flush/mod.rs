@@ -50,7 +50,7 @@ const BATCH_ROWS_MIN: usize = 16;
 const INGEST_CHUNK_ROWS: usize = 1024;
 
 /// The number of flushed rows added to the row cache per lock acquisition. It is small so that the
-/// apply thread does not wait.
+/// apply thread does not wait long for the lock.
 const CACHE_CHUNK_ROWS: usize = 16;
 
 /// Memtables are flushed together up to this total size, or up to the size of two full memtables if
@@ -203,7 +203,7 @@ impl Flusher {
             return match self.start_memtables(shared, limits)? {
                 FlushProgress::Idle => match spill(shared, limits)? {
                     FlushProgress::Maintenance => Ok(FlushProgress::Maintenance),
-                    // Delete discarded rows even if the spill found the disk full, because that
+                    // Purge discarded rows even if `spill` found the disk full, because purging
                     // frees disk space.
                     none => match self.purge(shared)? {
                         FlushProgress::Idle => Ok(none),
@@ -256,7 +256,8 @@ impl Flusher {
             }
             let pinned = memtables.pins.keys().next().copied().unwrap_or(u64::MAX);
             let log_durable = (limits.log_durable)();
-            // A full memtable is slightly larger than the threshold at which it was frozen.
+            // Allow for two full memtables, each of which is slightly larger than the threshold at
+            // which it was frozen.
             let two_bytes = shared.options.memtable_bytes / 4 * 9;
             let bytes_max = COMBINED_BYTES_MAX.max(two_bytes).min(limits.bytes_max);
             let mut bytes = 0;

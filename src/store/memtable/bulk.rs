@@ -11,7 +11,7 @@
 pub const BULK_TAG: u8 = b'K';
 
 /// The tag (the row key's type byte) of the rows that hold the B-tree nodes of collections. These
-/// rows are never scanned, so memtables sort them lazily too.
+/// rows are never scanned, so memtables sort them lazily, like the rows of user keys.
 pub const UNSCANNED_TAG: u8 = b'L';
 const _: () = assert!(BULK_TAG + 1 == UNSCANNED_TAG, "the bulk tags must be adjacent");
 

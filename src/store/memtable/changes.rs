@@ -69,7 +69,7 @@ impl<'a> HashedKey<'a> {
     }
 }
 
-/// Returns the hash of a row key, which is sufficient for prefetching.
+/// Returns the hash of a row key. The hash is all that is needed to prefetch the row.
 pub(in crate::store) fn hash_of(row: &[u8]) -> u64 {
     HashedKey::new(row).hash
 }
@@ -118,7 +118,7 @@ pub(in crate::store) struct ChangeRef<'a> {
 }
 
 impl<'a> ChangeRef<'a> {
-    /// Creates a reference, computing the key's hash.
+    /// Creates a borrowed change, and computes the hash of its key.
     pub fn new(row: &'a [u8], value: Option<&'a Bytes>) -> ChangeRef<'a> {
         ChangeRef { hash: hash_of(row), row, value }
     }
@@ -249,8 +249,8 @@ pub(in crate::store) struct Changes {
     order: OnceLock<BTreeSet<SortKey>>,
     /// Whether a scan has requested the sorted order.
     sort_requested: AtomicBool,
-    /// The keys of all rows other than user keys and collection nodes. They are scanned often, so
-    /// they are always kept sorted.
+    /// The keys of all rows other than user keys and the tree nodes of collections. These rows are
+    /// scanned often, so their keys are always kept sorted.
     non_bulk: BTreeSet<SortKey>,
 }
 

@@ -162,7 +162,8 @@ fn a_stopped_rebuild_resumes_and_is_reused_once_finished() {
         Opened { applied: 0, rebuild_reason: Some(RebuildReason::Marked(REBUILD_MARK.into())) };
     assert_eq!(opened, interrupted);
     assert!(matches!(store.read().get(&row(1, "a")), Err(StoreError::Replaced)));
-    // A kill after reopening discards the saved progress.
+    // If the process is killed after reopening the store, the saved progress of the rebuild is
+    // discarded.
     let killed = persistent.fork();
     assert_wiped(&killed, "boot 2", &RebuildReason::Marked(REBUILD_MARK.into()));
     let mut rebuild = store.rebuild_from(b"snapshot 40").expect("resumes");

@@ -1,4 +1,4 @@
-//! Tests that memtables are sorted on demand, and never slowly under the store's lock.
+//! Tests that memtables are sorted on demand, and that no slow sort runs under the store's lock.
 
 use super::*;
 use crate::store::memtable::MemtableRef;

@@ -102,7 +102,8 @@ fn each_job_goes_to_one_worker_across_failovers() {
         missing <= unanswered,
         "{missing} jobs are missing, but only {unanswered} pops had an unknown outcome"
     );
-    // Each worker loses its connection to each of the two masters.
+    // A worker has at most two pops with an unknown outcome, one for each master whose connection
+    // it loses.
     assert!(unanswered <= 2 * WORKERS, "{unanswered} pops had an unknown outcome");
     assert!(acknowledged.len() > JOBS * 9 / 10, "only {} of {JOBS} pushes", acknowledged.len());
 }

@@ -1,8 +1,8 @@
 //! Cluster versions on real nodes: bootstrap, rolling upgrade, rollback, and the refusal of an old
-//! program.
+//! binary.
 //!
-//! `ARAKOON_RELEASED` names the program of an earlier release; `.ci/soak` builds each. The tests
-//! that need it say when they are skipped.
+//! `ARAKOON_RELEASED` names the binary of an earlier release; `.ci/soak` builds one for each
+//! release. Tests that need this binary report that they are skipped if it is not given.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -95,8 +95,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
         it.cluster.wait_until_healthy();
         it.write();
     }
-    // Even a cluster of version 0 reaches version 1 without waiting. Version 2 waits for ten
-    // minutes.
+    // Even a cluster of version 0 reaches version 1 without waiting. The upgrade to version 2
+    // starts only after ten minutes.
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, 1));
     wait_for_status(&it.cluster, "Upgrade: version 2 begins in 9m");
     assert_eq!(it.upgrade_command(), "2");

@@ -100,7 +100,7 @@ fn a_stalled_master_serves_no_stale_read() {
     std::thread::sleep(Duration::from_secs(2).saturating_sub(stalled_at.elapsed()));
     cluster.resume(stalled);
 
-    // The node sees the read now, long after its lease has expired.
+    // The resumed node handles the read only now, long after its lease has expired.
     match asked.join().expect("the reader does not panic") {
         Ok(Reply::Error(text)) => {
             let word = text.split(' ').next().unwrap_or_default();

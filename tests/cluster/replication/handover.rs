@@ -1,5 +1,5 @@
-//! Planned handovers under load, and how Cluster, Sentinel and plain clients learn of the new
-//! master.
+//! Planned leadership transfers under load, and how Cluster, Sentinel and plain clients learn of
+//! the new master.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

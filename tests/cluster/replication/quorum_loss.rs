@@ -72,7 +72,8 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     let expect = |command: &str, within: Duration, check: &dyn Fn(&str) -> bool| {
         let (mut answer, mut took) = ask(&port, command);
         if answer.contains("Server closed the connection") {
-            // A master that steps down closes its client connections, once.
+            // A master closes its client connections when it steps down. That happens only once, so
+            // one retry is enough.
             (answer, took) = ask(&port, command);
         }
         show("later", master_is_left, command, &answer, took);

@@ -1,4 +1,5 @@
-//! Catching up by a snapshot finishes although the sender's snapshot is damaged or replaced.
+//! Tests that a node still catches up from a snapshot if the sender's snapshot is damaged or
+//! replaced.
 
 use std::os::unix::fs::FileExt;
 
@@ -21,7 +22,7 @@ pub fn damage_newest_snapshot(cluster: &Cluster, member_id: usize) {
     file.write_all_at(&[byte[0] ^ 1], 30).expect("write the file");
 }
 
-/// Sets `keys` keys to 64 KiB that do not compress.
+/// Sets `keys` keys to 64 KiB values that do not compress.
 fn write(cluster: &Cluster, keys: usize) {
     let value: String = (0..64 << 10).map(|_| fastrand::alphanumeric()).collect();
     for key in 0..keys {
@@ -32,7 +33,8 @@ fn write(cluster: &Cluster, keys: usize) {
     }
 }
 
-/// Returns a cluster and its stopped, wiped replica, which needs a snapshot of `keys` keys.
+/// Returns a cluster with `keys` keys, and a stopped replica whose data was erased, so that it
+/// needs a snapshot to catch up.
 fn with_wiped_replica(keys: usize) -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(&format!("{SHORT_LOG}\nlease = \"2s\""));
     let replica = cluster.replica();

@@ -57,7 +57,7 @@ fn heavy_reads_on_one_processor_starve_neither_the_lease_nor_other_clients() {
     }
     assert_eq!(wire.info("tracking_total_keys"), "900000");
 
-    // The remaining client's keys stay tracked, and those of the others are dropped.
+    // Disconnect all clients but one. Only the remaining client's keys must stay tracked.
     clients.truncate(1);
     wire.await_info("tracking_total_items", 18_000);
     assert_eq!(wire.info("tracking_total_keys"), "18000");

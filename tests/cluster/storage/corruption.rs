@@ -90,7 +90,8 @@ fn a_path_that_cannot_be_opened_is_reported_once_with_its_cause() {
     for name in ["lock", "log", "heads", "store", "store.journal", "log/store.trust"] {
         let path = cluster.dir(0).join(name);
         let aside = path.with_extension("aside");
-        // Replace the path by the wrong file type. Unlike a permission error, that also stops root.
+        // Replace the path with a file of the wrong type. Unlike missing permissions, that causes
+        // an error even for root.
         let existed = path.exists();
         if existed {
             std::fs::rename(&path, &aside).expect("rename the path");

@@ -32,7 +32,7 @@ pub struct Node {
     pub write: Option<ClientRefusal>,
     /// If set, writes fail with this error after they are proposed.
     pub outcome: Option<ClientRefusal>,
-    /// The handover that a client requested, if any.
+    /// The leadership transfer that a client requested with FAILOVER, if any.
     pub hand_over: Option<FailoverRequest>,
     /// The number of times that sessions have submitted writes.
     pub submissions: usize,
@@ -44,7 +44,7 @@ pub struct Node {
     pub snapshot_index: u64,
     /// The time of the newest snapshot.
     pub snapshot_stamp_ms: u64,
-    /// The number of changes since that snapshot.
+    /// The number of changes to keys since the newest snapshot.
     pub changes: u64,
     /// Whether a client has requested a shutdown.
     pub told_to_stop: bool,
@@ -205,8 +205,8 @@ impl OneNode {
         ClusterRecord { version, identity, members }.write(&mut self.0.lock().rows);
     }
 
-    /// Applies a log entry that only advances the log clock and expires keys, as the master does
-    /// periodically.
+    /// Applies a log entry that only advances the replicated clock and expires keys, as the master
+    /// does periodically.
     pub fn propose_clock(&self) {
         let mut items = BytesMut::new();
         batch::encode_clock(&mut items, batch::EXPIRED_PER_CLOCK_MAX);
@@ -216,7 +216,8 @@ impl OneNode {
             charge: 0,
             tracking_clients: TrackingClients::default(),
         };
-        // A test may inject a failure, in which case the log clock does not advance.
+        // Ignore the error: a test may have injected a failure, in which case the replicated clock
+        // does not advance.
         let _ = self.propose(submission);
     }
 

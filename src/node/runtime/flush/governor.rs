@@ -24,16 +24,18 @@ const DELAY_MAX: Duration = Duration::from_millis(500);
 /// The limit on the bytes of log whose changes are not flushed yet. A restart must replay that part
 /// of the log.
 const LOG_BYTES_MAX: f64 = 2e9;
-/// The limit on unflushed log, as a multiple of the log bytes between two snapshots. Entries that a
-/// snapshot covers cannot be compacted until they are flushed to the engine.
+/// The limit on the size of the log entries not yet flushed to the engine, as a multiple of the log
+/// bytes between two snapshots. Even entries that a snapshot covers cannot be compacted until they
+/// are flushed.
 const LOG_SNAPSHOTS_MAX: f64 = 8.0;
-/// Even on a full disk, the limit on unflushed log is at least this many bytes.
+/// Even on a full disk, the limit on the size of the log entries not yet flushed to the engine is
+/// at least this many bytes.
 const LOG_BYTES_MIN: f64 = 128e6;
 /// A flush starts at this many frozen memtables, because each lookup searches all of them.
 const FROZEN_MEMTABLES_MAX: usize = 4;
-/// Any backlog is flushed this long after the last flush.
+/// Any unflushed data, however little, is flushed this long after the last flush.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// While no writes arrive, any backlog is flushed this long after the last flush.
+/// While no writes arrive, any unflushed data is flushed this long after the last flush.
 const INTERVAL_PAUSED: Duration = Duration::from_secs(30);
 /// Writes count as paused when no entry was applied for this long.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -153,7 +155,8 @@ fn memory_filled(memtables: &MemtableUsage) -> f64 {
     memtables.memory_bytes as f64 / memtables.memory_bytes_max.max(1) as f64
 }
 
-/// Returns a value from 0, without a backlog, to 1, when a flush must not sleep.
+/// Converts the fraction of a limit that is in use to an urgency, from 0 when nothing is waiting to
+/// be flushed to 1 when a flush must not sleep.
 fn urgency(filled: f64) -> f64 {
     (filled / STALL_THRESHOLD).min(1.0)
 }
@@ -278,7 +281,7 @@ mod tests {
             (6, 0.0, 1, SLEEP_FACTOR),
             (7, half, 1, SLEEP_FACTOR / 2.0),
             (8, STALL_THRESHOLD, 1, 0.0),
-            // Writes have paused.
+            // No entry was applied since the previous case, so writes count as paused.
             (8, half, 3, 0.5),
         ] {
             let times = rests(applied, part, second);

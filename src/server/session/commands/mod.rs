@@ -51,7 +51,8 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Repl
             cx.client.set(ClientFlag::ReadOnly, command == Connection::ReadOnly);
             Ok(Reply::OK)
         }
-        // EXEC releases the watched keys in any case.
+        // An UNWATCH inside a transaction has nothing to do, because EXEC releases the watched keys
+        // anyway.
         Connection::Unwatch | Connection::Asking => Ok(Reply::OK),
         Connection::ScriptKill => Ok(cx.shared.scripts.running.kill(false)),
         Connection::FunctionKill => Ok(cx.shared.scripts.running.kill(true)),
@@ -65,8 +66,8 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Repl
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
         Connection::Master => Ok(arakoon::master(&backend.info())),
-        // The cluster version has already been upgraded, because dispatch made this request wait
-        // for that.
+        // The cluster version has already been upgraded, because this request was held back until
+        // then.
         Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),
         Connection::Progress => Ok(Reply::Integer(cx.check_master().is_ok().into())),
         Connection::Stats => Ok(arakoon::stats(&backend.info_with_process())),
@@ -181,7 +182,8 @@ fn hello(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
 fn info(cx: Context, sections: &[Bytes]) -> Reply {
     let now_ms = cx.backend.stamp_ms();
     let mut databases = None;
-    // A node whose store is not open yet still reports everything else.
+    // Ignore the error, so that a node whose store is not open yet still reports everything except
+    // its databases.
     let _ =
         cx.backend.with_rows(&mut |rows| databases = Some(Databases::read(rows, now_ms, sections)));
     let databases =

@@ -29,7 +29,7 @@ const ARGUMENTS_MAX: usize = 4;
 /// The maximum total size of the arguments of a read that may be executed ahead of time.
 const ARGUMENT_BYTES_MAX: usize = 1 << 10;
 
-/// The result of one read.
+/// The result of a pipelined read that was executed ahead of its turn.
 pub struct Prefetched {
     pub reply: Reply,
     /// Keyspace hits and misses.
@@ -41,7 +41,7 @@ pub struct Prefetched {
 pub struct ReadAhead {
     /// The result for the current request.
     current: Option<Prefetched>,
-    /// The results for the requests after it, in order.
+    /// The results for the requests after the current one, in order.
     later: VecDeque<Prefetched>,
     /// The number of upcoming requests that must be executed one by one, because reading ahead
     /// stopped at a row that could not be read without waiting.
@@ -110,7 +110,7 @@ impl ReadAhead {
     }
 }
 
-/// Two or more consecutive reads that are certain to be short.
+/// Two or more consecutive pipelined reads that are certain to finish quickly.
 pub struct Run<'a>(Vec<(Read, Admitted<'a>)>);
 
 impl<'a> Run<'a> {

@@ -17,7 +17,8 @@ use crate::server::session::context::Context;
 const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
 /// Registers a script that is about to run as a long read, so that SCRIPT KILL can stop it. Does
-/// nothing for other commands, or with the small budget of a first attempt.
+/// nothing for other commands, or during a read's first attempt, which has only a small work
+/// budget.
 pub fn register_running<'a>(
     cx: Context<'a>,
     call: Admitted,
@@ -74,8 +75,8 @@ pub fn add_local_state(cx: Context, call: Admitted, mut reply: Reply) -> Reply {
     reply
 }
 
-/// Caches the script of an EVAL. For an EVALSHA whose script is in that cache but not in the
-/// replicated state, returns the arguments of the equivalent EVAL.
+/// For EVAL, adds the script to this node's cache. For an EVALSHA whose script is in that cache but
+/// not in the replicated state, returns the arguments of the equivalent EVAL.
 pub fn evalsha_as_eval(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
     let (spec, args) = (call.spec(), call.args());
     if spec.does(Behaviour::RunsScript) {

@@ -114,7 +114,8 @@ pub fn run(
     }
 }
 
-/// Returns the current counts, as WAIT and WAITAOF do inside a transaction.
+/// Returns the current numbers of nodes that have the writes on disk, without waiting, as WAIT and
+/// WAITAOF do inside a transaction.
 pub fn without_waiting(cx: Context, args: &[Bytes], with_local: bool) -> Result<Reply, Reply> {
     let (_, index) = prepare(cx, args, with_local)?;
     Ok(reply(with_local, synced(index, cx.backend)))

@@ -29,7 +29,8 @@ pub struct Layout {
     sources: Vec<Source>,
     /// The database that was selected before the transaction.
     db_before: u8,
-    /// The statistics indexes of the commands that the log runs, in order.
+    /// The indexes into the command statistics of the commands that are written to the log, in
+    /// order.
     logged: Vec<usize>,
     /// The timestamp of the transaction's log entry, in milliseconds since the epoch; 0 until it is
     /// applied.
@@ -41,7 +42,8 @@ enum Source {
     /// A SCAN that runs from the log. The position in its reply still has to be converted to a
     /// numeric cursor.
     LogScan,
-    /// A PUBLISH from the log. Its reply is the number of this node's subscribers to that channel.
+    /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of this
+    /// node's subscribers to the channel.
     Publish(ChannelMessage),
     /// A change of subscriptions, which takes effect only if the transaction is applied.
     Subscription(OwnedCall),
@@ -130,7 +132,8 @@ impl Layout {
         self.sources.iter().any(|source| matches!(source, Source::Subscription(_)))
     }
 
-    /// Counts the commands that the log has run, given their replies.
+    /// Updates the command statistics for the transaction's commands that were applied from the
+    /// log, given their replies.
     pub fn count_applied(&self, counters: &Counters, replies: &[Reply]) {
         for (index, reply) in self.logged.iter().zip(replies) {
             count_call(counters, *index, reply);

@@ -123,8 +123,9 @@ impl TransactionState {
         self.watches = Watches::default();
     }
 
-    /// Aborts the open transaction, if any, because a command was rejected with `error`. A rejected
-    /// EXEC discards it. Returns the reply for the client.
+    /// Marks the open transaction, if any, as aborted because a command was rejected with `error`.
+    /// If that command is EXEC, the transaction is discarded instead. Returns the reply for the
+    /// client.
     pub fn abort(&mut self, spec: Option<&Spec>, error: Reply) -> Reply {
         if spec.is_some_and(|spec| matches!(spec.kind, Kind::Connection(Connection::Exec)))
             && let Reply::Error(text) = &error

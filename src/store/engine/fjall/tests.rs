@@ -3,7 +3,8 @@
 use super::*;
 use crate::store::engine::memory::MemoryEngine;
 
-/// Returns a random key, often with a shared prefix and a length near the limit for unhashed keys.
+/// Returns a random key, often with a shared prefix and near the length above which keys are
+/// hashed.
 fn random_row(random: &mut fastrand::Rng) -> Bytes {
     let length = match random.u8(..4) {
         0 => random.usize(1..4),
