@@ -106,7 +106,7 @@ pub enum Bug {
     /// approaching it by running at most 10% faster or slower.
     ClockSlewsAtOnce,
     /// A read decides whether a key has expired by the node's local clock instead of the replicated
-    /// log clock.
+    /// clock.
     ExpiryUsesLocalClock,
     /// EXEC checks its watched keys for changes before it is proposed, instead of when it is
     /// applied.

@@ -12,7 +12,7 @@
 //!   5 level:         level u8, then an item of another kind
 //!   6 short clock:   expired_keys_max u16
 //!   7 cluster:       string, a `ClusterRecord`
-//!   8 real time:     i64, the milliseconds by which the log clock is ahead of real time
+//!   8 real time:     i64, the milliseconds by which the replicated clock is ahead of real time
 //!   9 seed:          u64 for scripts, then an item of kind 1 or 2; follows the level, if any
 //!  10 confirm skips: digest u64; from cluster version 2 on
 //! arguments:   number, then that many strings; the first is the command name
@@ -92,8 +92,8 @@ pub enum Item {
         /// The commands, which run in order without interleaving.
         calls: Vec<Call>,
     },
-    /// Advances the log clock (the replicated time by which keys expire) to the entry's timestamp,
-    /// and deletes expired keys.
+    /// Advances the replicated clock (the time by which keys expire) to the entry's timestamp, and
+    /// deletes expired keys.
     Clock {
         /// The maximum number of keys to delete.
         expired_keys_max: u16,
@@ -102,7 +102,7 @@ pub enum Item {
     Snapshot,
     /// Sets the cluster's identity, members and version.
     Cluster(ClusterRecord),
-    /// Records the offset between real time and the log clock, the replicated time by which keys
+    /// Records the offset between real time and the replicated clock, the time by which keys
     /// expire.
     RealTime {
         /// The milliseconds by which the replicated clock is ahead of real time; negative if it is

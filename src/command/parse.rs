@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::keyspace::{DATABASES, LogClock};
+use crate::keyspace::{DATABASES, ReplicatedClock};
 
 /// A key and its value together must be smaller than this many bytes.
 pub const PAIR_BYTES_LIMIT: usize = 16 << 20;
@@ -191,7 +191,7 @@ impl Time {
 
     /// Returns the absolute expiry time in milliseconds on the replicated clock. A time at or
     /// before the epoch becomes 1, because 0 means no expiry.
-    pub fn deadline_ms(self, clock: LogClock, name: &str) -> Result<u64, Reply> {
+    pub fn deadline_ms(self, clock: ReplicatedClock, name: &str) -> Result<u64, Reply> {
         let start_ms = match self.relative {
             true => i64::try_from(clock.now_ms).unwrap_or(i64::MAX),
             false => clock.ahead_ms,

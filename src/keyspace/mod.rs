@@ -12,15 +12,15 @@
 //! - `scripting`: stored scripts, function libraries and script limits.
 //!
 //! An *item* is one command or transaction of a log entry. A *clock entry* is a log entry that the
-//! master proposes to advance the log clock and to do background work, such as deleting expired
-//! keys.
+//! master proposes to advance the replicated clock and to do background work, such as deleting
+//! expired keys.
 //!
 //! A row key is `[space: u32 big-endian][tag][rest]`. The *space* is a numeric prefix that keeps
 //! the rows of one database together, and space 0 holds the global rows:
 //!
 //! | space | tag | rest | value |
 //! |---|---|---|---|
-//! | 0 | `M` | | [`Meta`]: the log clock, the databases and their counts |
+//! | 0 | `M` | | [`Meta`]: the replicated clock, the databases and their counts |
 //! | 0 | `C` | | [`ClusterRecord`]: the cluster's identity, members and version |
 //! | 0 | `P` | | [`Skipped`]: commands that panicked on this node |
 //! | 0 | `G` | none, or a number | the garbage queue (`collections/garbage.rs`) |
@@ -42,9 +42,9 @@
 //! id rather than by its key, so renaming or deleting it changes only the key's row at once.
 //!
 //! Each logical database is a space. Flushing a database gives it a new space and retires the old
-//! one, in constant time. A key is absent once the log clock reaches its expiry time, even if its
-//! row still exists. The row is deleted when a write accesses the key or a clock entry finds it in
-//! the index. Keys hidden by a range removal are treated the same way.
+//! one, in constant time. A key is absent once the replicated clock reaches its expiry time, even
+//! if its row still exists. The row is deleted when a write accesses the key or a clock entry finds
+//! it in the index. Keys hidden by a range removal are treated the same way.
 //!
 //! Invariants: a key has exactly one `D` row if it has an expiry time, and none otherwise.
 //! Likewise, a hash has one `H` row exactly if it has expiring fields. A database's counts equal
@@ -79,7 +79,7 @@ pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
 pub use effects::messages::ChannelMessage;
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
 pub use keys::mean_ttl::mean_ttl_ms;
-pub use keys::meta::{DATABASES, Database, LogClock, Meta};
+pub use keys::meta::{DATABASES, Database, Meta, ReplicatedClock};
 pub use keys::range::{KeyRange, after_prefix, next_key};
 pub use keys::range_removal::Removed;
 pub use keys::removal_record::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};

@@ -1,4 +1,5 @@
-//! Builds the row keys under which keys and their index entries are stored.
+//! Builds the row keys under which the store keeps each Redis key, and its entries in the indexes of
+//! expiry times.
 
 use bytes::{BufMut, Bytes, BytesMut};
 

@@ -10,7 +10,7 @@ use super::cluster::{CLUSTER_VERSION, ClusterRecord, V2};
 use super::effects::key_accesses::ReadBytes;
 use super::effects::messages::ChannelMessage;
 use super::keys::header::{Header, Stored, Version, is_past};
-use super::keys::meta::{Database, LogClock, Meta};
+use super::keys::meta::{Database, Meta, ReplicatedClock};
 use super::keys::range::KeyRange;
 use super::keys::removal_record::{Removal, hiding_removal};
 use super::limits::budget::Budget;
@@ -25,16 +25,15 @@ type VisitRow<'a> = dyn FnMut(&[u8], Option<(&Header, &Bytes)>) -> bool + 'a;
 
 /// A read-only view of one database as of some log entry.
 ///
-/// Keys expire by the log clock, the replicated time that log entries advance. It can lag behind
-/// the current time, `now_ms`. A key whose expiry time is between the two is *due*: it may or may
-/// not have expired. The view treats a due key as existing and sets a flag ([`View::saw_due_key`]).
-/// The caller must then discard the result, wait for a log entry to advance the clock, and read
-/// again.
+/// Keys expire by the replicated clock, the time that log entries advance. It can lag behind the
+/// current time, `now_ms`. A key whose expiry time is between the two is *due*: it may or may not
+/// have expired. The view treats a due key as existing and sets a flag ([`View::saw_due_key`]). The
+/// caller must then discard the result, wait for a log entry to advance the clock, and read again.
 pub struct View<'a> {
     pub(super) rows: &'a dyn Rows,
     pub(super) database: Database,
     clock_ms: u64,
-    /// The offset by which the log clock (the replicated time) is ahead of real time.
+    /// The offset by which the replicated clock is ahead of real time.
     ahead_ms: i64,
     now_ms: u64,
     seed: Cell<u64>,
@@ -84,7 +83,7 @@ impl<'a> View<'a> {
         seed: u64,
     ) -> Result<View<'a>, StoreError> {
         let ((clock_ms, ahead_ms), database, removals) = Meta::read_for_view(rows, database)?;
-        let clock = LogClock { now_ms: clock_ms, ahead_ms };
+        let clock = ReplicatedClock { now_ms: clock_ms, ahead_ms };
         let removals = Removal::read_all(rows, removals)?;
         Ok(View::of(rows, database, clock, now_ms, seed, &removals))
     }
@@ -92,12 +91,12 @@ impl<'a> View<'a> {
     pub(super) fn of(
         rows: &'a dyn Rows,
         database: Database,
-        clock: LogClock,
+        clock: ReplicatedClock,
         now_ms: u64,
         seed: u64,
         removals: &[Removal],
     ) -> View<'a> {
-        let LogClock { now_ms: clock_ms, ahead_ms } = clock;
+        let ReplicatedClock { now_ms: clock_ms, ahead_ms } = clock;
         let (now_ms, due) = (now_ms.max(clock_ms), Cell::new(false));
         let here = |removal: &&Removal| removal.space == database.space && removal.finished_ms == 0;
         let removals = removals.iter().filter(here).cloned().collect();
@@ -154,9 +153,9 @@ impl<'a> View<'a> {
         Ok(result)
     }
 
-    /// Returns the log clock (the replicated time) as of the last applied log entry.
-    pub fn clock(&self) -> LogClock {
-        LogClock { now_ms: self.clock_ms, ahead_ms: self.ahead_ms }
+    /// Returns the replicated clock as of the last applied log entry.
+    pub fn clock(&self) -> ReplicatedClock {
+        ReplicatedClock { now_ms: self.clock_ms, ahead_ms: self.ahead_ms }
     }
 
     /// Returns the view with this quota.
@@ -312,7 +311,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns whether a read found a key or field that has expired by the current time
-    /// ([`View::now_ms`]), but not yet by the replicated log clock. Such a read must be repeated.
+    /// ([`View::now_ms`]), but not yet by the replicated clock. Such a read must be repeated.
     pub fn saw_due_key(&self) -> bool {
         self.due.get()
     }
@@ -448,8 +447,8 @@ impl<'a> View<'a> {
         !hidden && !self.has_expired(header.gone_ms())
     }
 
-    /// Returns whether the replicated log clock has reached an expiry time. If only the current
-    /// time ([`View::now_ms`]) has reached it, the read is flagged to be repeated.
+    /// Returns whether the replicated clock has reached an expiry time. If only the current time
+    /// ([`View::now_ms`]) has reached it, the read is flagged to be repeated.
     pub(super) fn has_expired(&self, deadline_ms: u64) -> bool {
         if is_past(deadline_ms, self.clock_ms) {
             return true;

@@ -7,7 +7,7 @@ use super::collections::garbage_queue::GarbageQueue;
 use super::effects::key_accesses::AccessRecorder;
 use super::effects::key_events::{EventClass, EventClasses, Published};
 use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
-use super::keys::meta::{DATABASES, Database, LogClock, Meta};
+use super::keys::meta::{DATABASES, Database, Meta, ReplicatedClock};
 use super::keys::removal_record::{Removal, hiding_removal};
 use super::limits::budget::Budget;
 use super::limits::metered_rows::MeteredRows;
@@ -160,14 +160,14 @@ impl<'a> Keyspace<'a> {
         record.adopt(&mut self.rows)
     }
 
-    /// Sets the offset by which the log clock (the replicated time) is ahead of real time.
+    /// Sets the offset by which the replicated clock is ahead of real time.
     pub fn correct_clock(&mut self, ahead_ms: i64) {
         self.meta.ahead_ms = ahead_ms;
     }
 
-    /// Returns the log clock: the replicated time that expiry times refer to.
-    pub fn clock(&self) -> LogClock {
-        LogClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
+    /// Returns the replicated clock: the time that expiry times refer to.
+    pub fn clock(&self) -> ReplicatedClock {
+        ReplicatedClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
     }
 
     /// Sets whether new range deletions use record format 2, which limits the rows and bytes that
@@ -239,7 +239,7 @@ impl<'a> Keyspace<'a> {
         self.database as u8
     }
 
-    /// Returns the log clock (the replicated time), in ms since the epoch.
+    /// Returns the replicated clock, in ms since the epoch.
     pub fn clock_ms(&self) -> u64 {
         self.meta.clock_ms
     }

@@ -150,8 +150,8 @@ pub enum Input {
 pub struct Applied {
     /// The last applied entry.
     pub index: Index,
-    /// The log clock (the replicated time by which keys expire) at the last applied entry, in ms
-    /// since the epoch.
+    /// The replicated clock (the time by which keys expire) at the last applied entry, in ms since
+    /// the epoch.
     pub stamp_ms: u64,
     /// The earliest expiry time of any key, on the replicated clock.
     pub earliest_deadline_ms: Option<u64>,

@@ -13,7 +13,7 @@ use crate::peers::decode;
 pub enum NodeMessage {
     /// A Paxos message.
     Paxos(paxos::Message),
-    /// The master's log clock (the replicated time by which keys expire). The receiver sets its own
+    /// The master's replicated clock (the time by which keys expire). The receiver sets its own
     /// estimate from it.
     Stamp {
         /// The master's ballot. It keeps a delayed message from an earlier master from setting the

@@ -45,7 +45,7 @@ pub(super) struct ReceivedPromise {
     pub chosen: Index,
     /// The ballot of the entry at `chosen`. It is `None` if the sender runs cluster version 0.
     pub chosen_ballot: Option<Ballot>,
-    /// The sender's log clock (the replicated time by which keys expire) at `heard_us`, or 0 if the
+    /// The sender's replicated clock (the time by which keys expire) at `heard_us`, or 0 if the
     /// sender's clock was not synchronized.
     pub time_ms: u64,
     pub heard_us: u64,

@@ -385,8 +385,8 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// Sets the log clock (the replicated time by which keys expire), or 0 if this node's clock is
-    /// not synchronized. The protocol does not interpret the value; promises carry it to the next
+    /// Sets the replicated clock (the time by which keys expire), or 0 if this node's clock is not
+    /// synchronized. The protocol does not interpret the value; promises carry it to the next
     /// leader.
     pub fn set_time(&mut self, time_ms: u64) {
         self.time_ms = time_ms;

@@ -188,7 +188,7 @@ fn a_node_that_is_catching_up_does_not_campaign() {
 /// A candidate takes time to fetch a long log. The replicated clock's value, which it received in a
 /// promise, must advance by that time.
 #[test]
-fn the_log_clock_advances_during_adoption() {
+fn the_replicated_clock_advances_during_adoption() {
     let mut candidate = voter(0);
     let (now_us, theirs) = (10_000_000, ballot(1, 1));
     let last = Position { index: Index(1), ballot: theirs };

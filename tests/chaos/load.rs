@@ -89,7 +89,7 @@ impl Shared {
 
     /// Returns an upper bound on the cluster's replicated clock, which follows the nodes' wall
     /// clocks.
-    fn log_clock_ms_max(&self) -> u64 {
+    fn replicated_clock_ms_max(&self) -> u64 {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
         let ahead_ms = self.wall_ahead_ms.load(Ordering::Relaxed).max(0) as u64;
         now as u64 + ahead_ms + CLOCK_SLACK_MS
@@ -241,7 +241,7 @@ impl Client {
             Response::Refused { .. } => record.refused += 1,
             Response::Unknown => record.unknown += 1,
         }
-        let clock_ms = self.shared.log_clock_ms_max();
+        let clock_ms = self.shared.replicated_clock_ms_max();
         if let Err(violation) =
             record.history.complete(op, completed_us, response, clock_ms, self.connection_id)
         {

@@ -76,7 +76,7 @@ impl Expiring {
                 }
                 if key.deadline_ms.is_some_and(|deadline_ms| deadline_ms <= clock_min_ms) {
                     let what = format!(
-                        "{op} read the key of {set}, expiring at {:?}, at log clock {clock_min_ms}",
+                        "{op} read the key of {set}, expiring at {:?}, at replicated clock {clock_min_ms}",
                         key.deadline_ms
                     );
                     return violation("expiry", what);
@@ -87,7 +87,7 @@ impl Expiring {
             Reply::Null if key.present_us.is_some_and(|present_us| present_us < invoked_us) => {
                 if key.deadline_ms.is_some_and(|deadline_ms| clock_ms < deadline_ms) {
                     let what = format!(
-                        "{op} missed the key of {set}, expiring at {:?}, at log clock {clock_ms}",
+                        "{op} missed the key of {set}, expiring at {:?}, at replicated clock {clock_ms}",
                         key.deadline_ms
                     );
                     return violation("expiry", what);

@@ -617,7 +617,8 @@ impl World {
         }
     }
 
-    /// Returns the bytes that a connection without a client has received.
+    /// Returns the replies received on a connection that the test drives itself, rather than
+    /// through a simulated client.
     pub fn replies(&self, connection: usize) -> &[u8] {
         &self.connections[connection].received
     }

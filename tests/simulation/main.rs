@@ -36,7 +36,7 @@ const SEEDS: std::ops::Range<u64> = 0..300;
 const REGRESSION_SEEDS: [(u64, &str); 17] = [
     (8539, "an incarnation number was used twice"),
     (8577, "a node was not told of a higher incarnation that was never admitted"),
-    (35, "a new master's wall clock, half an hour off, became the log clock"),
+    (35, "a new master's wall clock, half an hour off, became the replicated clock"),
     (14, "a wiped node was never told that its previous incarnation was higher"),
     (21, "a flipped bit in the store's first row prevented startup"),
     (23, "a lost probe was never repeated"),
@@ -48,7 +48,7 @@ const REGRESSION_SEEDS: [(u64, &str); 17] = [
     (281, "entries were applied from the log while a queued save was replacing them"),
     (393, "a new master served a read from a view taken before its leadership"),
     (149, "a forced handover to a node that was down blocked writes forever"),
-    (5526, "the log clock check counted nodes that had the clock from a later leader"),
+    (5526, "the replicated clock check counted nodes that had the clock from a later leader"),
     (719, "the checker expected a group although XGROUP CREATE had not been acknowledged"),
     (353, "the simulated operator wiped a survivor that the recovered cluster needed"),
 ];

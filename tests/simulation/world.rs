@@ -627,8 +627,8 @@ impl World {
         };
         let tracking = self.machines.iter().filter(keeps).count();
         if tracking + self.plan.member_count / 2 >= self.plan.member_count {
-            let what = format!("{ballot} reset the log clock although its electors knew it");
-            self.violate("log clock", what);
+            let what = format!("{ballot} reset the replicated clock although its electors knew it");
+            self.violate("replicated clock", what);
         }
     }
 
@@ -645,16 +645,19 @@ impl World {
         let Some((_, first_ms, since_ms)) = self.leadership_clock else { return };
         let (passed_ms, advanced_ms) = ((clock_us / 1000) as i64 - since_ms, stamp_ms - first_ms);
         if (advanced_ms - passed_ms).abs() > passed_ms / 8 + 20 {
-            let what =
-                format!("the log clock advanced {advanced_ms} ms in {passed_ms} ms under {ballot}");
-            self.violate("log clock", what);
+            let what = format!(
+                "the replicated clock advanced {advanced_ms} ms in {passed_ms} ms under {ballot}"
+            );
+            self.violate("replicated clock", what);
         }
         let Some((base_ms, since_ms)) = self.clock_base else { return };
         let limit_ms = base_ms + (now_ms - since_ms) / 8 + 1_000;
         if ahead_ms > limit_ms {
-            let what =
-                format!("the log clock of {ballot} is {} ms too far ahead", ahead_ms - limit_ms);
-            self.violate("log clock", what);
+            let what = format!(
+                "the replicated clock of {ballot} is {} ms too far ahead",
+                ahead_ms - limit_ms
+            );
+            self.violate("replicated clock", what);
         }
     }
 

@@ -13,7 +13,9 @@ use crate::command::spec::{
 };
 use crate::command::stream;
 use crate::keyspace::tree::Found;
-use crate::keyspace::{HashField, Keyspace, LogClock, ReadError, Stored, Type, V1, V2, View};
+use crate::keyspace::{
+    HashField, Keyspace, ReadError, ReplicatedClock, Stored, Type, V1, V2, View,
+};
 use crate::rdb::{self, Checksum, DecodeError, Dump, Field, Rules, Value};
 
 /// The specs of the commands in this module.
@@ -187,7 +189,7 @@ impl<'a> RestoreCall<'a> {
     }
 
     /// Returns the expiry time on the replicated clock, or 0 for none. The time may be in the past.
-    fn deadline_ms(&self, clock: LogClock) -> Result<u64, Reply> {
+    fn deadline_ms(&self, clock: ReplicatedClock) -> Result<u64, Reply> {
         let time_ms = integer(self.time).ok_or(NOT_AN_INTEGER)?;
         let time_ms = u64::try_from(time_ms);
         let time_ms = time_ms.map_err(|_| Reply::error("ERR Invalid TTL value, must be >= 0"))?;

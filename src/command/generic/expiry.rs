@@ -150,7 +150,7 @@ pub static COMMANDS: &[Spec] = &[
         group: Group::Arakoon,
         since: "0.2.0",
         syntax: "",
-        summary: "Returns the log clock as of the last write, in milliseconds; it never goes back.",
+        summary: "Returns the replicated clock as of the last write, in milliseconds; it never goes back.",
         complexity: "O(1)",
         more: More::NONE,
     },
@@ -304,8 +304,8 @@ fn pexpiretime(view: &View, args: &[Bytes]) -> Outcome {
     with_deadline(view, &args[1], |deadline_ms| clock.real_ms(deadline_ms))
 }
 
-/// Returns the log clock, the replicated time by which keys expire. Unlike a wall clock, it never
-/// goes back.
+/// Returns the replicated clock, the time by which keys expire. Unlike a wall clock, it never goes
+/// back.
 fn clock(view: &View, _args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(view.clock().now_ms as i64))
 }

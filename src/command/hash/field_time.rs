@@ -5,7 +5,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::parse::{TimeFormat, integer_argument, invalid_expire_time};
-use crate::keyspace::LogClock;
+use crate::keyspace::ReplicatedClock;
 
 /// The latest expiry time of a field, as Unix time in milliseconds.
 const DEADLINE_MS_MAX: i64 = (1 << 46) - 1;
@@ -38,7 +38,7 @@ impl FieldTime {
 
     /// Returns the absolute expiry time in milliseconds on the replicated clock. It is at least 1,
     /// because 0 means no expiry.
-    pub fn deadline_ms(self, clock: LogClock) -> Result<u64, Reply> {
+    pub fn deadline_ms(self, clock: ReplicatedClock) -> Result<u64, Reply> {
         let milliseconds = self.milliseconds as u64;
         let deadline_ms = match self.relative {
             true => clock.now_ms.saturating_add(milliseconds),

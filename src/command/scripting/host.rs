@@ -19,7 +19,7 @@ use crate::command::parse::{
 };
 use crate::command::spec::{Behaviour, Spec};
 use crate::command::v1_texts;
-use crate::keyspace::{Keyspace, LogClock, ReadQuota, ScriptLimits, V2, View};
+use crate::keyspace::{Keyspace, ReadQuota, ReplicatedClock, ScriptLimits, V2, View};
 use crate::lua::{Host, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
@@ -57,7 +57,7 @@ const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scrip
 
 /// Runs a command that does not use the keyspace, such as PING or TIME, for a script. Only commands
 /// with the same reply on every node are supported.
-fn session_reply(command: Connection, args: &[Bytes], clock: LogClock) -> Reply {
+fn session_reply(command: Connection, args: &[Bytes], clock: ReplicatedClock) -> Reply {
     match (command, &args[1..]) {
         (Connection::Ping, []) => Reply::Simple("PONG".into()),
         (Connection::Ping | Connection::Echo, [text]) => Reply::Bulk(text.clone()),
@@ -367,7 +367,7 @@ impl<'v, 'a> OnView<'v, 'a> {
                 let Some(message) = call.message() else {
                     // The timestamp of the last applied entry may be old, so use the view's current
                     // time.
-                    let clock = LogClock { now_ms: self.view.now_ms(), ..self.view.clock() };
+                    let clock = ReplicatedClock { now_ms: self.view.now_ms(), ..self.view.clock() };
                     return Ok(session_reply(command, &args, clock));
                 };
                 if self.read_only {

@@ -157,7 +157,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Loading, Stale, Fast],
         (Group::Server, "2.6.0"),
         "",
-        "Returns the log clock's time in seconds and microseconds.",
+        "Returns the replicated clock's time in seconds and microseconds.",
     )
     .tips(&[Tip::NondeterministicOutput]),
     Spec::of_session(

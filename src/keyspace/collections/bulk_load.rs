@@ -23,7 +23,7 @@ pub struct HashField<'a> {
     pub name: &'a [u8],
     /// The field's value.
     pub value: &'a [u8],
-    /// The field's expiry time in ms on the replicated log clock, or 0 if it has none.
+    /// The field's expiry time in ms on the replicated clock, or 0 if it has none.
     pub deadline_ms: u64,
 }
 

@@ -8,8 +8,8 @@
 //! ```
 //!
 //! A field's expiry time, the earliest expiry time and the number of expired fields can therefore
-//! each be found in logarithmic time. A field is absent once the log clock reaches its expiry time,
-//! even if it is still stored.
+//! each be found in logarithmic time. A field is absent once the replicated clock reaches its
+//! expiry time, even if it is still stored.
 //!
 //! For WATCH, the expiry of a field is a change: it adds one to [`Version::place`] in the version
 //! that reads see ([`View::version`]). A clock entry that deletes expired fields writes that same
@@ -61,7 +61,7 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the number of stored fields that have expired. Call this only if the reply depends
-    /// on all fields: if a field has expired by the current time but not yet by the replicated log
+    /// on all fields: if a field has expired by the current time but not yet by the replicated
     /// clock, the call forces the read to be repeated.
     pub(in crate::keyspace) fn gone(&self) -> u64 {
         if self.expired.due {

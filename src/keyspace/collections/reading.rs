@@ -25,8 +25,7 @@ pub struct Elements<'v, 'a> {
 /// The hash fields that have expired but are still stored.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::keyspace) struct Expired {
-    /// The number of fields that have expired by the replicated log clock, and are therefore
-    /// absent.
+    /// The number of fields that have expired by the replicated clock, and are therefore absent.
     pub gone: u64,
     /// Whether further fields have expired by the current time but not yet by the replicated clock.
     /// See [`View::saw_due_key`].

@@ -108,8 +108,8 @@ pub struct Header {
     /// The version at which the key was created. Overwriting the key keeps it, so it is never after
     /// `version`. In rows written under cluster version 0, it equals `version`.
     pub created: Version,
-    /// The expiry time in ms since the epoch, or 0 for none. The key is absent once the log clock
-    /// (the replicated time) reaches it.
+    /// The expiry time in ms since the epoch, or 0 for none. The key is absent once the replicated
+    /// clock reaches it.
     pub deadline_ms: u64,
     /// The length of a string, or the number of elements of a collection. Expired fields count
     /// while they are stored.

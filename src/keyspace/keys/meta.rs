@@ -1,5 +1,5 @@
-//! The meta row, which holds the log clock (the replicated time), and each database's row key
-//! prefix and key counts.
+//! The meta row, which holds the replicated clock, and each database's row key prefix and key
+//! counts.
 //!
 //! They share one row because every log entry advances the clock anyway, and a read then needs only
 //! one row in addition to the key's own.
@@ -80,16 +80,16 @@ impl Database {
     }
 }
 
-/// The log clock: the replicated time that log entries advance.
+/// The replicated clock: the time that log entries advance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LogClock {
+pub struct ReplicatedClock {
     /// The time in ms since the epoch. It never goes back, and expiry times refer to it.
     pub now_ms: u64,
     /// The offset by which the replicated clock is ahead of real time.
     pub ahead_ms: i64,
 }
 
-impl LogClock {
+impl ReplicatedClock {
     /// Converts real time to the replicated clock, by which keys expire. A result before the epoch
     /// becomes 0.
     pub fn at_real_ms(self, real_ms: u64) -> u64 {
@@ -105,7 +105,7 @@ impl LogClock {
 /// The state of the keyspace that does not belong to a single key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Meta {
-    /// The log clock: the highest timestamp of any applied entry, in ms since the epoch.
+    /// The replicated clock: the highest timestamp of any applied entry, in ms since the epoch.
     pub clock_ms: u64,
     /// The row key prefix that the next FLUSHDB assigns to the emptied database.
     pub next_space: u32,

@@ -1,11 +1,11 @@
-//! Measures the offset of the log clock (the replicated time by which keys expire) from real time,
+//! Measures the offset of the replicated clock (the time by which keys expire) from real time,
 //! using the wall clocks of a majority.
 //!
-//! The log clock never goes back, and approaches the master's wall clock by only 10% of the elapsed
-//! time. If the wall clock is wrong at the first start after an outage, an error of one hour would
-//! therefore last ten hours. When a majority of the nodes agree for some seconds on an offset that
-//! is too large for slewing, the master records the offset in an entry. Absolute times are
-//! converted with that offset from then on.
+//! The replicated clock never goes back, and approaches the master's wall clock by only 10% of the
+//! elapsed time. If the wall clock is wrong at the first start after an outage, an error of one
+//! hour would therefore last ten hours. When a majority of the nodes agree for some seconds on an
+//! offset that is too large for slewing, the master records the offset in an entry. Absolute times
+//! are converted with that offset from then on.
 
 use crate::paxos::NodeId;
 

@@ -3,19 +3,19 @@
 //! - The *boot clock* is monotonic and local. Leases and timeouts use it (`system.rs`). `pause.rs`
 //!   detects that it has stopped, as it does in a paused virtual machine.
 //! - The *wall clock* is the machine's time of day, which may be wrong or jump (`system.rs`).
-//! - The *log clock* is replicated: the master puts a timestamp, or *stamp*, on each entry, and keys
-//!   expire by it (`log_clock.rs`). `correction.rs` measures its offset from real time.
+//! - The *replicated clock* is the same on all nodes: the master puts a timestamp, or *stamp*, on each entry, and keys
+//!   expire by it (`replicated.rs`). `correction.rs` measures its offset from real time.
 
 mod correction;
-mod log_clock;
 mod pause;
+mod replicated;
 mod system;
 
 pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
-pub(super) use log_clock::REPORTED_OFFSET_MS;
-pub use log_clock::{StampClock, StampFloor};
 pub(super) use pause::DisruptionMarker;
 pub use pause::PauseDetector;
+pub(super) use replicated::REPORTED_OFFSET_MS;
+pub use replicated::{StampClock, StampFloor};
 pub use system::{
     Reading, TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, wall_ms,
 };

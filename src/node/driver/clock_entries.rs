@@ -1,6 +1,6 @@
-//! Paces the master's clock entries: log entries without client commands that advance the log
-//! clock, delete expired keys and continue large range deletions. Each entry does a bounded amount
-//! of work, so thousands may be needed in a row.
+//! Paces the master's clock entries: log entries without client commands that advance the
+//! replicated clock, delete expired keys and continue large range deletions. Each entry does a
+//! bounded amount of work, so thousands may be needed in a row.
 //!
 //! One entry is in flight at a time, followed by a pause of twice its duration. The bottleneck,
 //! whether disk or applier, thus keeps two thirds of its time for clients. Client writes wait while

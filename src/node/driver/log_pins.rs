@@ -141,7 +141,7 @@ impl Driver {
             }
             let too_slow = pin.logged_bytes > logged_bytes_max;
             if too_slow {
-                tracing::warn!(%node, "a follower catches up more slowly than the log grows; it will restart from a newer snapshot");
+                tracing::warn!(%node, "a replica catches up more slowly than the log grows; it will fetch a newer snapshot");
             }
             let caught_up = installed && matched >= newest;
             // Retaining log for a follower costs extra disk space only if that log is older than

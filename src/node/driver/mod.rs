@@ -267,7 +267,7 @@ impl Driver {
         self.flush(environment);
         // Advance the replicated clock before timestamping any entry, because the clock may be far
         // behind after the process was paused.
-        self.advance_log_clock(environment);
+        self.advance_replicated_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
         self.propose(environment);
@@ -521,7 +521,7 @@ impl Driver {
                 });
                 self.catch_up.cancel();
                 self.wall_clocks = WallClockReports::default();
-                self.clock.lead(self.log_clock_target_ms(environment), time_ms, self.now_us);
+                self.clock.lead(self.replicated_clock_target_ms(environment), time_ms, self.now_us);
             }
             Event::Deposed { ballot, reason } => {
                 tracing::info!(%ballot, reason, "leadership ended");
@@ -537,7 +537,7 @@ impl Driver {
             }
             Event::SnapshotNeeded { from } => self.begin_catch_up(from, environment),
             Event::Superseded { above } => {
-                tracing::info!(%above, "the cluster knows a later incarnation (data directory) of this node; rejoining automatically with a new incarnation");
+                tracing::info!(%above, "the cluster has seen a newer data directory of this node; rejoining automatically, without a vote until caught up");
                 self.outlived = Some(above);
             }
             Event::Joined { voting: true } => tracing::info!("cluster bootstrapped"),
@@ -553,7 +553,7 @@ impl Driver {
     }
 
     /// Returns the time that the replicated clock should show according to this node's wall clock.
-    fn log_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
+    fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
         let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
         environment.wall_ms().saturating_add_signed(ahead_ms)
     }
@@ -572,11 +572,11 @@ impl Driver {
         }
     }
 
-    fn advance_log_clock(&mut self, environment: &mut dyn Environment) {
+    fn advance_replicated_clock(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
             return;
         }
-        self.clock.slew(self.log_clock_target_ms(environment), self.now_us);
+        self.clock.slew(self.replicated_clock_target_ms(environment), self.now_us);
         if self.established() && self.now_us >= self.stamp_sent_at_us + self.settings.heartbeat_us()
         {
             self.stamp_sent_at_us = self.now_us;

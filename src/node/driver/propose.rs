@@ -80,7 +80,7 @@ impl Driver {
         let (member_count, now_us) = (self.membership.count(), self.now_us);
         let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;
         tracing::warn!(
-            "the log clock was {} ms off real time according to a majority of wall clocks, and is being corrected",
+            "the cluster's time of day (used by TIME and absolute expiry times) was {} ms off real time according to the system clocks of most nodes, and is being corrected",
             ahead_ms.abs_diff(known_ms)
         );
         Some(ahead_ms)

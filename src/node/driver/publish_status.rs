@@ -136,10 +136,12 @@ impl Driver {
         if (clock_off_ms != 0) != self.clock_is_off {
             self.clock_is_off = clock_off_ms != 0;
             match clock_off_ms {
-                0 => tracing::info!("this node's wall clock agrees with the log clock again"),
+                0 => {
+                    tracing::info!("this node's system clock agrees with the cluster's time again")
+                }
                 _ => tracing::warn!(
                     clock_off_ms,
-                    "this node's wall clock differs from the log clock; check time synchronization on all nodes"
+                    "this node's system clock differs from the cluster's time, by which keys expire; check time synchronization on all nodes"
                 ),
             }
         }

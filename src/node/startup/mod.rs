@@ -258,7 +258,7 @@ fn reset_log(
     paxos: &Settings,
 ) -> Result<(), StartError> {
     let position = snapshot.position;
-    tracing::warn!(index = %position.index, "the newest snapshot is ahead of the log; resetting the log to the snapshot");
+    tracing::warn!(index = %position.index, "the newest snapshot is ahead of the transaction log; continuing from the snapshot, which loses no data");
     merge_members(&mut found.state, &snapshot.members, incarnation, paxos);
     log.append(&Save {
         reset_to: Some(position),

@@ -52,8 +52,8 @@ pub trait Backend: Send + Sync {
     fn may_write(&self) -> Result<(), ClientRefusal>;
 
     /// Returns the timestamp that the master would give a log entry now, in ms since the epoch.
-    /// These timestamps drive the log clock, by which keys expire. A request to advance that clock,
-    /// submitted after this call, moves it to at least the returned time.
+    /// These timestamps drive the replicated clock, by which keys expire. A request to advance that
+    /// clock, submitted after this call, moves it to at least the returned time.
     fn stamp_ms(&self) -> u64;
 
     /// Returns the current time of day according to the clock that timestamps log entries, in ms

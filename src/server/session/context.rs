@@ -51,7 +51,7 @@ pub enum Wait {
     Submission,
     /// A read has found an expired key, so a log entry must first advance the replicated clock that
     /// decides expiry.
-    LogClock,
+    ReplicatedClock,
     /// The session sleeps until its connection is woken, for example by the given event, or until
     /// the given timeout passes.
     Park(Option<Awaited>, Option<Duration>),

@@ -141,7 +141,7 @@ fn handle_requests(
 fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step> {
     Some(match wait {
         Wait::Submission => submit(cx, state),
-        Wait::LogClock => {
+        Wait::ReplicatedClock => {
             state.pipeline.push_clock();
             submit(cx, state)
         }

@@ -48,7 +48,7 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
         let Some(Reply::Bulk(seconds)) = parts.first() else { return None };
         std::str::from_utf8(seconds).ok()?.parse::<u64>().ok()
     };
-    eventually("the log clock follows the wrong wall clock", || {
+    eventually("the replicated clock follows the wrong wall clock", || {
         (time(&cluster)? > now_s() + AHEAD_SECONDS / 2).then_some(())
     });
     let master = cluster.master();

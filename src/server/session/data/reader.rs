@@ -4,10 +4,11 @@
 //! examines more rows than [`BRIEF`] allows is restarted off the shared I/O thread, on a
 //! point-in-time ("frozen") view that does not block writes.
 //!
-//! Expiry follows the log clock, the replicated time that log entries carry. If a read finds a key
-//! that has expired by the current time but not by the log clock, the session advances the log
-//! clock with a log entry and reads again. When that is impossible (READONLY mode, a full disk, a
-//! long script, a leadership transfer), the key still exists, as it does for every other client.
+//! Expiry follows the replicated clock, the time that log entries carry. If a read finds a key that
+//! has expired by the current time but not by the replicated clock, the session advances the
+//! replicated clock with a log entry and reads again. When that is impossible (READONLY mode, a
+//! full disk, a long script, a leadership transfer), the key still exists, as it does for every
+//! other client.
 
 use std::borrow::Cow;
 
@@ -243,7 +244,7 @@ impl Reader {
             Err(refusal) => return Err(NoResult::Refused(refusal)),
         }
         self.retry = Some(Retry { now_ms, attempts: attempts + 1, refusal: None });
-        Err(NoResult::Retry(Wait::LogClock))
+        Err(NoResult::Retry(Wait::ReplicatedClock))
     }
 }
 

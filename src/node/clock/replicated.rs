@@ -1,11 +1,11 @@
-//! This node's estimate of the log clock: the replicated time, in milliseconds since the epoch,
-//! with which entries are timestamped. Timestamps never decrease along the log.
+//! This node's estimate of the replicated clock: the time, in milliseconds since the epoch, with
+//! which entries are timestamped. Timestamps never decrease along the log.
 //!
-//! A single wrong wall clock must not corrupt the log clock. So the log clock advances with the
-//! monotonic boot clock, and is slewed towards the wall clock by at most 10% of the elapsed time,
-//! even on a new master. It jumps to the wall clock only after a period without a quorum, that is,
-//! when neither the new leader nor any of its voters has received the time from a leader since
-//! starting. Paxos promises carry the voters' estimates.
+//! A single wrong wall clock must not corrupt the replicated clock. So the replicated clock
+//! advances with the monotonic boot clock, and is slewed towards the wall clock by at most 10% of
+//! the elapsed time, even on a new master. It jumps to the wall clock only after a period without a
+//! quorum, that is, when neither the new leader nor any of its voters has received the time from a
+//! leader since starting. Paxos promises carry the voters' estimates.
 
 use crate::planted::{Bug, plants};
 
@@ -33,7 +33,7 @@ fn slowest_us(now_us: u64) -> i64 {
     (now_us - now_us / 10) as i64
 }
 
-/// One node's estimate of the log clock, the replicated time by which keys expire.
+/// One node's estimate of the replicated clock, the time by which keys expire.
 #[derive(Clone, Copy, Debug)]
 pub struct StampClock {
     stamp_us: u64,
