@@ -43,6 +43,15 @@ fn a_transaction_without_writes_is_rolled_back_too() {
     let reply = exec(&mut client, ["PING", &mget, "SELECT 3"]);
     assert_error(&reply, &["rolled back at its command 2 (MGET)", "the result is too large"]);
     assert_eq!(client.run("DBSIZE"), Reply::Integer(1), "the database is still 0");
+
+    let assertion = "AK.ASSERT missing PRESENT";
+    assert_eq!(exec(&mut client, [assertion, &mget]), exec(&mut client, [assertion]));
+    let own_error = "EVAL_RO return{err='ERR\\32limit\\32exceeded:\\32quota'} 0";
+    let reply = exec(&mut client, ["PING", own_error]);
+    assert!(
+        matches!(&reply, Reply::Array(both) if is_error(&both[1], "exceeded: quota")),
+        "{reply:?}"
+    );
 }
 
 #[test]

@@ -14,7 +14,7 @@ use super::watches::{self, Watches};
 use super::{Transaction, db_after};
 use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
-use crate::command::limits::{may_be_limit_error, rolled_back};
+use crate::command::limits::{is_limit_error, may_be_limit_error, rolled_back};
 use crate::command::outcome::run_read;
 use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Spec};
@@ -195,7 +195,7 @@ impl<'a> Job<'a> {
             }
         }
         let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
-        if !is_read_again && let Some(stopped) = self.stop_at_limit(&parts, views.rows)? {
+        if !is_read_again && let Some(stopped) = self.stop_at_limit(&parts, views)? {
             return Ok(stopped);
         }
         Ok(Viewed::Parts(parts))
@@ -205,20 +205,32 @@ impl<'a> Job<'a> {
     fn stop_at_limit(
         &self,
         parts: &[Part],
-        rows: &dyn Rows,
+        views: &Views,
     ) -> Result<Option<Viewed<'a>>, StoreError> {
         let replies = self.transaction.calls().zip(parts).enumerate();
-        let mut failed = replies.filter_map(|(position, (call, part))| {
-            Some((position, call, part.reply.as_ref().filter(|it| may_be_limit_error(it))?))
+        let mut errors = replies.filter_map(|(position, (call, part))| {
+            Some((position, call, part.reply.as_ref().filter(|it| matches!(it, Reply::Error(_)))?))
         });
-        let Some((position, call, error)) = failed.next() else { return Ok(None) };
-        // The reply looks like a resource limit error, but a script that may write could have
-        // returned that text on purpose. Only running the transaction through the log can tell the
-        // two apart.
+        // A script that may write could have returned the text of a limit error on purpose. Only
+        // running the transaction through the log can tell the two apart.
         if let Some(script) = self.transaction.calls().find(|call| call.spec().is_write()) {
-            return Ok(Some(Viewed::Writes(script)));
+            let may_have_hit = errors.any(|(_, _, error)| may_be_limit_error(error));
+            return Ok(may_have_hit.then_some(Viewed::Writes(script)));
         }
-        let rolls_back = ClusterRecord::read_version(rows)? >= V2;
+        let has_hit = |call: Admitted, error: &Reply| {
+            let is_own_text = call.spec().runs_lua()
+                && is_limit_error(error)
+                && views.observed.exceeded.is_none();
+            may_be_limit_error(error) && !is_own_text
+        };
+        // A failed assertion ends the transaction before any later command can hit a limit.
+        let first =
+            errors.find(|(_, call, error)| has_hit(*call, error) || call.spec().is_assertion());
+        let Some((position, call, error)) = first.filter(|(_, call, error)| has_hit(*call, error))
+        else {
+            return Ok(None);
+        };
+        let rolls_back = ClusterRecord::read_version(views.rows)? >= V2;
         Ok(rolls_back.then(|| Viewed::Aborted(rolled_back(position, call.spec().name, error))))
     }
 }
