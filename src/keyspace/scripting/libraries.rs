@@ -70,7 +70,7 @@ impl Function {
 }
 
 impl View<'_> {
-    /// Returns the code of this library.
+    /// Returns the code of the library called `name`.
     pub fn library(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.spend(1)?;
         Ok(self.rows.get(&row(LIBRARY, name))?)

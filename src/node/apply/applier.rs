@@ -273,7 +273,7 @@ impl Applier {
                     let item = progress.running.take().filter(|it| !progress.skipped.contains(it));
                     let item = item.ok_or(ApplyError::Panicked(entry.index.0))?;
                     tracing::error!(
-                        index = %entry.index, item,
+                        index = %entry.index, position_in_entry = item,
                         "a command panicked and is skipped; this node serves no client until the cluster has \
                          confirmed its state. Please report this bug"
                     );

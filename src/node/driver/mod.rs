@@ -513,7 +513,7 @@ impl Driver {
     fn on_paxos_event(&mut self, event: Event, environment: &mut dyn Environment) {
         match event {
             Event::Elected { ballot, establish, time_ms } => {
-                tracing::info!(%ballot, at = %establish, "elected leader");
+                tracing::info!(%ballot, first_log_index = %establish, "elected leader");
                 self.lead = Some(Leadership {
                     establish,
                     electors_time_ms: time_ms,
@@ -537,7 +537,7 @@ impl Driver {
             }
             Event::SnapshotNeeded { from } => self.begin_catch_up(from, environment),
             Event::Superseded { above } => {
-                tracing::info!(%above, "the cluster has seen a newer data directory of this node; rejoining automatically, without a vote until caught up");
+                tracing::info!(newer_directory_id = %above, "the cluster has seen a newer data directory of this node; rejoining automatically, without a vote until caught up");
                 self.outlived = Some(above);
             }
             Event::Joined { voting: true } => tracing::info!("cluster bootstrapped"),

@@ -50,7 +50,13 @@ pub(super) fn run(
                 }
                 false => "the disk has enough free space again; accepting writes",
             };
-            tracing::warn!(free_bytes, reserve_bytes, unflushed_bytes, lacks_segment, "{text}");
+            tracing::warn!(
+                free_bytes,
+                reserve_bytes,
+                unflushed_bytes,
+                cannot_create_log_file = lacks_segment,
+                "{text}"
+            );
             context.inbox.push(Input::DiskNearlyFull(full));
         }
         let is_log_full = lacks_segment && preparer.is_active_nearly_full();
